@@ -1,4 +1,4 @@
-"""What the core controllers read: informers, the inputs of a zone, its stored parts and its related Zones.
+"""The data that the core controllers read: informers, the inputs of a zone, stored ZoneUnits and related Zones.
 
-The grant and authority rules are here because the inputs include their results.
+The rules in `grant.py` and `authority.py` are in this package because `ZoneInputs` includes their results.
 """

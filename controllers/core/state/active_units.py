@@ -1,4 +1,4 @@
-"""The ZoneUnits that decide what each Zone contains."""
+"""A filtered cache of ZoneUnits, which hides the standby copy of a zone that is moving to another ZoneClass."""
 
 from __future__ import annotations
 
@@ -13,10 +13,14 @@ ZONE_INDEX: Final = "zone"
 
 
 class ActiveUnits(ObjectCache[ZoneUnit]):
-    """The ZoneUnits of each Zone's active place, so that a reader cannot take the other place for a second zone.
+    """A cache with only the ZoneUnits of each Zone's active place.
 
-    At a switch, all parts change before any handler runs. The additions are delivered before the removals.
-    Both caches get ZONE_INDEX, by the key of the Zone.
+    A moving Zone has ZoneUnits at two places. Code that knows nothing about moves reads this cache, and so does not
+    mistake the standby copy for a second zone.
+
+    When a move switches places, the cache exchanges all parts of the zone before it calls any event handler. Handlers
+    get the additions first, and then the removals. The constructor adds ZONE_INDEX, which finds ZoneUnits by the key of
+    their Zone, to this cache and to `all_units`.
     """
 
     def __init__(self, all_units: ObjectCache[ZoneUnit]) -> None:
@@ -52,5 +56,6 @@ class ActiveUnits(ObjectCache[ZoneUnit]):
 
 
 def _role_of(unit: ZoneUnit) -> tuple[object, ...]:
+    """Return the fields of a ZoneUnit that decide which place is active. Other edits cannot cause a switch."""
     zone = unit.spec.zone
     return zone.ref.key, zone.place, zone.standby

@@ -1,4 +1,8 @@
-"""The NS, glue and DS RecordSets that a parent should have for a child Zone. This module does no I/O."""
+"""Build the NS, glue and DS RecordSets that a parent zone needs for a child Zone. This module does no I/O.
+
+Suppose that shop.example.com is served by ns1.shop.example.com. The parent example.com needs `shop NS`. Because the
+name server is inside the child, the parent also needs the server's addresses at `ns1.shop`, which are the glue.
+"""
 
 from __future__ import annotations
 
@@ -27,18 +31,25 @@ from zonemodel.records.rdata import parse_rdata
 
 MAX_DS_TTL_S: Final = 3600
 _ADDRESS_TYPES: Final = {4: RecordType.A, 16: RecordType.AAAA}
-"""By the length of the address in octets."""
+"""The record type for an address of 4 or 16 octets."""
 
 Glue = dict[tuple[str, RecordType], set[bytes]]
-"""Addresses in wire format, by the absolute name of a name server and their type."""
+"""Glue addresses in wire format. The key is the absolute name of a name server, and the type A or AAAA."""
 
 
 class MissingGlueError(Exception):
-    """A name server inside the child has no known address. The message describes the fix."""
+    """A name server inside the child zone has no known address, so the parent cannot get glue.
+
+    The message has the fix.
+    """
 
 
 def derive(child: Child, parent: ObjectKey, spec: RecordSetSpec) -> DerivedRecord:
-    """Describe a RecordSet of `child`. Its name is the same for all Zones of the domain, so one can take over in place."""
+    """Describe the RecordSet that publishes `spec` in the Zone `parent`, on behalf of `child`.
+
+    The RecordSet's name depends only on the parent and on the record's name and type. So if a new Zone replaces
+    `child`, the existing RecordSet is updated and need not be deleted first.
+    """
     unit, is_ds = child.units[0], spec.type is RecordType.DS
     digest = hashlib.sha256(f"{parent} {spec.name}".encode()).hexdigest()[:16]
     owner = {
@@ -60,7 +71,10 @@ def delegation_ttl_s(child: Child) -> int:
 
 
 def build_referral(child: Child, parent: Parent) -> list[RecordSetSpec]:
-    """Return the NS and glue record sets. Raises MissingGlueError."""
+    """Return the specs of the NS and glue RecordSets that delegate from `parent` to `child`.
+
+    Raises MissingGlueError.
+    """
     ttl_s, origin = delegation_ttl_s(child), parent.unit.spec.zone.domain_name
     specs = [
         _build_spec(parent, parent.name, RecordType.NS, ttl_s, {"ns": {"nameServers": sorted(child.name_servers)}})
@@ -71,7 +85,7 @@ def build_referral(child: Child, parent: Parent) -> list[RecordSetSpec]:
 
 
 def build_ds(parent: Parent, records: Iterable[str], ns_ttl_s: int | None) -> RecordSetSpec | None:
-    """Return the DS record set, or None if one of the `records` is malformed."""
+    """Return the spec of the parent's DS RecordSet, or None if one of the DS `records` is malformed."""
     try:
         body = decode_rrset(RecordType.DS, [parse_rdata(rdtype.DS, each) for each in records])
     except (ValueError, dns.exception.DNSException):
@@ -86,7 +100,10 @@ def _build_spec(parent: Parent, name: str, kind: RecordType, ttl_s: int, body: M
 
 
 def _find_glue(child: Child) -> Glue:
-    """Return the addresses of the name servers inside the child. No other name server needs glue."""
+    """Return the addresses of the child's name servers whose names are inside the child zone.
+
+    Only these name servers need glue. Raises MissingGlueError if one of them has no known address.
+    """
     domain = Fqdn(child.zone.spec.domain_name)
     names = {name for each in child.name_servers if (name := relative_to(Fqdn(each), domain)) is not None}
     if not names:
@@ -96,7 +113,8 @@ def _find_glue(child: Child) -> Glue:
     for server, address in _provider_addresses(child):
         if server in servers.values():
             glue.setdefault((server, _ADDRESS_TYPES[len(address)]), set()).add(address)
-    # As in the zone itself, a RecordSet replaces these addresses.
+    # If the child zone has an A or AAAA RecordSet for a name server, the child serves that RecordSet instead of the
+    # addresses from the provider or ZoneClass. The glue must have the same addresses.
     for item in items_of(child.units):
         body = item.a or item.aaaa
         if item.name in servers and body is not None and not item.deletion_requested:
@@ -110,9 +128,14 @@ def _find_glue(child: Child) -> Glue:
 
 
 def _provider_addresses(child: Child) -> Iterator[tuple[str, bytes]]:
-    """Yield the addresses of name servers that the provider reports, or that a hosted ZoneClass has."""
+    """Yield the name and the packed address of the child's name servers.
+
+    For a hosted primary zone, the addresses come from the ZoneClass. For any other zone, the addresses come from the
+    data that the provider has written to the ZoneUnit's status.
+    """
     is_hosted_primary = child.units[0].spec.provider.name == HOSTED and child.zone.spec.secondary is None
-    with suppress(ValueError, LookupError, TypeError, AttributeError):  # Neither source has been validated here.
+    # The provider's data and the ZoneClass parameters are not validated here. If they are malformed, yield nothing.
+    with suppress(ValueError, LookupError, TypeError, AttributeError):
         pairs = read_glue(current_data(child.units[0]))
         if is_hosted_primary and child.zone_class is not None:
             servers = (child.zone_class.spec.parameters or {})["nameServers"]

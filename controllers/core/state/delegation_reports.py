@@ -1,7 +1,9 @@
-"""The Delegated conditions that the delegation controller has computed, and that the core controller writes.
+"""Pass each Zone's Delegated condition in memory from the delegation controller to the core controller.
 
-A Zone's conditions have one writer. A second one would add a request to every edit of a child Zone. Between the two
-requests, a new child would also be Programmed without Delegated=False, and sources would move their records into it.
+The delegation controller computes the condition, but the core controller writes it together with the Zone's other
+conditions. If both controllers wrote the status, every edit of a child Zone would cost one more request. Between the
+two requests, a new child would also be Programmed without Delegated=False. The records of sources would then move into
+the child before resolvers can reach it.
 """
 
 from __future__ import annotations
@@ -16,7 +18,10 @@ from kube.objects import ObjectKey
 
 @dataclass(frozen=True, slots=True)
 class DelegationReport:
-    """The Delegated condition for one generation of a Zone. None means that it has no such condition."""
+    """The Delegated condition for one generation of a Zone.
+
+    `result` is None if the Zone should not have the condition.
+    """
 
     uid: str
     generation: int
@@ -24,14 +29,17 @@ class DelegationReport:
 
 
 class DelegationReports:
-    """The reports of one leader term. `changes` delivers each Zone whose status may need an update."""
+    """The latest Delegated condition of each Zone, kept in memory while this manager is the leader.
+
+    The channel `changes` delivers the key of each Zone whose status the core controller may have to update.
+    """
 
     def __init__(self) -> None:
         self.changes: Channel[ObjectKey] = Channel()
         self._reports: dict[ObjectKey, DelegationReport] = {}
 
     def get(self, zone: Zone) -> DelegationReport | None:
-        """Return the condition of a Zone, or None if its current generation has not been evaluated yet."""
+        """Return a Zone's report, or None if the delegation controller has not yet seen the current generation."""
         report = self._reports.get(zone.key)
         is_current = report is not None and (report.uid, report.generation) == (zone.meta.uid, zone.meta.generation)
         return report if is_current else None

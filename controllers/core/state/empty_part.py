@@ -1,4 +1,4 @@
-"""The fields that ZoneUnits copy from their Zone, at its active place and at a standby place."""
+"""Build the fields that a ZoneUnit copies from its Zone. The active place and the standby place both use them."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from controllers.core.state.inputs import ZoneInputs, class_key_of, contracts_of
 
 
 def build_empty_part(zone: Zone, inputs: ZoneInputs, payloads: Converted) -> ZoneUnitSpec:
-    """Return the spec that all parts of an accepted Zone start from."""
+    """Return a ZoneUnit spec without items for an accepted Zone. Every part of the zone is built from this spec."""
     meta, class_key, zone_class = zone.meta, class_key_of(zone), inputs.zone_class
     assert zone_class is not None, "an accepted Zone has a ZoneClass"
     unit_zone = UnitZone(
@@ -42,7 +42,12 @@ def build_empty_part(zone: Zone, inputs: ZoneInputs, payloads: Converted) -> Zon
 
 
 def with_main_fields(main: ZoneUnitSpec, zone: Zone, ownership: OwnershipStatus | None) -> ZoneUnitSpec:
-    """Return part 0 with the Zone's takeovers, and its confirmation if that is for the orphans that the place lists now."""
+    """Return the spec `main` with the two fields that only part 0 of a zone has: `takeovers` and `removeOrphans`.
+
+    A user confirms the deletion of orphaned records by putting the provider's removal token into an annotation of the
+    Zone. The token is passed on only if it equals the current token in `ownership`. So an outdated annotation does not
+    confirm the deletion of a different list of orphans.
+    """
     token = ownership.removal_token if ownership is not None else None
     confirmed = token if token == zone.meta.annotations.get(REMOVE_ORPHANS) else None
     takeovers = zone.spec.takeovers or None

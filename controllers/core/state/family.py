@@ -1,4 +1,9 @@
-"""The Zones of one domain and the Zones that enclose them."""
+"""Read the *family* of a domain: one namespace's Zones for that domain, and the parent Zones above them.
+
+Suppose that `shop` has a public and an internal Zone for shop.example.com, and `platform` has a public and an internal
+Zone for example.com. The family of shop.example.com then has two children and two parents. Each parent's NS records
+refer to the child in the same view. The rules for delegations and zone moves read Zones in this form.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +31,11 @@ from zonemodel.records import RecordType
 
 @dataclass(frozen=True, slots=True)
 class Lookups:
-    """The objects of a cluster, or of a preview. `zones_at` and `units_at` take a domain, and the others a key."""
+    """Functions that look up objects, either in the informer caches or in the simulated cluster of a preview.
+
+    `zones_at` and `units_at` take a domain. `units_of` takes the key of a Zone. The remaining functions take the key of
+    the object to return.
+    """
 
     zones_at: Callable[[str], Sequence[Zone]]
     units_at: Callable[[str], Sequence[ZoneUnit]]
@@ -51,13 +60,17 @@ class Lookups:
 
 @dataclass(frozen=True, slots=True)
 class Parent:
-    """An enclosing Zone, and what it has at the child's relative `name`.
+    """A Zone above a child Zone, with the NS and DS records that this parent has for the child.
 
     Attributes:
-        zone: None while the Zone is missing, for example during a restore.
-        manual_ns: The NS record set that was not generated for a child Zone.
-        is_ns_included: Whether that is the copy of another view's, which a generated one overrides.
-        generated_ns: The generated NS record set, until the provider has deleted it.
+        unit: Part 0 of the parent's ZoneUnits.
+        zone: The parent's Zone object. None while that object is missing, for example during a restore.
+        name: The child's domain relative to the parent, such as `shop` for shop.example.com in example.com.
+        manual_ns: The NS item at `name`, if that item was not generated for a child Zone.
+        is_ns_included: Whether `manual_ns` is only a copy from a Zone that the parent includes. A generated delegation
+            overrides such a copy.
+        generated_ns: The NS item at `name` that was generated for a child Zone. The item stays here until the provider
+            has deleted the records.
     """
 
     unit: ZoneUnit
@@ -79,13 +92,16 @@ class Parent:
 
     @property
     def manual_servers(self) -> frozenset[str]:
-        """The targets of the NS records that were written by hand."""
+        """The name servers in the parent's hand-written NS records for the child.
+
+        Empty if there are no such records.
+        """
         item = self.manual_ns
         return frozenset(item.ns.name_servers if item is not None and item.ns is not None else ())
 
     @property
     def is_read_only(self) -> bool:
-        """Whether the zone's records come from elsewhere, so that its RecordSets do not show what it serves."""
+        """Whether the parent is a secondary or catalog zone. Such a zone does not get its records from RecordSets."""
         zone = self.unit.spec.zone
         return zone.secondary is not None or bool(zone.catalog)
 
@@ -101,9 +117,12 @@ class Parent:
 
 @dataclass(frozen=True, slots=True)
 class Child:
-    """A Zone that holds its domain. `units` starts with part 0.
+    """A Zone that has ZoneUnits for its domain, seen as the target of a delegation.
 
-    `keeps_zone_in_place` means that its provider serves the domain on if another Zone of the same servers takes over.
+    Attributes:
+        units: The Zone's ZoneUnits, sorted by part number.
+        keeps_zone_in_place: Whether the provider goes on serving the domain without a gap when this Zone replaces a
+            Zone on the same name servers, or is replaced.
     """
 
     zone: Zone
@@ -121,7 +140,7 @@ class Child:
 
     @property
     def view(self) -> str | None:
-        """The server group of the parents that should delegate to it, or None if that is unknown."""
+        """The server group whose parent Zones should delegate to this child, or None if the group is unknown."""
         return self.servers.view(view_of_delegation(self.zone))
 
     @property
@@ -131,7 +150,7 @@ class Child:
 
     @property
     def answers(self) -> bool:
-        """Whether the zone may use its domain, and its provider has confirmed that `name_servers` serve it."""
+        """Whether the Zone is Accepted, and the provider reports the zone as Programmed and has named its servers."""
         is_accepted = is_condition_true(self.zone.status.conditions, ConditionType.ACCEPTED)
         return is_accepted and self.programmed_reason == Reason.PROGRAMMED and bool(self.name_servers)
 
@@ -143,11 +162,15 @@ class Child:
 
     @property
     def cds(self) -> tuple[str, ...] | None:
-        """The DS records that the parent should have, or None to leave them as they are."""
+        """The DS records that the parent should have, as the child's provider reports them. None means no change."""
         return read_cds(current_data(self.units[0]))
 
     def waits_to_replace(self, other: Child) -> bool:
-        """Return whether the servers of `other` will serve this Zone, without a gap, as soon as that one is gone."""
+        """Return whether this Zone will take over from the Zone `other`, on the same name servers and without a gap.
+
+        Suppose that the Zone `old` is renamed to `new`. The provider serves only one Zone for the domain, and reports
+        ProviderConflict for `new` until `old` is gone. The parent's delegation stays valid throughout.
+        """
         is_waiting = self.programmed_reason == Reason.PROVIDER_CONFLICT and not self.zone.deleting
         return is_waiting and self.keeps_zone_in_place and self.key != other.key and self._place == other._place
 
@@ -162,27 +185,42 @@ class Child:
         return trusts(self.key.namespace, self.units[0].spec.zone.parent_refs, parent.key.namespace)
 
     def is_in_view_of(self, parent: Parent) -> bool:
-        """Return whether a parent may learn of this Zone."""
+        """Return whether `parent` may publish NS records for this child.
+
+        A public parent may not publish the name servers of an internal child. Nor does a parent delegate if its
+        `coverChildZones` setting makes the parent publish the child's hostnames itself.
+        """
         return can_delegate(parent.servers, self.servers, self.view) and not covers_child(parent.zone, self.zone)
 
 
 @dataclass(frozen=True, slots=True)
 class Family:
-    """One namespace's Zones for a domain, oldest first, and the nearest enclosing Zones of each server group."""
+    """One namespace's Zones for a domain (`children`, oldest first), and the Zones above that domain (`parents`).
+
+    `parents` has the nearest enclosing Zones in each server group. A Zone further up is included while that Zone still
+    has generated NS records for the domain.
+    """
 
     children: Sequence[Child]
     parents: Sequence[Parent]
     lookups: Lookups
 
     def children_of(self, parent: Parent) -> list[Child]:
-        """Return the Zones to which a parent's delegation can refer."""
+        """Return the child Zones that the NS records in `parent` can be meant for.
+
+        If the domain has a public and an internal Zone, an internal parent refers only to the internal Zone.
+        """
         group, views = parent.servers.group, {each.view for each in self.children}
         groups = {each.servers.group for each in self.parents}
         return [each for each in self.children if may_refer_to(group, each.view, views=views, parent_groups=groups)]
 
 
 def current_data(unit: ZoneUnit) -> dict[str, Any] | None:
-    """Return the zone's provider data, unless a restore has brought it back. It then has no conditions yet."""
+    """Return the data that the provider has reported about the zone, or None if there is no current data.
+
+    A restore can bring back old data in a ZoneUnit's status, but without conditions. Such data is ignored until the
+    provider has written conditions again.
+    """
     status = unit.status.zone
     if status is None or status.provider is None or not status.conditions:
         return None
@@ -218,18 +256,25 @@ def _read_parents(lookups: Lookups, domain: str) -> Iterator[Parent]:
             if unit.spec.zone.is_private:
                 continue
             parent = _read_parent(lookups, unit, domain.removesuffix(f".{ancestor}"))
-            # A delegation stays where it is until a new Zone in between is delegated itself.
+            # Suppose that example.com delegates app.lab.example.com, and a Zone for lab.example.com is created.
+            # example.com is no longer the nearest parent, but keeps the generated NS records until `lab` is delegated.
+            # So example.com still counts as a parent.
             if parent is not None and (unit.key in nearest or parent.generated_ns is not None):
                 yield parent
 
 
 def _read_parent(lookups: Lookups, unit: ZoneUnit, name: str) -> Parent | None:
-    """Return None if the Zone delegates a name above the child, whose real parent is then not managed here."""
+    """Read the NS and DS items that the enclosing zone `unit` has for the child at the relative `name`.
+
+    Return None if the zone delegates a name above the child. For example, if example.com has NS records for `lab`, the
+    real parent of app.lab.example.com is the zone that those NS records lead to.
+    """
     manual_ns = generated_ns = None
     is_ns_included = has_manual_ds = False
     names = {name, *ancestors(name)}
     items = [item for item in items_of(lookups.units_of(unit.spec.zone.ref.key)) if item.name in names]
-    # During a replacement, the item that stays comes last.
+    # While one RecordSet replaces another, the name has two items. Read the terminating item first, so that the new
+    # item overwrites it.
     for item in sorted(items, key=lambda each: not each.deletion_requested):
         claim = lookups.record_set(item.key)
         derivation = derivation_of(claim) if claim is not None else None
@@ -241,7 +286,8 @@ def _read_parent(lookups: Lookups, unit: ZoneUnit, name: str) -> Parent | None:
         elif item.type is RecordType.NS:
             manual_ns, is_ns_included = item, derivation is INCLUDED
         elif item.type is RecordType.DS and not item.deletion_requested:
-            # The label alone is not enough: a DS RecordSet that names no child Zone is maintained for none.
+            # A DS RecordSet counts as generated only if it has the label and also names its child Zone. Without that
+            # name, no controller keeps the DS records up to date.
             has_manual_ds = claim is not None and (derivation is not CHILD_DS or not source_of(claim))
     zone, zone_class = lookups.zone(unit.spec.zone.ref.key), _read_class(lookups, unit)
     return Parent(unit, zone, zone_class, name, manual_ns, is_ns_included, generated_ns, has_manual_ds)
@@ -252,7 +298,12 @@ def _read_class(lookups: Lookups, unit: ZoneUnit) -> ZoneClass | None:
 
 
 def find_lasting_delegation(informers: CoreInformers, zone: Zone) -> str:
-    """Explain why a terminating Zone needs confirmation, because a delegation would outlast it. Otherwise return ""."""
+    """Return a message if deleting a Zone would leave NS records in a parent that point to the Zone's name servers.
+
+    Suppose that example.com has hand-written NS records for `shop`, and the Zone shop.example.com is deleted. Someone
+    else could create that zone on the same name servers and take over the name. So the deletion needs a confirmation.
+    Return "" if there is no such risk, or if the user has confirmed the deletion.
+    """
     is_confirmed = zone.meta.annotations.get(CONFIRM_CHANGE) == zone.meta.uid
     if is_confirmed or _is_served_after_deletion(zone):
         return ""
@@ -278,14 +329,18 @@ def _is_served_after_deletion(zone: Zone) -> bool:
 
 
 def _find_unremovable_ns(parent: Parent) -> UnitRecordSet | None:
-    """Return the NS records that the delegation controller cannot take out of the parent."""
+    """Return the parent's NS item for the child, if those NS records would stay after the child is deleted.
+
+    The delegation controller does not delete hand-written NS records. Generated NS records stay at the provider if the
+    parent's record deletion policy is Retain.
+    """
     if parent.manual_ns is not None:
         return parent.manual_ns
     return parent.generated_ns if parent.retains_records else None
 
 
 def _would_dangle(item: UnitRecordSet, leaving: Child, children: Sequence[Child]) -> bool:
-    """Return whether NS records name a server that has no zone for the domain once `leaving` is gone."""
+    """Return whether the NS `item` lists a name server of the child `leaving` that no remaining child Zone uses."""
     if item.ns is None or all(each is not leaving for each in children):
         return False
     still_serving = {name for each in children if not each.zone.deleting for name in each.name_servers}

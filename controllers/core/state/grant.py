@@ -1,7 +1,11 @@
-"""Cross-namespace access control: ZoneClass `allowedZones` and Zone `allowedRecordSets`.
+"""Decide which namespaces may use a ZoneClass (`allowedZones`) or publish records in a Zone (`allowedRecordSets`).
 
-If a namespace's labels are not cached yet, selectors evaluate to Unknown. Denial messages are deliberately vague,
-so they do not reveal selectors or patterns to other tenants.
+Suppose that `platform` owns the Zone example.com, and grants the name `www` with type A to `shop`. A RecordSet of
+`shop` for `www A` passes. RecordSets of `shop` for `www TXT` or `api A` are rejected with NotAllowedByZone, and so is
+every RecordSet of `blog`. `platform` itself needs no grant.
+
+Grants select namespaces by label. If a namespace is not in the cache yet, the result is Unknown and not a rejection.
+The rejection messages are deliberately vague, so that a tenant does not learn the selectors or name patterns.
 """
 
 from __future__ import annotations
@@ -34,9 +38,10 @@ ADOPTION_DENIED: Final = (
 def evaluate_zone_grant(
     zone: Zone, zone_class: ZoneClass, labels: Mapping[str, str] | None, *, always_adopts: bool = False
 ) -> ConditionResult:
-    """Check a Zone's namespace, domain and adoption against its class.
+    """Check that a ZoneClass's `spec.allowedZones` allows a Zone's namespace and domain, and any adoption by the Zone.
 
-    `labels` are the namespace's, or None if unknown. `always_adopts` is the Provider's `zone.alwaysAdopts`.
+    `labels` are the labels of the Zone's namespace, or None if the namespace is not in the cache. `always_adopts` is
+    the Provider's `zone.alwaysAdopts`, which makes every Zone count as adopting an existing zone.
     """
     allowed = zone_class.spec.allowed_zones
     result = _check_namespace(allowed.namespaces, zone, zone_class, labels, CLASS_DENIED)
@@ -82,7 +87,10 @@ def evaluate_record_set_grant(claim: RecordSet, zone: Zone, labels: Mapping[str,
 
 
 def may_adopt(claim: RecordSet, zone: Zone, labels: Mapping[str, str] | None) -> bool:
-    """Return whether the Zone lets a RecordSet take over records that exist at the provider."""
+    """Return whether the Zone lets a RecordSet take over records that already exist at the provider.
+
+    The Zone's own namespace may always adopt. Any other namespace needs a grant that lists the name and is not open.
+    """
     if claim.meta.namespace == zone.meta.namespace:
         return True
     return labels is not None and evaluate_grants(zone, labels, claim.spec.name, claim.spec.type, adopts=True).accepted
@@ -93,8 +101,9 @@ def evaluate_grants(
 ) -> ConditionResult:
     """Check whether the Zone grants a name and type to a namespace with these labels.
 
-    A RecordSet that `adopts` needs a grant that lists the name. An open one, such as `from: All`, is for unused names.
-    Otherwise, any namespace could take over a `www` that an administrator has made by hand at the provider.
+    Set `adopts` to check for the right to take over existing records. That right needs a grant that lists the name. An
+    open grant, such as `from: All`, allows only unused names. Otherwise, any namespace could take over a `www` that an
+    administrator has made by hand at the provider.
     """
     grants = _grants_for(zone, labels)
     if not grants:
@@ -110,9 +119,13 @@ def evaluate_grants(
 
 
 def find_held_cut(children: Mapping[str, str], namespace: str, name: str, record_type: str) -> str | None:
-    """Return the child Zone of `namespace` for which a record set can be NS, glue or DS records, by its relative name.
+    """Return the name of the child zone of `namespace` that a record set could be a delegation record for, or None.
 
-    A grant of type NS for that name covers the generated ones, because the namespace controls these names already.
+    `children` maps the relative name of each child zone to the child's namespace. Suppose that `shop` runs
+    eu.example.com. For `eu NS`, `eu DS` and the glue `ns1.eu A`, the result is then `eu`.
+
+    Callers let a grant of type NS for `eu` cover all these generated records. `shop` already controls these names
+    through the child zone, so `shop` gains nothing by that.
     """
     if record_type in (RecordType.NS, RecordType.DS):
         names = [name]
@@ -129,17 +142,18 @@ def has_grant(zone: Zone, labels: Mapping[str, str]) -> bool:
 
 
 def is_granted_to_anyone(zone: Zone, name: str, record_type: str) -> bool:
-    """Return whether any of the Zone's grants covers a name and type."""
+    """Return whether the Zone has a grant for this name and type, whichever namespaces the grant selects."""
     records = (record for grant in zone.spec.allowed_record_sets for record in grant.granted)
     return any(record_type in record.types and matches_name(record, name) for record in records)
 
 
 def is_certificate_issuer(zone: Zone, labels: Mapping[str, str], challenge: UnitRecordSet, hostname: str) -> bool:
-    """Return whether the Zone lets a namespace with these labels answer challenges for another tenant's hostname.
+    """Return whether a namespace with these labels may publish an ACME `challenge` for another tenant's `hostname`.
 
-    The grant must list the challenge and mention its label, and the namespace must have no grant for the hostname
-    itself. So a grant of only `_acme-challenge.*` lets `cert-manager` answer for the `www` of `shop`. A grant of `.*`
-    that `blog` shares with `shop` does not let `blog` do so.
+    The namespace needs a grant that lists the challenge's name with a pattern that contains `_acme-challenge`. The
+    namespace must also have no grant for the hostname itself. So a grant of only `_acme-challenge.*` lets
+    `cert-manager` answer challenges for the `www` of `shop`. A grant of `.*` that `blog` shares with `shop` does not
+    let `blog` do so.
     """
     grants = _grants_for(zone, labels)
     if any(matches_name(record, hostname) for grant in grants for record in grant.granted):
@@ -149,10 +163,12 @@ def is_certificate_issuer(zone: Zone, labels: Mapping[str, str], challenge: Unit
 
 
 class GrantUsage:
-    """The number of record sets that namespaces have under the grants that set `maxRecordSets`.
+    """A count of each namespace's record sets under each grant of a Zone, to enforce the grants' `maxRecordSets`.
 
-    `items` is a live view of the zone's items. Pass each item that joins them to `add`. `children` is as in
-    `find_held_cut`. The grants of the `included` Zone count for their delegations.
+    `items` must be a live view of the zone's items, because a namespace is counted only on first use. Call `add` for
+    each item that is admitted later. `children` maps the relative name of each child zone to the child's namespace. The
+    NS, glue and DS records for a child zone count against the grant of type NS for the child's name. That grant can be
+    in `zone`, or else in `included`, the Zone that `zone` includes.
     """
 
     def __init__(
@@ -169,10 +185,13 @@ class GrantUsage:
         self._labels_of = labels_of
         self._items = items
         self._counts: dict[str, Counter[int]] = {}
-        """By namespace, and then by the index of the grant. A namespace is counted when it first needs a limit."""
+        """The number of record sets, by namespace and then by the index of the grant.
+
+        A namespace is counted when `check` first compares one of its record sets with a limit.
+        """
 
     def check(self, item: UnitRecordSet) -> ConditionResult:
-        """Reject a new record set if every grant that covers it is used up."""
+        """Reject a new record set if its tenant has reached `maxRecordSets` in every grant that covers it."""
         namespace = item.tenant
         limits = self._limits(item)
         if not limits:
@@ -187,7 +206,7 @@ class GrantUsage:
         )
 
     def add(self, item: UnitRecordSet) -> None:
-        """Count an admitted record set."""
+        """Count a newly admitted record set against each grant that covers the record set."""
         if item.tenant in self._counts:
             self._counts[item.tenant].update(self._limits(item).keys())
 
@@ -201,7 +220,11 @@ class GrantUsage:
         return self._counts[namespace]
 
     def _limits(self, item: UnitRecordSet) -> GrantLimits:
-        """Return the limit of each grant that covers an item, by the index of the grant."""
+        """Return the `maxRecordSets` of each grant that covers an item, by the index of the grant.
+
+        A value of None means that the grant has no limit. The grants of an included Zone are numbered after the grants
+        of the Zone itself.
+        """
         if item.tenant == self._zone.meta.namespace:
             return {}
         labels = self._labels_of(item.tenant) or {}

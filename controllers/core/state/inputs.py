@@ -38,7 +38,10 @@ CLASS_INDEX: Final = "zone_class"
 PROVIDER_INDEX: Final = "provider"
 CHILD_INDEX: Final = "core/child"
 SETTINGS_INDEX: Final = "core/source-settings"
-"""Index of generated RecordSets by their Zone and the name and value of an annotation that refers to its settings."""
+"""An index of the RecordSets of sources, by the source settings that selected or froze them.
+
+A key consists of the Zone, the name of the RecordSet's annotation, and the digest of the settings in that annotation.
+"""
 
 Resolution = Contract | UnresolvedVersion
 SettingsKey = tuple[ObjectKey, str, str]
@@ -48,8 +51,10 @@ SettingsKey = tuple[ObjectKey, str, str]
 class ResolvedVersions:
     """The compiled Provider versions that a zone uses.
 
-    `served` is the version in the Zone's `spec.provider`. `previous` contains earlier storage versions that
-    ZoneUnit parts still use.
+    Attributes:
+        served: The version that the Zone names in `spec.provider`.
+        storage: The Provider's current storage version, in which ZoneUnits store payloads.
+        previous: Earlier storage versions that some of the zone's ZoneUnits are still written in, by name.
     """
 
     served: Resolution
@@ -63,14 +68,14 @@ class ResolvedVersions:
 
 @dataclass(frozen=True, slots=True)
 class ReplacementZone:
-    """The Zone that will serve a domain once the current one is deleted.
+    """The Zone that will serve the current Zone's names once the current Zone is deleted, for example after a rename.
 
     Attributes:
-        stored: The record types of the replacement's items, by name.
-        declared: The record types of the replacement's RecordSets, which may not be admitted yet. None if the
-            replacement cannot take over, for example because it does not exist.
-        is_parent: Whether the replacement encloses the domain. Names are still relative to the current Zone: when
-            example.com replaces shop.example.com, the parent's `api.shop` is listed as `api`.
+        stored: The record types of the items in the replacement's ZoneUnits, by record name.
+        declared: The record types of the replacement's RecordSets, which may not be admitted yet, by record name. None
+            if the replacement cannot take over, for example because it does not exist.
+        is_parent: Whether the replacement is a parent of the current Zone. Names are still relative to the current
+            Zone: when example.com replaces shop.example.com, the parent's `api.shop` is listed as `api`.
     """
 
     key: ObjectKey
@@ -81,13 +86,13 @@ class ReplacementZone:
 
 @dataclass(frozen=True, slots=True)
 class Namespaces:
-    """The namespaces of a Zone and its claims.
+    """The labels and state of the namespaces that a Zone, its RecordSets and its RecordWithdrawals are in.
 
     Attributes:
         labels: The labels by namespace. A namespace that is not in the cache has no entry.
         terminating: The namespaces that are being deleted.
-        endpoint: The namespaces whose RecordSets are generated for other tenants. A label on each such RecordSet
-            names the tenant.
+        endpoint: The namespaces in which the endpoint controller generates RecordSets for the sources of other
+            namespaces. A label on each such RecordSet names the tenant.
     """
 
     labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
@@ -112,8 +117,9 @@ class GuardInputs:
     """The inputs of the change guard and deletion protection.
 
     Attributes:
-        open_batches: The seconds for which the guard still collects changes, by namespace.
-        is_crd_terminating: Whether RecordSets are being deleted because their CRD is.
+        open_batches: For each tenant, the seconds for which the guard still delays that tenant's changes, so that
+            changes made in quick succession are counted together.
+        is_crd_terminating: Whether the RecordSet CRD is being deleted, which makes Kubernetes delete every RecordSet.
     """
 
     open_batches: Mapping[str, float] = field(default_factory=dict)
@@ -122,10 +128,11 @@ class GuardInputs:
 
 @dataclass(frozen=True, slots=True)
 class ReplacementInputs:
-    """The inputs of the rules that keep deleted records until something replaces them.
+    """The inputs of the rules that keep a deleted RecordSet's records published until other records replace them.
 
     Attributes:
-        cutoff: An RFC 3339 time. A wait with a time limit is over if it began earlier, or if this is None.
+        cutoff: The current time minus the grace period, in RFC 3339 format. Some rules wait for a replacement only
+            during that period, and stop if the wait began before `cutoff`. With None, these rules do not wait.
         zone: The Zone that takes over this Zone's names.
     """
 
@@ -135,12 +142,12 @@ class ReplacementInputs:
 
 @dataclass(frozen=True, slots=True)
 class IncludeInputs:
-    """The inputs of a Zone with `spec.include`.
+    """The inputs of a Zone that copies the records of another Zone through `spec.include`.
 
     Attributes:
-        zone: The included Zone, whose grants and evictions also apply to the copies of its records.
-        find_items: Returns the included Zone's live items at some names. A preview has None, because it shows the
-            result and not the waits.
+        zone: The included Zone. The grants and evictions of that Zone also apply to the copies of its records.
+        find_items: Returns the included Zone's items at the given names, except terminating and derived items. A
+            preview sets None, because a preview shows the final result and not the holds on the way there.
     """
 
     zone: Zone | None = None
@@ -149,7 +156,13 @@ class IncludeInputs:
 
 @dataclass(frozen=True, slots=True)
 class WithdrawalInputs:
-    """A zone's RecordWithdrawals, their waivers by namespace, and their Provider versions by name."""
+    """The inputs for a zone's RecordWithdrawals.
+
+    Attributes:
+        claims: The RecordWithdrawals that reference the Zone.
+        waivers: The waivers in the namespaces of these RecordWithdrawals, by namespace.
+        versions: The Provider versions that these RecordWithdrawals name, by version name.
+    """
 
     claims: tuple[RecordWithdrawal, ...] = ()
     waivers: Mapping[str, tuple[RecordWithdrawalWaiver, ...]] = field(default_factory=dict)
@@ -158,12 +171,13 @@ class WithdrawalInputs:
 
 @dataclass(frozen=True, slots=True)
 class DelegationInputs:
-    """What a child zone needs to know about its parents.
+    """The results of the rules that compare a child zone with its parent zones.
 
     Attributes:
-        awaits: What a new hosted child waits for before it answers in place of the parent.
-        blocked_takeover: The parent's names that the child would hide, whose loss needs confirmation.
-        lasting: Why the child's deletion needs confirmation, if a delegation would outlast the child.
+        awaits: Why a new hosted child must not be served yet: the child lacks names that the parent has, or a signed
+            parent lacks the delegation. None if the child may be served.
+        blocked_takeover: Set if the child would hide names of the parent, and a user must confirm the loss.
+        lasting: A message if deleting the child needs confirmation, because the parent's NS records would stay.
     """
 
     awaits: Awaited | None = None
@@ -173,14 +187,18 @@ class DelegationInputs:
 
 @dataclass(frozen=True, slots=True)
 class SourceInputs:
-    """What edits of a Zone's source settings have left behind.
+    """The inputs of the rule that freezes the records of sources which an edit of the Zone's settings leaves out.
+
+    Suppose that a Zone's `spec.sources` is edited, and no longer selects the Ingress for `www`. The RecordSet for `www`
+    then stays published until a user confirms its deletion.
 
     Attributes:
-        history: The Zone's next `status.sourceHistory`.
-        frozen: The RecordSets that the current settings leave out, unless their deletion is confirmed.
-        confirmation: The hash that confirms their deletion.
-        views: The domain's other Zones, if the settings depend on them.
-        children: The child Zones in other views.
+        history: The value to write to the Zone's `status.sourceHistory`.
+        frozen: The RecordSets that the current settings leave out. Empty once a user has confirmed their deletion.
+        confirmation: The hash with which a user confirms the deletion of the `frozen` RecordSets.
+        views: The other Zones for the same domain, if this Zone has no selectors. Such a Zone leaves out the sources
+            that the other Zones select.
+        children: The child Zones in other views, which take the hostnames in their domains away from this Zone.
     """
 
     history: SourceHistory | None = None
@@ -193,7 +211,10 @@ class SourceInputs:
     def read(
         cls, zone: Zone, directory: ZoneDirectory, find: Callable[[SettingsKey], Sequence[ObjectKey]]
     ) -> SourceInputs:
-        """`find` returns the RecordSets that have a key of SETTINGS_INDEX."""
+        """Read a Zone's frozen RecordSets and its history of source settings.
+
+        `find` takes a key of SETTINGS_INDEX, and returns the keys of the matching RecordSets.
+        """
         has_selectors = zone.spec.sources is not None and zone.spec.sources.has_selectors
         same_domain = () if has_selectors else directory.zones_at(zone.spec.domain_name)
         views = [each for each in same_domain if each.key != zone.key and not directory.is_denied(each)]
@@ -208,7 +229,12 @@ class SourceInputs:
 
 @dataclass(frozen=True, slots=True)
 class MoveInputs:
-    """The number of the place that the ZoneUnits have or will have, and the other place of a Zone that is moving."""
+    """The inputs for moving a zone to another ZoneClass.
+
+    Attributes:
+        place: The place number of the zone's ZoneUnits, or the number that they will get if none exist yet.
+        standby: The zone's inputs at the standby place, while the zone has ZoneUnits at two places.
+    """
 
     place: int = 0
     standby: ZoneInputs | None = None
@@ -216,13 +242,14 @@ class MoveInputs:
 
 @dataclass(frozen=True, slots=True)
 class ZoneInputs:
-    """A snapshot of one zone and the objects that it depends on.
+    """Everything that the composition of one zone reads: the Zone, and the objects that the Zone depends on.
 
     Attributes:
-        record_sets: The zone's RecordSets, except those that the CompositionCache lists as converged.
+        record_sets: The zone's RecordSets, except the RecordSets that the CompositionCache lists as converged, which
+            need no more work.
         units: The zone's ZoneUnits, sorted by part number.
-        references_result: The result of `validate_references`, if it is known. Several steps need that result, and
-            computing it reads every part.
+        references_result: The saved result of `validate_references`, or None if that has not run yet. Several steps
+            need the result, and computing it reads every part.
     """
 
     key: ObjectKey
@@ -237,7 +264,7 @@ class ZoneInputs:
     authority: AuthorityResult = field(default_factory=AuthorityResult)
     references_result: ConditionResult | None = None
 
-    # Each optional feature has one value. The default describes a zone that does not use the feature.
+    # Each field below has the inputs of one optional feature. The default is right for a zone without that feature.
     guard: GuardInputs = field(default_factory=GuardInputs)
     replacement: ReplacementInputs = field(default_factory=ReplacementInputs)
     include: IncludeInputs = field(default_factory=IncludeInputs)
@@ -254,7 +281,10 @@ class ZoneInputs:
         return self.namespaces.labels.get(namespace)
 
     def tenant_of(self, claim: RecordSet) -> str:
-        """Return the namespace whose record a RecordSet is."""
+        """Return the namespace that a RecordSet's records belong to.
+
+        For a generated RecordSet, that can differ from the namespace that the RecordSet is stored in.
+        """
         return tenant_of(claim, self.namespaces.endpoint)
 
     def granting_zones(self, item: UnitRecordSet) -> list[Zone]:
@@ -269,7 +299,7 @@ class ZoneInputs:
 
     @property
     def answering_standby(self) -> tuple[ZoneUnit, ...]:
-        """The ZoneUnits of the other place, while resolvers may be sent there."""
+        """The ZoneUnits of a moving zone's standby place, but only while resolvers may query that place."""
         move = self.zone.status.move if self.zone is not None else None
         if self.move.standby is None or move is None or not move.uses_both_places:
             return ()
@@ -277,7 +307,10 @@ class ZoneInputs:
 
     @property
     def change_guard(self) -> ChangeGuard | None:
-        """The guard of the ZoneClass, unless the Zone or its namespace is being deleted."""
+        """The change guard settings of the ZoneClass, or None if no guard applies.
+
+        The guard does not apply while the Zone or the Zone's namespace is being deleted.
+        """
         if self.zone is None or self.zone_class is None:
             return None
         if self.zone.deleting or self.key.namespace in self.namespaces.terminating:
@@ -286,9 +319,10 @@ class ZoneInputs:
 
     @property
     def has_deletion_protection(self) -> bool:
-        """Whether the zone is protected.
+        """Whether the zone's ZoneClass sets `deletionProtection`.
 
-        Deleting a namespace can remove the ZoneClass before the Zone, so the ZoneUnit has a copy of the setting.
+        Deleting a namespace can remove the ZoneClass before the Zone. If the ZoneClass is missing, the copy of the
+        setting in the ZoneUnits decides.
         """
         if self.zone_class is not None:
             return bool(self.zone_class.spec.deletion_protection)
@@ -296,7 +330,7 @@ class ZoneInputs:
 
     @property
     def has_atomic_replacement(self) -> bool:
-        """Whether the provider swaps a terminating item for its replacement in one step."""
+        """Whether the provider can delete old records and publish their replacement, such as a CNAME, in one step."""
         storage = self.versions.storage
         return isinstance(storage, Contract) and bool(storage.version.zone_unit.atomic_replacement)
 
@@ -314,7 +348,7 @@ class ZoneInputs:
 
     @property
     def has_unsupported_parts(self) -> bool:
-        """Whether the zone was split under an earlier declaration, although the provider needs one ZoneUnit."""
+        """Whether the zone is stored in several parts, although the Provider no longer declares support for parts."""
         return not self.supports_parts and any(unit.spec.part for unit in self.units)
 
 
@@ -322,7 +356,8 @@ class ZoneInputs:
 class CoreInformers:
     """The informers that the core controller reads. The manager creates and runs them.
 
-    `zone_units` has the active place of each Zone. Only providers and moves need `all_units`.
+    `zone_units` has only the ZoneUnits of each Zone's active place. `all_units` also has the standby ZoneUnits of
+    moving zones, which only the provider controllers and the code for moves need.
     """
 
     providers: Informer[Provider]
@@ -361,7 +396,7 @@ class CoreInformers:
 
     @property
     def directory(self) -> ZoneDirectory:
-        """A live view of the caches for the authority rule."""
+        """The lookups for deciding whether a Zone may use its domain. They read the current caches on each call."""
         return ZoneDirectory(
             zones_at=partial(self.zones.by_index, DOMAIN_INDEX),
             units_at=partial(self.zone_units.by_index, DOMAIN_INDEX),
@@ -390,7 +425,10 @@ def zone_key_of(claim: RecordSet) -> ObjectKey:
 
 
 def child_keys_of(claim: RecordSet) -> tuple[ObjectKey, ...]:
-    """Return the child Zone of a generated NS, glue or DS RecordSet."""
+    """Return the key of the child Zone that an NS, glue or DS RecordSet was generated for.
+
+    Other RecordSets have none.
+    """
     derivation = derivation_of(claim) if claim.meta.labels else None
     if derivation is not DELEGATION and derivation is not CHILD_DS:
         return ()
@@ -399,7 +437,10 @@ def child_keys_of(claim: RecordSet) -> tuple[ObjectKey, ...]:
 
 
 def settings_keys_of(claim: RecordSet) -> list[SettingsKey]:
-    """Return a RecordSet's keys in SETTINGS_INDEX."""
+    """Return the index keys that find a source's RecordSet by the Zone settings that selected or froze the RecordSet.
+
+    Terminating and hand-written RecordSets are not indexed.
+    """
     if claim.deleting or not is_for_source(claim):
         return []
     annotations = claim.meta.annotations
@@ -424,7 +465,7 @@ def class_key_at(zone: Zone, place: Place) -> ObjectKey:
 
 
 def contracts_of(inputs: ZoneInputs) -> tuple[Contract, Contract]:
-    """Return the (served, storage) contracts of an accepted Zone."""
+    """Return the compiled Provider version that an accepted Zone names, and the compiled storage version."""
     served, storage = inputs.versions.served, inputs.versions.storage
     assert isinstance(served, Contract), "validate_references must pass first"
     assert isinstance(storage, Contract), "validate_references must pass first"
@@ -432,7 +473,10 @@ def contracts_of(inputs: ZoneInputs) -> tuple[Contract, Contract]:
 
 
 def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey, claimants: Iterable[str]) -> ZoneInputs:
-    """Read one zone's inputs, except its RecordSets, from the informer caches. `claimants` are their namespaces."""
+    """Read the inputs of the Zone `key` from the informer caches, but leave `record_sets` empty for the caller to fill.
+
+    `claimants` are the namespaces of the zone's RecordSets. The labels of these namespaces are read for the grants.
+    """
     zone = informers.zones.get(key)
     units = sorted(informers.zone_units.by_index(ZONE_INDEX, key), key=attrgetter("spec.part"))
     provider = informers.providers.get(ObjectKey("", zone.spec.provider.name)) if zone else None
@@ -461,28 +505,35 @@ def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey, c
 
 @dataclass(frozen=True, slots=True)
 class PlaceReader:
-    """A reader of a zone's inputs at other places than the active one."""
+    """A builder of the ZoneInputs for a moving zone's other place, with the ZoneClass and Provider of that place."""
 
     zone_class: Callable[[ObjectKey], ZoneClass | None]
     provider: Callable[[ObjectKey], Provider | None]
     contracts: ContractCache
 
     def with_standby(self, inputs: ZoneInputs, all_units: Sequence[ZoneUnit]) -> ZoneInputs:
-        """Set `move`, given the Zone's ZoneUnits at all places."""
+        """Return `inputs` with the number of the active place in `move`, and the inputs of any standby place.
+
+        `all_units` are the Zone's ZoneUnits at all places.
+        """
         unused = max(map(place_of, all_units), default=-1) + 1
         active = place_of(inputs.units[0]) if inputs.units else unused
         if active:
             inputs = replace(inputs, move=MoveInputs(active))
         if inputs.zone is None or len(all_units) == len(inputs.units):
             return inputs
-        # Only a restore can leave more than two places. They are retired one after the other.
+        # A zone normally has at most two places, but a restore can leave more. Treat the inactive place with the lowest
+        # number as the standby place, so that the extra places are removed one after the other.
         number = min(each for each in map(place_of, all_units) if each != active)
         units = sorted((unit for unit in all_units if place_of(unit) == number), key=attrgetter("spec.part"))
         standby = self.at(inputs, _find_place(inputs.zone, units[0]), units)
         return replace(inputs, move=MoveInputs(active, standby))
 
     def at(self, inputs: ZoneInputs, place: Place, units: Sequence[ZoneUnit] = ()) -> ZoneInputs:
-        """Return the inputs that the Zone would have at a place, whose ZoneUnits are `units`."""
+        """Return `inputs` as if the Zone used the ZoneClass and Provider of `place`.
+
+        `units` are the ZoneUnits there.
+        """
         assert inputs.zone is not None, "only a Zone has places"
         zone = replace(inputs.zone, spec=inputs.zone.spec.at(place))
         provider = self.provider(ObjectKey("", place.provider.name))
@@ -503,13 +554,16 @@ def place_of(unit: ZoneUnit) -> int:
 
 
 def is_at(unit: ZoneUnit, zone: Zone, place: Place) -> bool:
-    """Return whether a ZoneUnit has the class and provider of one of a Zone's places."""
+    """Return whether a ZoneUnit was written for the ZoneClass and provider that `place` names."""
     has_class = unit.spec.zone.zone_class_ref.key == class_key_at(zone, place)
     return has_class and unit.spec.provider.name == place.provider.name
 
 
 def _find_place(zone: Zone, unit: ZoneUnit) -> Place:
-    """Return the place of a ZoneUnit as the Zone declares it, or as it was before its entry was removed."""
+    """Return the entry of the Zone's `spec.places` that a ZoneUnit was written for.
+
+    If that entry has been removed from the Zone, rebuild the entry from the fields that the ZoneUnit has copied.
+    """
     for place in reversed(zone.spec.places):
         if is_at(unit, zone, place):
             return place
@@ -519,7 +573,10 @@ def _find_place(zone: Zone, unit: ZoneUnit) -> Place:
 
 
 def find_included(informers: CoreInformers, included_zone: Zone | None, names: Set[str]) -> list[UnitRecordSet]:
-    """Return the live items at `names` that a Zone copies from the one that it includes."""
+    """Return the items at `names` in an included Zone, which the including Zone is expected to copy.
+
+    Terminating items and derived records are left out, and so is everything in a terminating Zone.
+    """
     if included_zone is None or included_zone.deleting:
         return []
     originals = []
@@ -550,7 +607,10 @@ def resolve_versions(
 def resolve_withdrawal_versions(
     contracts: ContractCache, provider: Provider | None, withdrawals: Iterable[RecordWithdrawal]
 ) -> dict[str, Resolution]:
-    """Resolve the versions that withdrawals reference. The acceptance rules check the Provider name separately."""
+    """Resolve the versions of the zone's Provider that RecordWithdrawals name, and return them by version name.
+
+    A withdrawal that names a different Provider is skipped. The acceptance rules check the Provider's name separately.
+    """
     result: dict[str, Resolution] = {}
     for claim in withdrawals:
         ref = claim.spec.provider
@@ -561,7 +621,10 @@ def resolve_withdrawal_versions(
 
 
 def place_revision(place: ZoneInputs | None) -> tuple[object, ...]:
-    """Return what decides whether the other place of a moving zone can publish a record."""
+    """Return a cache key for the results that say whether a moving zone's other place can publish a record.
+
+    The key changes when the place gets a different number, ZoneClass spec or Provider version, or is being deleted.
+    """
     if place is None:
         return ()
     zone_class = place.zone_class.spec if place.zone_class is not None else None

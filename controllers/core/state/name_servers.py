@@ -1,7 +1,8 @@
-"""The names of a zone's own name servers, which belong to the Zone's namespace.
+"""Find the name servers whose names are inside their own zone, so that tenants cannot publish records for them.
 
-The provider generates the servers' addresses, so no RecordSet holds a name such as `ns1`. A tenant that could publish
-`ns1 A` would redirect the whole zone.
+Suppose that example.com is served by ns1.example.com. The provider generates the addresses of `ns1`, so no RecordSet
+exists for that name, and the name looks unused. If `shop` could publish `ns1 A`, then `shop` could redirect the whole
+zone. So these names are reserved for the Zone's namespace.
 """
 
 from __future__ import annotations
@@ -15,15 +16,19 @@ from zonemodel.records import RecordType
 
 
 def name_server_names(zone: Zone, zone_class: ZoneClass | None) -> tuple[str, ...]:
-    """Return the sorted relative names of the name servers that are inside a zone."""
-    # The status works for every provider, but is empty while the first RecordSets are admitted.
+    """Return the sorted relative names of the name servers inside a zone, such as `ns1` for ns1.example.com."""
+    # Every provider reports the name servers in the Zone's status. But the status of a new Zone is still empty when the
+    # first RecordSets are admitted, so also read the name servers from the ZoneClass.
     servers = {*zone.status.name_servers, *_declared_servers(zone_class)}
     names = (relative_to(Fqdn(server), Fqdn(zone.spec.domain_name)) for server in servers)
     return tuple(sorted(name for name in names if name is not None))
 
 
 def _declared_servers(zone_class: ZoneClass | None) -> Iterator[str]:
-    """Yield `spec.parameters.nameServers[].name`. The Provider defines the parameters, so they can have any shape."""
+    """Yield the names in `spec.parameters.nameServers` of a ZoneClass.
+
+    Each Provider defines its own parameters, so the field can be missing or have a different shape. It is then skipped.
+    """
     parameters = zone_class.spec.parameters if zone_class is not None else None
     servers = (parameters or {}).get("nameServers")
     for server in servers if isinstance(servers, list) else ():
@@ -32,12 +37,18 @@ def _declared_servers(zone_class: ZoneClass | None) -> Iterator[str]:
 
 
 def find_name_server(servers: Collection[str], name: str, record_type: str, hostnames: Collection[str]) -> str | None:
-    """Return the one of `servers` that a record set would change or hide, if any. It claims the `hostnames`."""
+    """Return the name server that a record set with this name and type would change or hide, or None.
+
+    `servers` are relative names, such as `ns1.infra`. That server is affected by any record set at `ns1.infra`, and by
+    an NS or DNAME record at `infra`. The server is also affected if it is among `hostnames`, which are the hostnames
+    whose traffic or certificates the record set controls.
+    """
     redirects_subtree = record_type in (RecordType.NS, RecordType.DNAME)
     for server in servers:
         if server in hostnames:
             return server
-        if name == server and server != APEX:  # The apex has many other uses, such as mail.
+        # If the name server is named like the zone itself, other records at the apex, such as MX, stay allowed.
+        if name == server and server != APEX:
             return server
         if redirects_subtree and name in (*ancestors(server), APEX):
             return server

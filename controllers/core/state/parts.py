@@ -1,8 +1,11 @@
-"""Sharding of a zone into ZoneUnit parts, and the combined view of those parts.
+"""Distribute a zone's items over several ZoneUnits, called parts, and read the stored parts as one zone.
 
-An item stays in its part unless an edit makes the part too large to store. It then moves to a part with a higher number.
-Parts are written from the highest to the lowest, and the highest copy of an item counts, so an interrupted move
-never loses it.
+Suppose that part 0 of example.com has 24 items, including `www A`. The part is full, so a new `api A` starts part 1. A
+new `www AAAA` still goes to part 0, because items with the same name are kept together.
+
+An item stays in its part unless an edit makes the part too large to store. The edited item then moves to a part with a
+higher number. Parts are written from the highest to the lowest, and if two parts have the item, the higher part counts.
+So the item is not lost if the manager stops between the two writes.
 """
 
 from __future__ import annotations
@@ -32,12 +35,12 @@ from zonemodel.records import RecordBodies, RecordType
 
 T = TypeVar("T")
 ClaimResult = ConditionResult | UnitRecordSet
-"""The rejection of a RecordSet, or its ZoneUnit item."""
+"""The result of evaluating a RecordSet: the condition that says why it is not accepted, or else its ZoneUnit item."""
 
 
 @dataclass(frozen=True, slots=True)
 class MergedZoneUnit:
-    """A combined view of all parts."""
+    """The items and provider results of all parts of one zone, by the key of their RecordSet."""
 
     items: Mapping[ObjectKey, UnitRecordSet]
     part_of: Mapping[ObjectKey, int]
@@ -45,20 +48,23 @@ class MergedZoneUnit:
     delegations: Mapping[ObjectKey, UnitRecordSet] = field(default_factory=dict)
     units: Sequence[ZoneUnit] = ()
     listed: int = 0
-    """The number of items and results in `units`, including duplicates."""
+    """The number of items and results in `units`. An entry that is in two parts is counted twice."""
     keys_at: Mapping[str, tuple[ObjectKey, ...]] = field(default_factory=dict)
-    """The keys of `items` by DNS name."""
+    """The keys of the items at each DNS name."""
 
     @classmethod
     def empty(cls) -> MergedZoneUnit:
-        """Return the view of a zone without ZoneUnits."""
         return cls({}, {}, {})
 
     def updated(self, units: Sequence[ZoneUnit]) -> tuple[MergedZoneUnit, set[ObjectKey]]:
-        """Return the view of `units` and the keys whose item or result may differ. Only changed parts are read."""
+        """Return the merged view of the newer ZoneUnits `units`, and the keys whose item or result may have changed.
+
+        Normally only the parts that have changed are read, so one edit in a large zone stays cheap.
+        """
         if units is self.units:
             return self, set()
-        # Informers never mutate an object, so a part has changed only if it is another object.
+        # An informer replaces an object instead of modifying it. So a part is unchanged if it is the same Python
+        # object.
         unchanged = set(map(id, units)).intersection(map(id, self.units))
         removed = [unit for unit in self.units if id(unit) not in unchanged]
         added = [unit for unit in units if id(unit) not in unchanged]
@@ -66,14 +72,18 @@ class MergedZoneUnit:
             return self, set()
         merged = self._exchange_parts(removed, added, units)
         if self.has_duplicates or merged.has_duplicates:
-            # A changed part may share keys with an unchanged one, so all must be read. The highest part wins.
+            # Some RecordSet is in two parts, and one of these parts may be unchanged. Rebuild the view from all parts,
+            # so that the entry in the highest part wins.
             return MergedZoneUnit.empty()._exchange_parts((), units, units), _mentioned_keys((*self.units, *units))
         return merged, {key for key in _mentioned_keys((*removed, *added)) if self._differs_at(key, merged)}
 
     def _exchange_parts(
         self, removed: Sequence[ZoneUnit], added: Sequence[ZoneUnit], units: Sequence[ZoneUnit]
     ) -> MergedZoneUnit:
-        """Return the view of `units`: this one without the content of `removed`, and with that of `added`."""
+        """Return a copy of this view in which the entries of the `added` parts replace those of the `removed` parts.
+
+        `units` are all parts of the zone after that exchange.
+        """
         old_items, new_items = _items_of(removed), _items_of(added)
         old_results, new_results = _results_of(removed), _results_of(added)
         return MergedZoneUnit(
@@ -91,7 +101,10 @@ class MergedZoneUnit:
 
     @property
     def has_duplicates(self) -> bool:
-        """Whether several parts mention one RecordSet, which happens during a move and after a restore."""
+        """Whether two parts have an item, or a result, for the same RecordSet.
+
+        That happens while an item moves from one part to another, and after a restore.
+        """
         return self.listed != len(self.items) + len(self.results)
 
     def with_items(self, changed: Mapping[ObjectKey, UnitRecordSet]) -> MergedZoneUnit:
@@ -99,15 +112,22 @@ class MergedZoneUnit:
         return replace(self, items={**self.items, **changed})
 
     def find_started_replacements(self, specs: Iterable[ZoneUnitSpec]) -> list[Replacement]:
-        """Return the replacements that writing `specs` would start, with only the added items as `new`."""
+        """Return the replacements that writing `specs` would start.
+
+        In a replacement, a new item such as `www CNAME` takes the place of a terminating item such as `www A`. The
+        `new` list of each returned replacement has only the items that are not stored yet.
+        """
         items = (item for spec in specs for item in spec.record_sets)
-        # Some Providers make NS exclusive, like CNAME.
+        # Some Providers let no other type share a name with NS, as with CNAME. So NS can replace other types too.
         found = find_replacements(items, lambda *types: involves_cname(*types) or RecordType.NS in types)
         added = (replace(each, new=tuple(key for key in each.new if key not in self.items)) for each in found)
         return [each for each in added if each.new]
 
     def revert(self, spec: ZoneUnitSpec, keys: Collection[ObjectKey]) -> ZoneUnitSpec:
-        """Return `spec` without the changes to the given items. An item that was leaving the part stays."""
+        """Return the spec of one part with the items `keys` put back as they are stored.
+
+        A new item is left out. An item that `spec` would remove, or move to a different part, stays in this part.
+        """
         if not keys:
             return spec
         items = [item for item in spec.record_sets if item.key not in keys]
@@ -115,16 +135,19 @@ class MergedZoneUnit:
         return spec.model_copy(update={"record_sets": tuple(sorted(items, key=lambda item: item.key))})
 
     def moved_keys(self, specs: Iterable[ZoneUnitSpec]) -> set[ObjectKey]:
-        """Return the items that writing `specs` would move to another part."""
+        """Return the keys of the stored items that would move to a different part if `specs` were written."""
         placed = ((item.key, spec.part) for spec in specs for item in spec.record_sets)
         return {key for key, part in placed if self.part_of.get(key, part) != part}
 
     def size_bytes(self, item: UnitRecordSet) -> int:
-        """Return the size of an item with its stored result."""
+        """Return the estimated size in etcd of an item together with the provider's result for the item."""
         return estimate_size_bytes(item, self.results.get(item.key))
 
     def is_deleted(self, key: ObjectKey) -> bool:
-        """Return whether the provider has confirmed the item's deletion. A missing result confirms nothing."""
+        """Return whether the provider has reported that the item's records are deleted.
+
+        Without a result, return False.
+        """
         result = self.results.get(key)
         return result is not None and result.confirms_deletion(self.items[key])
 
@@ -132,7 +155,7 @@ class MergedZoneUnit:
 def _exchange(
     current: Mapping[ObjectKey, T], old: Mapping[ObjectKey, T], new: Mapping[ObjectKey, T]
 ) -> Mapping[ObjectKey, T]:
-    """Return `current` without the entries of `old`, and with those of `new`."""
+    """Return `current` with the entries of `old` removed and the entries of `new` added. `current` is not modified."""
     if len(old) == len(new) and all(old.get(key) is value for key, value in new.items()):
         return current
     exchanged = OverlayDict(current)
@@ -147,7 +170,7 @@ def _exchange_names(
     old: Mapping[ObjectKey, UnitRecordSet],
     new: Mapping[ObjectKey, UnitRecordSet],
 ) -> Mapping[str, tuple[ObjectKey, ...]]:
-    """Return `keys_at` without the items of `old`, and with those of `new`."""
+    """Return the index from DNS names to item keys, with the `old` items removed and the `new` items added."""
     before = {(item.name, key) for key, item in old.items()}
     after = {(item.name, key) for key, item in new.items()}
     if before == after:
@@ -195,7 +218,7 @@ NO_PAYLOADS: Final[Mapping[str, Any]] = {}
 
 def build_item(claim: RecordSet, payloads: Mapping[str, Any] = NO_PAYLOADS, tenant: str | None = None) -> UnitRecordSet:
     """Build the ZoneUnit item of an accepted RecordSet. `payloads` must be in the storage version."""
-    # Every field that the spec shares with an item is copied; the model ignores the rest.
+    # Pass every field of the RecordSet's spec. The item's model ignores the fields that an item does not have.
     return UnitRecordSet.model_validate(
         {
             **{name: value for name, value in vars(claim.spec).items() if value is not None},
@@ -210,7 +233,10 @@ def build_item(claim: RecordSet, payloads: Mapping[str, Any] = NO_PAYLOADS, tena
 
 
 def with_minimum_ttl(item: UnitRecordSet, minimum_s: int) -> UnitRecordSet:
-    """Raise an item's TTL to the minimum of its ZoneClass. One without a TTL leaves the choice to the provider."""
+    """Raise an item's TTL to the minimum of the ZoneClass, and keep the RecordSet's original TTL in `declared`.
+
+    An item without a TTL is returned unchanged, because the provider chooses the TTL for such an item.
+    """
     if item.ttl is None or item.ttl >= minimum_s:
         return item
     declared = Declared(ttl=item.ttl, disabled=item.disabled or None)
@@ -220,12 +246,13 @@ def with_minimum_ttl(item: UnitRecordSet, minimum_s: int) -> UnitRecordSet:
 def item_matches_claim(claim: RecordSet, item: UnitRecordSet) -> bool:
     """Return whether an item has the RecordSet's generation and content.
 
-    The generation alone is not enough, because a recreated RecordSet can reuse it. Options and adoption are not
-    compared, because the item may store them in another version.
+    The generation alone is not enough, because a RecordSet that was deleted and recreated can have the same generation
+    again. Options and adoption are not compared, because the item may store them in a different Provider version.
     """
     if item.observed_generation != claim.meta.generation:
         return False
-    # A RecordSet without a TTL gets one when it is translated for another provider.
+    # After a zone move, a RecordSet can be translated for a different provider. If the RecordSet has no TTL, the
+    # translated item gets the default TTL, and still matches.
     is_default = claim.spec.ttl is None and (item.declared_ttl or item.ttl) == DEFAULT_TTL_S
     if (item.declared_ttl or item.ttl) != claim.spec.ttl and not is_default:
         return False
@@ -233,17 +260,28 @@ def item_matches_claim(claim: RecordSet, item: UnitRecordSet) -> bool:
 
 
 MAX_UNIT_BYTES: Final = 1024 * 1024
-"""The size that the API server is sure to accept. etcd stores 1.5 MiB, and the provider must still be able to write its status."""
+"""The largest size to which a part may grow.
+
+etcd stores objects of up to 1.5 MiB. The difference is reserved, so that the provider can still write the part's
+status.
+"""
 MAX_PART_BYTES: Final = 64 * 1024
-"""The size up to which a part takes new names."""
+"""An item with a new DNS name is added to an existing part only if the part then has at most this size."""
 MAX_PART_ITEMS: Final = 24
-"""The API server and every watcher process a whole part for each edit. A part that is already larger stays valid."""
+"""A part with this many items gets no items with new DNS names. A stored part that is already larger stays valid.
+
+Parts are kept small because the API server and every watcher process the whole part for each edit.
+"""
 MAX_MAIN_ITEMS_WITH_SOURCES: Final = 4
-"""Sources fill a zone one hostname at a time. Items stay in their part, so part 0 must close before the zone is large."""
+"""When sources add records, part 0 gets new DNS names only while the zone has at most this many items.
+
+Part 0 should be small in a large zone, because the provider rewrites it for every change. Sources add one hostname at a
+time, and items stay in their part. So part 0 must stop growing before it is known whether the zone will be large.
+"""
 OVERHEAD_BYTES: Final = 1200
-"""The room for what others add to an item: a typical result, and managedFields."""
+"""The bytes to reserve for each item beyond its spec: a typical result from the provider, and managedFields."""
 WITHDRAWAL_BYTES: Final = 3 * 1024
-"""The room in part 0 for one withdrawal, with its result and managedFields."""
+"""The bytes to reserve in part 0 for each withdrawal, including the provider's result and managedFields."""
 
 _ESCAPED_BY_GO: Final = tuple(character.encode() for character in "<>&\u2028\u2029")
 
@@ -255,9 +293,13 @@ def estimate_size_bytes(item: UnitRecordSet, result: UnitRecordSetStatus | None 
 
 
 def _stored_bytes(value: object) -> int:
-    """Return the size of a value as kube-apiserver encodes it. Go writes five characters as six-byte escapes."""
+    """Return the size of a value in the JSON encoding of kube-apiserver.
+
+    Go's encoder writes `<`, `>`, `&`, U+2028 and U+2029 as six-byte escapes, so these characters count as six bytes.
+    """
     encoded = encode_canonical(value)
-    # Searching for one byte is much faster than counting, and these characters are rare.
+    # These characters are rare, and searching for one byte is much faster than counting. So count a character only if
+    # its first byte occurs at all.
     escaped = (character for character in _ESCAPED_BY_GO if character[0] in encoded)
     return len(encoded) + sum(encoded.count(character) * (6 - len(character)) for character in escaped)
 
@@ -270,13 +312,18 @@ def assign_parts(
     *,
     from_sources: bool = False,
 ) -> dict[int, Sequence[UnitRecordSet]]:
-    """Group items by part number. Existing items stay in their part if they fit, and new ones are placed first-fit.
+    """Decide which part stores each item, and return the items by part number.
 
-    `items` omits the content of the `unchanged` parts. `reserved_bytes` is the room that part 0 needs for other
-    content. Empty parts are omitted from the result, except part 0. An unchanged part that gets no new item
-    keeps its tuple. `from_sources` says that new items were generated for sources, such as Ingresses.
+    A stored item stays in its part if it still fits. A new item joins the items with the same DNS name, or else goes to
+    the first part with enough space. Part 0 gets new DNS names only in a small zone, because part 0 also has the state
+    of the zone, which a provider rewrites for every change.
 
-    Part 0 has the state of the zone, which a provider rewrites for every change. It takes new names only in a small zone.
+    Empty parts are left out of the result, except part 0. An unchanged part that gets no new item keeps the same tuple.
+
+    Args:
+        items: The zone's items, except the items in the `unchanged` parts.
+        reserved_bytes: The space that part 0 needs for content other than items.
+        from_sources: Whether some of the new items were generated for sources, such as Ingresses.
     """
     layout = _Layout(stored, reserved_bytes)
     additions = []
@@ -300,7 +347,10 @@ def assign_parts(
 
 @dataclass(slots=True)
 class _Layout:
-    """The items of each part while they are being placed. A part is measured only when something may be added to it."""
+    """The items of each part while `assign_parts` is running.
+
+    Computing sizes means encoding items, so a part is measured only when an item in it is edited or may be added to it.
+    """
 
     stored: MergedZoneUnit
     reserved_bytes: int
@@ -316,9 +366,10 @@ class _Layout:
             self._used_bytes[part] += self._size_bytes(item)
 
     def split(self, part: int) -> None:
-        """Move edited items out of a part, largest first, until it fits.
+        """If a part has outgrown MAX_UNIT_BYTES, move its edited items to higher parts, largest first, until it fits.
 
-        Other items stay, so an item that no part can hold fails alone, and its previous version is not affected.
+        Items that were not edited stay. If an edited item is too large for any part, only the write of that item fails,
+        and the item's previous version is not affected.
         """
         edited = [item for item in self.parts[part] if self._is_edited(item)]
         for item in sorted(edited, key=self._size_bytes, reverse=True):
@@ -329,7 +380,10 @@ class _Layout:
             self.add(self._first_fit(item, lowest=part + 1), item)
 
     def place(self, additions: Sequence[UnitRecordSet], lowest: int) -> None:
-        """Add each new item to the highest part that has its name, or else to the first part from `lowest` up with room."""
+        """Add each new item to the highest part that already has items with the same DNS name.
+
+        An item with a new DNS name goes to the first part with enough space whose number is at least `lowest`.
+        """
         if not additions:
             return
         part_of_name = self._find_highest_parts({item.name for item in additions})
@@ -338,13 +392,17 @@ class _Layout:
             if part is None:
                 part = self._first_fit(item, lowest)
             elif not self._has_room(part, item, MAX_UNIT_BYTES):
-                # A higher part is written first, so a rejected replacement can still stop the deletion that it needs.
+                # The new item may replace a terminating item in the full part. Use a higher part, which is written
+                # first. If the API server rejects that write, the old item's deletion can then still be held back.
                 part = self._first_fit(item, lowest=part + 1)
             self.add(part, item)
             part_of_name[item.name] = part
 
     def _find_highest_parts(self, names: Iterable[str]) -> dict[str, int]:
-        """Map these names, and those in the changed parts, to the highest part that has them."""
+        """Return the number of the highest part that has an item at each DNS name.
+
+        The result covers `names`, and also every name in a changed part.
+        """
         found = [(part, item.name) for part in self.changed for item in self.parts[part]]
         for name in names:
             for key in self.stored.keys_at.get(name, ()):
@@ -357,12 +415,16 @@ class _Layout:
         return item is not self.stored.items[item.key] and item.allowed and not item.deletion_requested
 
     def _first_fit(self, item: UnitRecordSet, lowest: int) -> int:
-        """Return the first existing part from `lowest` up that has room for an item, or else the first unused number."""
+        """Return the first part with space for an item, among the parts numbered `lowest` or higher.
+
+        If no existing part has space, return the first unused number.
+        """
         for part in sorted(self.parts):
             is_candidate = part >= lowest and len(self.parts[part]) < MAX_PART_ITEMS
             if is_candidate and self._has_room(part, item, MAX_PART_BYTES):
                 return part
-        # A deletion cannot be undone, and a provider does not release a part that has items.
+        # Do not reuse the number of a terminating ZoneUnit. Kubernetes cannot cancel the deletion, and the provider
+        # would not remove its finalizer while the ZoneUnit has items.
         terminating = {unit.spec.part for unit in self.stored.units if unit.deleting}
         return next(part for part in count(lowest) if part not in self.parts and part not in terminating)
 

@@ -1,12 +1,16 @@
-"""How the core controller and the move controller share a Zone. This module does no I/O. See ADR 0023.
+"""Coordinate the core controller and the move controller while a Zone moves. This module does no I/O. See ADR 0023.
 
-The core controller writes the active ZoneUnits, and the move controller writes the standby ZoneUnits. To switch,
-the controllers take turns in the Zone's status:
+Suppose that example.com moves from the hosted provider to Cloudflare. The core controller writes the active ZoneUnits,
+for the hosted provider. The move controller writes the standby ZoneUnits, for Cloudflare. The core controller must not
+write while the two places swap roles, so the controllers signal each step in the Zone's status:
 
-    controller   writes                    meaning
-    move         move.phase: Switching     The core controller must stop composing.
-    core         servedBy: the new place   It has stopped, and the informer shows its last write.
-    move         move.phase: any other     The new place has every item and is active. Composing goes on.
+    Controller   Status field that it writes   Meaning of that write
+    move         move.phase: Switching         The core controller must stop composing.
+    core         servedBy: the new place       The core controller has stopped, and the informer shows its last write.
+    move         move.phase: any other         The new place has every item and is active. Composing can continue.
+
+For example, the second row means that the core controller sets `status.servedBy` to Cloudflare. The move controller
+then knows that its last copy of the items will not miss a write of the core controller.
 """
 
 from __future__ import annotations
@@ -32,21 +36,25 @@ from controllers.core.state.parts import MergedZoneUnit
 
 
 def may_compose(zone: Zone, all_units: Sequence[ZoneUnit]) -> bool:
-    """Return whether both controllers agree on which ZoneUnits are active, so that the core controller can write them."""
+    """Return whether the core controller may write a Zone's active ZoneUnits now.
+
+    During a move, the core controller must wait until it agrees with the move controller on which place is active.
+    """
     if not is_switch_acknowledged(zone):
         return False
     if is_at_rest(zone, all_units):
         return True
     move = zone.status.move
-    # The move controller sees each generation first. Otherwise, a deleted Zone could be released while the request
-    # that creates its standby place is still on its way, and nothing would ever delete that place.
+    # Wait until the move controller has seen this generation of the Zone. Otherwise, the core controller could remove
+    # the finalizer of a deleted Zone while the request that creates the standby ZoneUnits is still in flight. Nothing
+    # would ever delete those ZoneUnits.
     if move is None or move.observed_generation != zone.meta.generation:
         return False
     return move.phase is not MovePhase.SWITCHING and move.switched == locate(zone, select_active(all_units))
 
 
 def has_places(zone: Zone, all_units: Sequence[ZoneUnit]) -> bool:
-    """Return whether a Zone needs `status.move`."""
+    """Return whether a Zone needs `status.move`: it declares a move, or has a ZoneUnit at a place other than 0."""
     return bool(zone.spec.moves) or any(map(place_of, all_units))
 
 
@@ -65,14 +73,20 @@ def is_at_rest(zone: Zone, all_units: Sequence[ZoneUnit]) -> bool:
 
 
 def locate(zone: Zone, active: Sequence[ZoneUnit]) -> int:
-    """Return the index in `spec.places` at which the active ZoneUnits are. A lost or restored status can name another."""
+    """Return the index of the entry in `spec.places` that the `active` ZoneUnits were written for.
+
+    The Zone's status normally has the same index. But after the status was lost or restored from a backup, the status
+    can be wrong, and the ZoneUnits decide.
+    """
     switched, places = count_switched(zone.spec, zone.status), zone.spec.places
     if not active:
-        # Nothing is published, so there is nothing to hand over.
+        # Without ZoneUnits, there are no records to move. So a live Zone starts at the place of its last finished move.
         return switched if zone.deleting else zone.spec.finished_moves
     main = min(active, key=attrgetter("spec.part"))
     if main.spec.zone.domain_name != zone.spec.domain_name:
-        return switched  # The ZoneUnits are from an earlier Zone with this name, which the composition reports.
+        # The ZoneUnits have a different domain, so they are left over from a deleted Zone with the same object name.
+        # The composition reports that problem.
+        return switched
     for index in (switched, *reversed(range(zone.spec.finished_moves + 1))):
         if is_at(main, zone, places[index]):
             return index
@@ -84,7 +98,7 @@ def served_by(zone: Zone) -> ServedBy:
 
 
 def is_switch_acknowledged(zone: Zone) -> bool:
-    """Return whether the core controller has seen which place `status.move` names."""
+    """Return whether the core controller has updated `status.servedBy` to the place that `status.move` calls active."""
     if zone.status.move is None:
         return True
     seen = zone.status.served_by.switched if zone.status.served_by is not None else 0
@@ -92,7 +106,10 @@ def is_switch_acknowledged(zone: Zone) -> bool:
 
 
 def acknowledge_switch(zone: Zone, all_units: Sequence[ZoneUnit]) -> ZoneStatus:
-    """Return the Zone's status, with the core controller's fields describing the place that `status.move` names."""
+    """Return the Zone's status with which the core controller acknowledges that a move has switched places.
+
+    `servedBy`, the name servers, the provider data and the ownership status then describe the new place.
+    """
     move = zone.status.move
     if move is None or is_switch_acknowledged(zone):
         return zone.status
@@ -106,7 +123,7 @@ def acknowledge_switch(zone: Zone, all_units: Sequence[ZoneUnit]) -> ZoneStatus:
     return zone.status.model_copy(update=update)
 
 
-# The results of a place
+# Reading the results that the provider of one place has reported
 
 
 def name_servers_of(units: Sequence[ZoneUnit]) -> tuple[str, ...]:
@@ -115,12 +132,12 @@ def name_servers_of(units: Sequence[ZoneUnit]) -> tuple[str, ...]:
 
 
 def find_failure(result: UnitRecordSetStatus | None) -> Condition | None:
-    """Return the condition that says why a provider cannot publish an item, as opposed to not having finished."""
+    """Return the condition that says why a provider cannot publish an item. Work in progress is not a failure."""
     return _first_failure(result.conditions, result.cause) if result is not None else None
 
 
 def find_zone_failure(conditions: Sequence[Condition]) -> Condition | None:
-    """Like `find_failure`, for the conditions of a zone."""
+    """Return the condition that says why a provider cannot publish a zone. Work in progress is not a failure."""
     return _first_failure(conditions, None)
 
 
@@ -132,7 +149,10 @@ def _first_failure(conditions: Sequence[Condition], cause: Cause | None) -> Cond
 
 
 def result_at(place: MergedZoneUnit, item: UnitRecordSet) -> UnitRecordSetStatus | None:
-    """Return the result that a place reports for this generation of a live item."""
+    """Return the result that the provider at one place of a moving zone reports for the item's current generation.
+
+    Return None if the place has no such result yet, or is deleting its copy of the item.
+    """
     stored, result = place.items.get(item.key), place.results.get(item.key)
     if stored is None or stored.deletion_requested or result is None or not result.describes(item):
         return None
@@ -140,7 +160,11 @@ def result_at(place: MergedZoneUnit, item: UnitRecordSet) -> UnitRecordSetStatus
 
 
 def explain_copy_failure(failure: Condition) -> str:
-    """Correct a provider's advice, because a RecordSet's own adoption applies only to the active place."""
+    """Return the message of a failure at a moving zone's standby place, with advice that works for that place.
+
+    A provider that finds existing records advises the user to set `spec.adoption`. But that field of a RecordSet
+    applies only to the active place, so the advice is changed to the move's `recordAdoption`.
+    """
     if "spec.adoption" not in failure.message:
         return failure.message
     message = failure.message.replace("spec.adoption", "the Zone's spec.moves[].recordAdoption")
@@ -150,7 +174,11 @@ def explain_copy_failure(failure: Condition) -> str:
 def combine_results(
     item: UnitRecordSet | None, result: UnitRecordSetStatus | None, standby: MergedZoneUnit
 ) -> UnitRecordSetStatus | None:
-    """Return the active place's result, which is not Programmed until the `standby` place has the records too."""
+    """Return the result to show for an item of a moving zone, given the `result` at the active place.
+
+    Resolvers may query either place. So Programmed=True becomes False until the `standby` place has published the
+    records too.
+    """
     if not standby.units or item is None or item.deletion_requested or result is None:
         return result
     copied = result_at(standby, item)
@@ -162,7 +190,7 @@ def combine_results(
     message = f"The zone is moving, and ZoneClass {zone_class} has not published the records yet."
     waiting = condition_false(Reason.PROVIDER_CHANGE_PENDING, message)
     if (failure := find_failure(copied)) is not None:
-        # The failure's reason may be one that only the other provider declares.
+        # Pass on only the failure's message. The failure's reason may be declared only by the standby place's Provider.
         waiting = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, f"{message} {explain_copy_failure(failure)}")
     others = (each for each in result.conditions if each.type != ConditionType.PROGRAMMED)
     programmed = build_condition(ConditionType.PROGRAMMED, waiting, item.observed_generation)

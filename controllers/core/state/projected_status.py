@@ -11,7 +11,11 @@ from controllers.api.zone import ZoneStatus
 
 @dataclass(frozen=True, slots=True)
 class ProjectedStatus:
-    """A desired status. It is `provisional` if it is usually short-lived, such as one with an Unknown condition."""
+    """The status that the core controller wants to write to a Zone, RecordSet or RecordWithdrawal.
+
+    `provisional` marks a status that is usually replaced soon, such as a status with an Unknown condition. The core
+    controller delays such a write for a moment, in case the final status arrives first.
+    """
 
     status: ZoneStatus | RecordSetStatus | RecordWithdrawalStatus
     provisional: bool

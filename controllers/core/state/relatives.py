@@ -1,10 +1,12 @@
-"""Who holds a name in the Zones above and below a Zone.
+"""Keep a name with its holder while the name moves between a parent Zone and a child Zone.
 
-Suppose that `shop` holds `api.eu` in example.com, `blog` waits for that name, and the owner creates eu.example.com.
-Both tenants now ask the child for `api`, and `blog` may be first. So the parent keeps the item of `shop` until the
-child has admitted the new RecordSet of `shop`, and the child rejects `blog` because of that item.
+Suppose that `shop` holds `api.eu` in example.com, `blog` has a rejected RecordSet for the same name, and the owner
+creates eu.example.com. Both tenants now get a RecordSet for `api` in the child, and the RecordSet of `blog` may be
+first. So the parent keeps the item of `shop` until the child has admitted the new RecordSet of `shop`. The core
+controller sees that item in the parent, and rejects the RecordSet of `blog` in the child.
 
-The same applies when names return to the parent. Only stored items decide, so a restart does not change the outcome.
+The same applies when names return to the parent. Only the items stored in ZoneUnits decide, so a restart does not
+change the outcome.
 """
 
 from __future__ import annotations
@@ -36,24 +38,33 @@ from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, own
 from zonemodel.records import RecordType
 
 SOMEONE_ELSE: Final = ""
-"""The holder of a name for which the provider has refused an item, or may yet refuse it."""
+"""A placeholder for an unknown holder, who may have records for the name at a parent zone's provider.
+
+The placeholder is used if the parent has an item for the name, but the provider has not published that item.
+"""
 
 Holders = Mapping[str, set[str]]
-"""The tenants of each name that `claimed_names` returns."""
+"""The tenants that hold each name. The keys are results of `claimed_names`, such as `www A` and `www`."""
 
 
 def claimed_names(name: str, record_type: str) -> tuple[str, ...]:
-    """Return what a record set holds: first its own name and type, and then its hostnames."""
+    """Return the keys that a record set reserves for its tenant: first the name and type, and then the hostnames.
+
+    For `www A`, the keys are `www A` and `www`. For `www MX`, the only key is `www MX`, because MX controls no
+    hostname.
+    """
     return f"{name} {record_type}", *hostnames_of(name, record_type)
 
 
 @dataclass(frozen=True)
 class Relatives:
-    """The parents and children of one Zone. Their items are read only when a new item needs a check.
+    """The parent and child zones of one Zone, for checking that a new item does not take a name from its holder there.
+
+    The items of the parents and children are read only when a new item needs such a check.
 
     Attributes:
-        parents: The ZoneUnits of the enclosing Zones that `zone` trusts.
-        children: The relative names of its direct child zones.
+        parents: The ZoneUnits of the enclosing Zones that `zone` trusts. See `zone_tree.trusts`.
+        children: The relative names of the child zones directly below `zone`.
         units_at: Returns the ZoneUnits of a domain.
     """
 
@@ -67,12 +78,17 @@ class Relatives:
     _holders: dict[str, Holders] = field(default_factory=dict)
 
     def check(self, item: UnitRecordSet, local_holders: Callable[[], Holders]) -> ConditionResult:
-        """Return RecordSetConflict if a new item is for a name whose holder has yet to arrive in this zone.
+        """Return RecordSetConflict if a new item's name belongs to another tenant in a parent or child zone.
 
-        `local_holders` returns the holders in this zone, which takes a scan.
+        Suppose that `shop` holds `api.eu` in example.com. In eu.example.com, `api` is then reserved for `shop` until
+        the RecordSet of `shop` is admitted there.
+
+        `local_holders` returns the holders in this zone. That takes a scan of all items, so it is called only if
+        needed.
         """
         holders = self._find_holders(self._find_child(item.name) or APEX)
         names = claimed_names(item.name, item.type)
+        # A tenant that has this exact name and type in the related zone may have it here too. For example,
         # `cert-manager` keeps `_acme-challenge.www`, although `shop` holds the hostname `www`.
         if holders.get(names[0]) == {item.tenant}:
             return ACCEPTED
@@ -84,17 +100,20 @@ class Relatives:
                 obstacles.add(SOMEONE_ELSE)
             if not obstacles:
                 continue
-            # Once the holder is here, the rules within the zone decide.
+            # If the new item's tenant, or every other holder, already has the name in this zone, the related zone no
+            # longer matters. The usual conflict rules within this zone then decide.
             local = local_holders().get(name, set())
             if item.tenant not in local and (absent := obstacles - local):
                 return _conflict(name, max(absent))
         return ACCEPTED
 
     def check_adoption(self, item: UnitRecordSet) -> ConditionResult:
-        """Return RecordSetConflict if a new item adopts records that an undelegated child would not continue.
+        """Return RecordSetConflict if adopting a record in this zone would let a delegation take that name offline.
 
-        Suppose that `web.shop` is unmanaged, so the provider refuses to delegate `shop`. Adopting it ends that refusal.
-        The name would then go offline, or to whichever namespace has asked for `web` in the child.
+        Suppose that example.com has an unmanaged record `web.shop`. The provider controller does not delegate `shop`
+        while the delegation would hide that record. Adopting `web.shop` removes this obstacle. The name would then go
+        offline, or go to whichever namespace has a RecordSet for `web` in the child. So the adopting tenant must add
+        the record to the child zone first.
         """
         cut = self._find_child(item.name)
         if cut is None or item.adoption is None or item.type in (RecordType.NS, RecordType.DS):
@@ -117,7 +136,11 @@ class Relatives:
         return ACCEPTED
 
     def is_needed_in_parent(self, item: UnitRecordSet) -> bool:
-        """Return whether a new item continues a name that its tenant holds in a terminating or undelegated child."""
+        """Return whether this parent zone must publish a new item, although the item's name is inside a child zone.
+
+        That is so if the item's tenant holds the name in the child, and the child is terminating or not delegated.
+        Resolvers then ask the parent for the name, either now or as soon as the child is gone.
+        """
         cut = self._find_child(item.name)
         if cut is None or item.type in (RecordType.NS, RecordType.DS, RecordType.DNAME):
             return False
@@ -128,14 +151,18 @@ class Relatives:
         return any(item.tenant in holders.get(name, ()) for name in claimed_names(item.name, item.type))
 
     def is_answered_for_child(self, name: str) -> bool:
-        """Return whether this zone still answers for a name in a child, which it does not delegate."""
+        """Return whether a name is inside a child zone, but resolvers still get their answers from this parent zone."""
         cut = self._find_child(name)
         if cut is None:
             return False
         return all(map(self._answers_for, self._units_of_child(cut)))
 
     def _answers_for(self, unit: ZoneUnit) -> bool:
-        """Return whether this zone answers for the names of the child that has a ZoneUnit."""
+        """Return whether this parent zone still answers for the names of the child zone that `unit` belongs to.
+
+        That is so while the child is not delegated, unless both zones are on the same name servers. Shared name servers
+        answer from the child even without a delegation.
+        """
         child = self.zone_of(unit.spec.zone.ref.key)
         if child is None or self.servers.are_shared_with(Servers.of_unit(unit.spec)):
             return False
@@ -148,7 +175,10 @@ class Relatives:
         return self.units_at(f"{cut}.{self.zone.spec.domain_name}")
 
     def _find_holders(self, cut: str) -> Holders:
-        """Return the holders in the child at `cut`. For the apex, return the holders in the parents."""
+        """Return the holders of the names in the child zone with the relative name `cut`.
+
+        If `cut` is the apex, return the holders that this zone's names have in the parent zones.
+        """
         if cut not in self._holders:
             holders = defaultdict(set)
             for unit in self.parents if cut == APEX else self._units_of_child(cut):
@@ -158,7 +188,10 @@ class Relatives:
         return self._holders[cut]
 
     def _read_holders(self, unit: ZoneUnit) -> Iterator[tuple[str, str]]:
-        """Yield the names that a ZoneUnit's items claim, relative to this zone, each with its holder."""
+        """Yield (name, holder) for each name that the items of a parent's or child's ZoneUnit reserve.
+
+        The names have the form of `claimed_names`, and are relative to this zone.
+        """
         items = list(self._select_items(unit))
         if not items:
             return
@@ -173,20 +206,23 @@ class Relatives:
                 yield from ((each, holder) for each in claimed_names(name, item.type))
 
     def _holders_of(self, item: UnitRecordSet, result: UnitRecordSetStatus | None, unit: ZoneUnit) -> Iterator[str]:
+        """Yield the holders of the name of an item in a parent or child zone: its tenant, SOMEONE_ELSE, or both."""
         if result is None or not result.is_refused:
             yield item.tenant
-        # While the provider retries a refused item, its result shows no refusal. So only records are proof.
+        # A parent's provider may have someone else's records at the name. The provider reports that as a conflict, but
+        # the report disappears during a retry. So assume such records until the item's own records are published.
         has_records = result is not None and result.has_records
         is_parent = unit.spec.zone.domain_name in ancestors(self.zone.spec.domain_name)
         if has_records or not is_parent or traits_of(unit.spec.provider.name).has_only_declared_records:
             return
-        # Someone else's delegation explains a refusal, and hides whatever records the parent has.
+        # If someone else has delegated this zone at the parent's provider, that delegation explains why the item is not
+        # published. The delegation also hides any records that the parent has at the name, so nothing needs protection.
         if not self._has_foreign_delegation:
             yield SOMEONE_ELSE
 
     @cached_property
     def _has_foreign_delegation(self) -> bool:
-        """Whether a parent's provider has refused the NS records for this zone, because it has someone else's."""
+        """Whether a parent's provider cannot publish the NS item for this zone, because of someone else's records."""
         for unit in self.parents:
             cut = self.zone.spec.domain_name.removesuffix(f".{unit.spec.zone.domain_name}")
             cuts = {item.key for item in unit.spec.record_sets if (item.name, item.type) == (cut, RecordType.NS)}
@@ -195,7 +231,10 @@ class Relatives:
         return False
 
     def _select_items(self, unit: ZoneUnit) -> Iterable[UnitRecordSet]:
-        """Return the items of a relative whose names are inside this zone, and that count there."""
+        """Return the items of a parent's or child's ZoneUnit that can reserve names in this zone.
+
+        All items of a child count. Of a parent, only the items inside this zone's domain count.
+        """
         cut = relative_to(Fqdn(self.zone.spec.domain_name), Fqdn(unit.spec.zone.domain_name))
         if cut is None:
             return unit.spec.record_sets
@@ -203,7 +242,8 @@ class Relatives:
         namespace = self.zone.meta.namespace
         if unit.meta.namespace == namespace:
             return covered
-        # If `platform` has given the subtree to `shop`, records that `platform` has left there must not block `shop`.
+        # The parent belongs to another namespace, so only the items of this Zone's namespace count. If `platform` has
+        # given the subtree to `shop`, records that `platform` has left in that subtree must not block `shop`.
         return (item for item in covered if item.tenant == namespace)
 
 

@@ -44,11 +44,10 @@ class WithdrawalInformers:
         self.waivers.add_index(CLAIM_INDEX, lambda waiver: (claim_key_of(waiver),))
 
     def for_zone(self, zone: ObjectKey) -> tuple[RecordWithdrawal, ...]:
-        """Return the withdrawals that reference a Zone."""
         return tuple(self.claims.by_index(ZONE_INDEX, zone))
 
     def waivers_for(self, claims: Iterable[RecordWithdrawal]) -> Mapping[str, tuple[RecordWithdrawalWaiver, ...]]:
-        """Return the waivers in the namespaces of the claims, by namespace."""
+        """Return all waivers in the namespaces of the given RecordWithdrawals, grouped by namespace."""
         namespaces = {claim.meta.namespace for claim in claims}
         return {namespace: tuple(self.waivers.by_index(NAMESPACE_INDEX, namespace)) for namespace in namespaces}
 
