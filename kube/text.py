@@ -16,9 +16,11 @@ _TYPE_NAMES: Final[Mapping[type, str]] = {
 }
 
 
-def pluralize(count: int, noun: str) -> str:
-    """Format a count with its noun, such as `1 server` or `2,000 servers`."""
-    return f"{count:,} {noun}" if count == 1 else f"{count:,} {noun}s"
+def pluralize(count: int, noun: str, plural: str = "") -> str:
+    """Format a count with its noun, such as `1 server` or `2,000 servers`. Give `plural` if adding an "s" is wrong."""
+    if count == 1:
+        return f"1 {noun}"
+    return f"{count:,} {plural or noun + 's'}"
 
 
 def describe_type(value: object) -> str:

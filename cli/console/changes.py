@@ -124,7 +124,7 @@ async def _create_zones(request: Request, namespace: str) -> Page | Redirect:
     domains = reverse if len(reverse) > 1 else [parse_domain(text)]
     zones = parse_each(StoredZone.parse, await Reader(client, namespace).list_visible(ZONES))
     requests = [_zone_request(request, Fqdn(each), namespace) for each in domains]
-    missing = [wanted for wanted in requests if not any(_stands_in_for(zone, wanted) for zone in zones)]
+    missing = [wanted for wanted in requests if not any(_satisfies(zone, wanted) for zone in zones)]
     if not missing:
         raise InputError("zone", f"a Zone for {domains[0]} already exists; open it from the list of zones")
     delegate = False if "no-delegate" in request.form else None
@@ -189,7 +189,7 @@ def _read_provider(request: Request) -> ProviderRef | None:
     return RFC2136
 
 
-def _stands_in_for(zone: StoredZone, wanted: lifecycle.ZoneRequest) -> bool:
+def _satisfies(zone: StoredZone, wanted: lifecycle.ZoneRequest) -> bool:
     """Return whether a Zone is the requested one, or holds its domain in another namespace."""
     is_held = zone.domain == wanted.domain and zone.meta.namespace != wanted.namespace
     return is_held or lifecycle.is_requested_zone(zone, wanted)

@@ -173,7 +173,7 @@ def show(
         typer.Argument(help="Show only the ownership entries for these names.", metavar="NAME", show_default=False),
     ] = None,
     owner: OwnersOption = None,
-    claims: Annotated[bool, typer.Option("--claims", help="Show every ownership entry.")] = False,
+    all_entries: Annotated[bool, typer.Option("--entries", help="Show every ownership entry.")] = False,
     output: OutputFormatOption = OutputFormat.TABLE,
 ) -> None:
     """Show a zone's owners, their snapshot revisions and the records they own.
@@ -194,7 +194,7 @@ def show(
         unversioned = [each for each in unversioned if each.record.name in wanted]
     if unversioned:
         markers = (*(markers or ()), *unversioned)
-    entries = _select_entries(state, selected, all_by_default=claims or output is not OutputFormat.TABLE)
+    entries = _select_entries(state, selected, all_by_default=all_entries or output is not OutputFormat.TABLE)
     if output is not OutputFormat.TABLE:
         print_data(state_to_json(state, entries, markers), output)
     else:
@@ -320,8 +320,8 @@ def release_command(
 ) -> None:
     """Release some or all of an owner's records, or transfer them to another owner.
 
-    The DNS records and any malformed markers are kept. Unversioned markers claim a whole name, and are included
-    unless you set --type. A controller that still uses this owner ID reclaims its records on the next reconcile.
+    The DNS records and any malformed markers are kept. Unversioned markers cover a whole name, and are included
+    unless you set --type. A controller that still uses this owner ID lists its records again on the next reconcile.
 
     Exit codes: 0 success; 1 ambiguous, failed or incomplete; 2 usage error.
     """

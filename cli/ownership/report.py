@@ -40,7 +40,7 @@ def format_owner(owner: OwnerID | None) -> str:
 
 def format_state(state: ZoneState) -> list[str]:
     """Format the table of owners, followed by any ambiguities."""
-    rows: list[tuple[str, ...]] = [("OWNER", "REVISION", "CLAIMS", "PAGES", "SUPERSEDED", "DIGEST")]
+    rows: list[tuple[str, ...]] = [("OWNER", "REVISION", "ENTRIES", "PAGES", "SUPERSEDED", "DIGEST")]
     for (owner, layout), each in state.snapshots.items():
         label = format_owner(owner) + (" (extended)" if layout is Layout.EXTENDED else "")
         manifest = each.chain.selected.manifest
@@ -98,7 +98,7 @@ def state_to_json(state: ZoneState, entries: Sequence[Entry], markers: Sequence[
         "zone": state.zone,
         "mayDelete": state.may_delete,
         "owners": [_owner_to_json(owner, each) for (owner, _), each in state.snapshots.items()],
-        "claims": [entry_to_json(entry) for entry in entries],
+        "entries": [entry_to_json(entry) for entry in entries],
         "faults": [{"reason": each.reason, "owner": each.owner, "detail": each.detail} for each in state.ambiguities],
     }
     if markers is not None:
@@ -122,7 +122,7 @@ def entry_to_json(entry: Entry) -> dict[str, Any]:
 def marker_to_json(marker: LegacyMarker) -> dict[str, Any]:
     found: dict[str, Any] = {"at": marker.record.name, "owner": marker.owner}
     if isinstance(marker.entry, Entry):
-        return found | {"claim": entry_to_json(marker.entry)}
+        return found | {"entry": entry_to_json(marker.entry)}
     return found | {"unclear": marker.entry.reason}
 
 
@@ -133,7 +133,7 @@ def _owner_to_json(owner: OwnerID, state: OwnerState) -> dict[str, Any]:
         **({"extended": True} if state.layout is Layout.EXTENDED else {}),
         "revision": selected.manifest.revision,
         "digest": selected.digest,
-        "claims": selected.manifest.entries,
+        "entries": selected.manifest.entries,
         "pages": list(selected.manifest.pages),
         "superseded": [each.manifest.revision for each in state.chain.predecessors],
     }
@@ -142,7 +142,7 @@ def _owner_to_json(owner: OwnerID, state: OwnerState) -> dict[str, Any]:
 SUPERSEDED: Final = "Superseded"
 NOT_MIGRATED: Final = "NotMigrated"
 UNCLEAR_MARKER: Final = "UnclearMarker"
-UNCLEAR_CLAIM: Final = "UnclearClaim"
+UNCLEAR_ENTRY: Final = "UnclearEntry"
 OUTSIDE_ZONE: Final = "OutsideZone"
 INCOMPATIBLE: Final = "Incompatible"
 SHARED: Final = "Shared"
@@ -162,7 +162,7 @@ def collect_findings(state: ZoneState, markers: Iterable[LegacyMarker]) -> Itera
         member = entry.marker.member
         if not member.is_valid:
             detail = f"the entry for {entry.fqdn} {entry.type} has an invalid target {quote(member.target)}"
-            yield OwnershipFinding(True, UNCLEAR_CLAIM, entry.owner, detail)
+            yield OwnershipFinding(True, UNCLEAR_ENTRY, entry.owner, detail)
     for (owner, _), each in state.snapshots.items():
         if each.chain.predecessors:
             revisions = ", ".join(str(encoded.manifest.revision) for encoded in each.chain.predecessors)
@@ -198,7 +198,7 @@ def _find_shared(state: ZoneState) -> Iterator[OwnershipFinding]:
         if len(found) > 1:
             first, *others = sorted(found)
             yield OwnershipFinding(
-                False, SHARED, first, f"{fqdn} {kind} is also claimed by {', '.join(map(format_owner, others))}"
+                False, SHARED, first, f"{fqdn} {kind} is also owned by {', '.join(map(format_owner, others))}"
             )
 
 
@@ -254,7 +254,7 @@ def print_release(result: ReleaseResult, to: OwnerID | None, output: OutputForma
     if output is not OutputFormat.TABLE:
         document = {
             "dryRun": dry_run,
-            "claims": [entry_to_json(entry) for entry in plan.entries],
+            "entries": [entry_to_json(entry) for entry in plan.entries],
             "markers": [marker_to_json(each) for each in plan.markers],
             "unclear": [marker_to_json(each) for each in plan.ambiguous],
             "to": to,
@@ -269,7 +269,7 @@ def print_release(result: ReleaseResult, to: OwnerID | None, output: OutputForma
             if result.incomplete_reason
             else [_format_release(plan, to, dry_run=dry_run)]
         )
-    print_lines((f"error: no claim of this owner matches {each}" for each in plan.unmatched), err=True)
+    print_lines((f"error: no entry of this owner matches {each}" for each in plan.unmatched), err=True)
     print_lines(_advise(plan.ambiguous), err=True)
     if to is not None and plan.whole_names:
         note = "note: an unversioned marker lists no records, so dns-api changes only those that the new owner adopts"
@@ -288,14 +288,16 @@ def _advise(skipped: Sequence[LegacyMarker]) -> Iterator[str]:
 def _format_release(plan: ReleasePlan, to: OwnerID | None, *, dry_run: bool) -> str:
     verb = ("release" if dry_run else "released") if to is None else ("transfer" if dry_run else "transferred")
     new_owner = f" to {format_owner(to)}" if to is not None else ""
-    claims, markers = pluralize(len(plan.entries), "claim"), pluralize(len(plan.markers), "marker")
+    entries, markers = pluralize(len(plan.entries), "entry", "entries"), pluralize(len(plan.markers), "marker")
     skipped = f"{len(plan.ambiguous)} skipped as ambiguous"
-    return f"{'would ' * dry_run}{verb} {claims} and {markers}{new_owner}, {skipped}; DNS records are unchanged"
+    return f"{'would ' * dry_run}{verb} {entries} and {markers}{new_owner}, {skipped}; DNS records are unchanged"
 
 
 def format_summary(state: ZoneState, results: Sequence[OwnershipFinding]) -> str:
     counts = Counter(entry.owner for entry in state.exact_entries)
-    owners = ", ".join(f"{format_owner(owner)} with {pluralize(counts[owner], 'claim')}" for owner in state.owners)
+    owners = ", ".join(
+        f"{format_owner(owner)} with {pluralize(counts[owner], 'entry', 'entries')}" for owner in state.owners
+    )
     ambiguous = sum(finding.ambiguous for finding in results)
     notes = pluralize(len(results) - ambiguous, "note")
     return f"{state.zone}: {owners or _describe_no_snapshots(state)}; {ambiguous} ambiguous, {notes}"

@@ -97,8 +97,10 @@ async def _find_obstacle(client: Client, zone: StoredZone, entry: Takeover, unit
     for unit in units:
         with_records = {each.key for each in unit.status.record_sets if each.has_records}
         for item in unit.spec.record_sets:
-            is_rival = item.name == entry.name and item.type in HOSTNAMES.types and item.tenant != entry.namespace
-            if is_rival and item.key in with_records:
+            is_other_tenants = (
+                item.name == entry.name and item.type in HOSTNAMES.types and item.tenant != entry.namespace
+            )
+            if is_other_tenants and item.key in with_records:
                 return f"namespace {item.tenant} publishes that hostname; see `dns-api zone evict`"
     try:
         labels = ObjectMeta.parse(await client.get(NAMESPACES, name=entry.namespace)).labels

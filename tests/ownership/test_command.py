@@ -43,7 +43,7 @@ async def published(path: Path) -> Path:
 
 def test_show_lists_owners_and_markers(published: Path) -> None:
     lines = CLI.ok(*at(published, "show")).splitlines()
-    assert lines[0].split() == ["OWNER", "REVISION", "CLAIMS", "PAGES", "SUPERSEDED", "DIGEST"]
+    assert lines[0].split() == ["OWNER", "REVISION", "ENTRIES", "PAGES", "SUPERSEDED", "DIGEST"]
     assert [line.split()[:5] for line in lines[1:3]] == [["prod", "1", "3", "1", "0"], ["test", "1", "2", "1", "0"]]
     assert "ambiguous" in lines[3]
     assert "record-version is missing" in lines[3]
@@ -55,7 +55,7 @@ def test_show_lists_entries_by_name_or_in_full(published: Path) -> None:
     assert "host-1.example.com   A      prod    192.0.2.1" in named
     assert "host-1.example.com   A      test    192.0.2.1" in named
     assert "host-2" not in named
-    everything = CLI.ok(*at(published, "show", "--claims"))
+    everything = CLI.ok(*at(published, "show", "--entries"))
     assert "host-2.example.com" in everything
     assert "t.example.com" in everything
 
@@ -64,11 +64,11 @@ def test_show_json_includes_owners_entries_and_markers(published: Path) -> None:
     found = document(published, "show")
     assert found["zone"] == "example.com"
     assert found["mayDelete"] is True
-    assert [(each["owner"], each["revision"], each["claims"]) for each in found["owners"]] == [
+    assert [(each["owner"], each["revision"], each["entries"]) for each in found["owners"]] == [
         ("prod", 1, 3),
         ("test", 1, 2),
     ]
-    assert found["claims"][-1] == {
+    assert found["entries"][-1] == {
         "name": "t.example.com",
         "type": "TXT",
         "owner": "test",
@@ -90,9 +90,9 @@ def test_verify_reports_shared_records_and_fails_on_ambiguous_markers(published:
         "ambiguous: UnclearMarker: owner prod: _dnsweaver.old.example.com: record-version is missing" in result.stdout
     )
     assert "note: NotMigrated: owner prod: _dnsweaver.www.example.com is a legacy marker for type A" in result.stdout
-    assert "note: Shared: owner prod: host-1.example.com A is also claimed by test" in result.stdout
+    assert "note: Shared: owner prod: host-1.example.com A is also owned by test" in result.stdout
     assert result.stdout.splitlines()[-1] == (
-        "example.com: prod with 3 claims, test with 2 claims; 1 ambiguous, 2 notes"
+        "example.com: prod with 3 entries, test with 2 entries; 1 ambiguous, 2 notes"
     )
 
 
@@ -103,7 +103,7 @@ def test_verify_reports_entry_with_invalid_record_data(tmp_path: Path) -> None:
     asyncio.run(Publisher(open_zone_file(path), TEST).publish([odd]))
     result = CLI.run(*at(path, "verify"))
     assert result.code == 1
-    output = "UnclearClaim: owner test: the entry for www.example.com A has an invalid target '192.000.002.001'"
+    output = "UnclearEntry: owner test: the entry for www.example.com A has an invalid target '192.000.002.001'"
     assert result.stdout.splitlines()[0] == f"ambiguous: {output}"
 
 
@@ -143,9 +143,9 @@ def test_migrate_writes_only_without_dry_run(published: Path) -> None:
     assert published.read_text() == before
     done = document(published, "migrate", "--owner", "prod", code=1)
     assert (done["dryRun"], done["deleted"], done["left"]) == (False, 1, None)
-    assert done["moved"][0]["claim"]["name"] == "www.example.com"
+    assert done["moved"][0]["entry"]["name"] == "www.example.com"
     assert "_dnsweaver.www" not in published.read_text()
-    assert len([each for each in document(published, "show")["claims"] if each["owner"] == "prod"]) == 4
+    assert len([each for each in document(published, "show")["entries"] if each["owner"] == "prod"]) == 4
 
 
 def test_migrate_can_be_limited_to_names(published: Path) -> None:
@@ -168,7 +168,7 @@ def test_names_outside_zone_are_rejected(published: Path, args: tuple[str, ...])
 def test_show_escapes_terminal_control_characters(published: Path) -> None:
     hostile = build_entry(TEST, Fqdn("h.example.com"), Member(MemberType.TXT, "\x1b[2J\nprod 1"))
     asyncio.run(Publisher(open_zone_file(published), TEST).add([hostile]))
-    shown = CLI.ok(*at(published, "show", "--claims"))
+    shown = CLI.ok(*at(published, "show", "--entries"))
     assert "\x1b" not in shown
     assert "\\u001b[2J\\nprod 1" in shown
 
@@ -186,14 +186,14 @@ def test_release_writes_only_without_dry_run(published: Path) -> None:
     before = published.read_text()
     dry_run = CLI.run(*at(published, "release", "--owner", "prod", "--dry-run"))
     assert dry_run.code == 0
-    last = "would release 3 claims and 2 markers, 0 skipped as ambiguous; DNS records are unchanged"
+    last = "would release 3 entries and 2 markers, 0 skipped as ambiguous; DNS records are unchanged"
     assert dry_run.stdout.splitlines()[-1] == last
     assert "host-2.example.com" in dry_run.stdout
     assert published.read_text() == before
     done = document(published, "release", "--owner", "prod")
-    assert (len(done["claims"]), done["deleted"], done["to"], done["left"]) == (3, 2, None, None)
+    assert (len(done["entries"]), done["deleted"], done["to"], done["left"]) == (3, 2, None, None)
     shown = document(published, "show")
-    assert [(each["owner"], each["claims"]) for each in shown["owners"]] == [("prod", 0), ("test", 2)]
+    assert [(each["owner"], each["entries"]) for each in shown["owners"]] == [("prod", 0), ("test", 2)]
     assert "has no owner 'prdo'; known owners: 'prod', 'test'" in CLI.fails(
         *at(published, "release", "--owner", "prdo")
     )
@@ -201,9 +201,9 @@ def test_release_writes_only_without_dry_run(published: Path) -> None:
 
 def test_release_transfers_entries_to_new_owner(published: Path) -> None:
     output = CLI.ok(*at(published, "release", "--owner", "test", "--to", "prod")).splitlines()[-1]
-    assert output == "transferred 2 claims and 0 markers to prod, 0 skipped as ambiguous; DNS records are unchanged"
+    assert output == "transferred 2 entries and 0 markers to prod, 0 skipped as ambiguous; DNS records are unchanged"
     shown = document(published, "show")
-    assert [(each["owner"], each["claims"]) for each in shown["owners"]] == [("prod", 4), ("test", 0)]
+    assert [(each["owner"], each["entries"]) for each in shown["owners"]] == [("prod", 4), ("test", 0)]
 
 
 def test_invalid_arguments_exit_2(path: Path, tmp_path: Path) -> None:
@@ -253,7 +253,7 @@ async def test_commands_work_over_dns_update(tmp_path: Path) -> None:
         assert done.code == 1, done
         assert "moved 1 marker into the snapshot, 1 skipped as ambiguous" in done.stdout
         shown = await asyncio.to_thread(CLI.run, "ownership", "show", *where, "www.example.com", "-o", "json")
-        assert [each["target"] for each in json.loads(shown.stdout)["claims"]] == ["192.0.2.1"]
+        assert [each["target"] for each in json.loads(shown.stdout)["entries"]] == ["192.0.2.1"]
         assert (await asyncio.to_thread(CLI.run, "ownership", "verify", *where)).code == 0
         assert (await asyncio.to_thread(CLI.run, "ownership", "verify", *where, "--markers")).code == 1
         assert (await asyncio.to_thread(CLI.run, "ownership", "restore", *where, "--owner", "prod")).code == 0

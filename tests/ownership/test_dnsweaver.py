@@ -127,9 +127,9 @@ async def test_commands_transfer_part_of_an_owner_and_keep_unversioned_entries(t
             "Incompatible",
         ]
         transfer = ("release", "--owner", PROD, "--to", TEST, "--name", "Example.com.")
-        assert len(document(path, *transfer, "--type", "a")["claims"]) == 1
-        assert len(document(path, *transfer)["claims"]) == 2
-        assert not document(path, *transfer, code=1)["claims"]
+        assert len(document(path, *transfer, "--type", "a")["entries"]) == 1
+        assert len(document(path, *transfer)["entries"]) == 2
+        assert not document(path, *transfer, code=1)["entries"]
         assert len(document(path, "restore", "--owner", TEST)["restored"]) == 4
 
     await asyncio.to_thread(check)

@@ -79,10 +79,10 @@ def assert_cleaned_up(zone: FakeZone, snapshots: int = 2) -> None:
 @pytest.mark.parametrize("setting", SETTINGS)
 def test_published_entries_can_be_read_back(setting: tuple[bool, bool]) -> None:
     zone = FakeZone()
-    for claims in (OLD, NEW, (), OLD):
-        commit = run(Publisher(backend(zone, setting), PROD).publish(claims))
+    for owned in (OLD, NEW, (), OLD):
+        commit = run(Publisher(backend(zone, setting), PROD).publish(owned))
         assert commit.changed
-        assert published_entries(zone) == claims
+        assert published_entries(zone) == owned
         assert_cleaned_up(zone, 1)
     name = golden.state_at("prod") if setting[0] else golden.SHARED_STATE
     assert name in zone.names()
@@ -252,10 +252,10 @@ def test_delayed_write_does_not_fork_or_revert_history(enumerates: bool) -> None
                 one.outcome = outcome
 
             one.delete_txt = delete  # type: ignore[method-assign]  # delay only additions
-            for claims in (NEW, other):
+            for owned in (NEW, other):
                 for _ in range(3):
                     try:
-                        run(Publisher(one, PROD).publish(claims))
+                        run(Publisher(one, PROD).publish(owned))
                         break
                     except BackendError:
                         arrived += 1
@@ -281,13 +281,13 @@ def test_randomly_interleaved_owners_lose_no_entries(
     owners = [OwnerID("a"), OwnerID("b"), OwnerID("")]
     first = [make_entries(owner, range(9)) for owner in owners]
     second = [make_entries(owner, range(5, 22)) for owner in owners]
-    for owner, claims in zip(owners, first, strict=True):
-        run(Publisher(backend(zone, setting), owner).publish(claims))
+    for owner, owned in zip(owners, first, strict=True):
+        run(Publisher(backend(zone, setting), owner).publish(owned))
     zone.calls = 0
     shared = FakeBackend(
         zone, *setting, txt_value_bytes=LIMIT, outcome=lambda number: outcomes.get(number, CallOutcome.DONE)
     )
-    writers = [Publisher(shared, owner).publish(claims) for owner, claims in zip(owners, second, strict=True)]
+    writers = [Publisher(shared, owner).publish(owned) for owner, owned in zip(owners, second, strict=True)]
     for step, at in enumerate(schedule):
         if step in restarts:
             writers[at].close()

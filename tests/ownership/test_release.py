@@ -175,24 +175,24 @@ def test_release_preview_checks_new_owners_manifests() -> None:
 @pytest.mark.parametrize("is_in_snapshot", [False, True])
 def test_release_removes_or_transfers_an_unversioned_marker(to: OwnerID | None, is_in_snapshot: bool) -> None:
     zone, adopted = FakeZone(), a(NEW, "three")
-    backend, claim = FakeBackend(zone, True), build_name_entry(OLD, adopted.name)
+    backend, name_entry = FakeBackend(zone, True), build_name_entry(OLD, adopted.name)
     run(Publisher(backend, NEW).add([adopted]))
     if is_in_snapshot:
-        run(Publisher(backend, OLD).add([claim]))
+        run(Publisher(backend, OLD).add([name_entry]))
     else:
-        zone.put(claim.name, claim.value.encode())
+        zone.put(name_entry.name, name_entry.value.encode())
 
     def is_blocked(kind: MemberType) -> bool:
         return bool(run(read_ownership(backend, NEW)).find_doubt((adopted.fqdn, kind)))
 
-    def claimants() -> list[OwnerID]:
+    def listed_owners() -> list[OwnerID]:
         return [each.owner for each in (*all_markers(zone), *name_markers(run(read_state(backend, ()))))]
 
     run(release(backend, OLD, all_markers(zone), to, selection=Selection(types=frozenset({"A"}))))
-    assert claimants() == [OLD]
+    assert listed_owners() == [OLD]
     assert is_blocked(MemberType.A)
     done = run(release(backend, OLD, all_markers(zone), to, selection=Selection(frozenset({adopted.fqdn}))))
     assert (done.plan.ambiguous, done.plan.unmatched, done.incomplete_reason) == ((), (), "")
-    assert claimants() == ([to] if to else [])
+    assert listed_owners() == ([to] if to else [])
     assert not is_blocked(MemberType.A)
     assert is_blocked(MemberType.AAAA) == bool(to)

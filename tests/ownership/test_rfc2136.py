@@ -53,14 +53,14 @@ async def published_entries(primary: Primary, owner: OwnerID) -> tuple[Entry, ..
 
 
 async def test_published_snapshot_is_visible_to_dns_queries(primary: Primary) -> None:
-    claims = make_entries(PROD, 300)
-    commit = await Publisher(primary.backend(), PROD).publish(claims)
+    owned = make_entries(PROD, 300)
+    commit = await Publisher(primary.backend(), PROD).publish(owned)
     assert commit.snapshot is not None
     assert len(commit.snapshot.pages) > 4
     assert await primary.query(golden.SHARED_STATE) == [commit.snapshot.encoded.value]
     for page in commit.snapshot.pages:
         assert await primary.query(golden.page_at("prod", page.value)) == [page.value]
-    assert await published_entries(primary, PROD) == claims
+    assert await published_entries(primary, PROD) == owned
 
 
 @pytest.mark.slow
@@ -121,7 +121,7 @@ async def test_only_one_concurrent_add_succeeds(primary: Primary) -> None:
 @pytest.mark.slow
 async def test_unanswered_update_is_verified_by_reading_back(primary: Primary, what: str) -> None:
     """A lost reply is handled transparently. A lost request fails the publish, which succeeds on retry."""
-    claims = make_entries(PROD, 100)
+    owned = make_entries(PROD, 100)
     numbers = itertools.count()
     async with lossy(primary.port, lambda request: what if is_update(request) and next(numbers) < 3 else None) as (
         link,
@@ -129,24 +129,24 @@ async def test_unanswered_update_is_verified_by_reading_back(primary: Primary, w
     ):
         publisher = Publisher(primary.backend(port=port), PROD)
         if what == "reply":
-            assert (await publisher.publish(claims)).changed
+            assert (await publisher.publish(owned)).changed
         else:
             for _ in range(3):
                 with pytest.raises(OutcomeUnknownError):
-                    await publisher.publish(claims)
+                    await publisher.publish(owned)
             assert await published_entries(primary, PROD) == ()
-            await publisher.publish(claims)
+            await publisher.publish(owned)
     assert link.lost == (1 if what == "reply" else 3)
-    assert await published_entries(primary, PROD) == claims
+    assert await published_entries(primary, PROD) == owned
 
 
 @pytest.mark.slow
 async def test_snapshot_with_maximum_entries_can_be_published(primary: Primary) -> None:
     member = Member(MemberType.CNAME, "ingress.example.net")
-    claims = sorted_entries(build_entry(PROD, Fqdn(f"host-{number:05}.{ZONE}"), member) for number in range(16_384))
-    commit = await Publisher(primary.backend(), PROD).publish(claims)
-    assert await published_entries(primary, PROD) == claims
-    changed = await Publisher(primary.backend(), PROD).remove(claims[5_000:5_001])
+    owned = sorted_entries(build_entry(PROD, Fqdn(f"host-{number:05}.{ZONE}"), member) for number in range(16_384))
+    commit = await Publisher(primary.backend(), PROD).publish(owned)
+    assert await published_entries(primary, PROD) == owned
+    changed = await Publisher(primary.backend(), PROD).remove(owned[5_000:5_001])
     assert (changed.pages_written, changed.pages_kept + 1) == (1, commit.pages_written)
 
 
@@ -177,35 +177,35 @@ async def test_cancelled_publish_can_be_retried(primary: Primary) -> None:
     """Cancel after various backend calls while another owner publishes."""
     previous: tuple[Entry, ...] = ()
     for number in range(0, 36, 4):
-        claims = make_entries(PROD, 60, number)
+        owned = make_entries(PROD, 60, number)
         theirs = Publisher(primary.backend(), TEST).publish(make_entries(TEST, 20, number))
         cut: Any = CancellingBackend(primary.backend(), number)
-        results = await asyncio.gather(Publisher(cut, PROD).publish(claims), theirs, return_exceptions=True)
+        results = await asyncio.gather(Publisher(cut, PROD).publish(owned), theirs, return_exceptions=True)
         assert not isinstance(results[1], BaseException)
-        assert await published_entries(primary, PROD) in (previous, claims)
-        await Publisher(primary.backend(), PROD).publish(claims)
-        assert await published_entries(primary, PROD) == claims
+        assert await published_entries(primary, PROD) in (previous, owned)
+        await Publisher(primary.backend(), PROD).publish(owned)
+        assert await published_entries(primary, PROD) == owned
         assert await published_entries(primary, TEST) == make_entries(TEST, 20, number)
-        previous = claims
+        previous = owned
     assert len(await primary.query(golden.SHARED_STATE)) == 2
 
 
 @pytest.mark.slow
 async def test_markers_are_migrated_and_restored(primary: Primary) -> None:
     backend = primary.backend()
-    claims = make_entries(PROD, 12)
-    foreign = [(claims[0].name, "heritage=dnsweaver"), (claims[0].name, golden.marker("test", "A", "192.0.2.1"))]
-    for name, value in [*((entry.name, entry.value) for entry in claims), *foreign]:
+    owned = make_entries(PROD, 12)
+    foreign = [(owned[0].name, "heritage=dnsweaver"), (owned[0].name, golden.marker("test", "A", "192.0.2.1"))]
+    for name, value in [*((entry.name, entry.value) for entry in owned), *foreign]:
         await backend.add_txt(Fqdn(name), value.encode(), await backend.read_txt(Fqdn(name)))
     done = await migrate(backend, PROD, parse_markers(await backend.list_markers()))
     assert (done.deleted, done.incomplete_reason) == (12, "")
-    assert await published_entries(primary, PROD) == claims
-    assert sorted(await primary.query(claims[0].name)) == sorted(value.encode() for _, value in foreign)
-    assert await primary.query(claims[1].name) == []
+    assert await published_entries(primary, PROD) == owned
+    assert sorted(await primary.query(owned[0].name)) == sorted(value.encode() for _, value in foreign)
+    assert await primary.query(owned[1].name) == []
     back = await restore(backend, PROD)
-    assert (back.entries, back.incomplete_reason) == (claims, "")
+    assert (back.entries, back.incomplete_reason) == (owned, "")
     assert await primary.query(golden.SHARED_STATE) == []
-    for entry in claims:
+    for entry in owned:
         assert entry.value.encode() in await primary.query(entry.name)
     assert {each.owner for each in parse_markers(await backend.list_markers())} == {"prod", "test", ""}
 

@@ -1,4 +1,4 @@
-"""Every claim in the threat model names a test that exists."""
+"""Every promise in the threat model names a test that exists."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def test_every_named_test_exists() -> None:
     assert missing == []
 
 
-def test_every_claim_names_a_test() -> None:
-    tables = re.findall(r"^\| Claim \|.*\n.*\n((?:\|.*\n)*)", PAGE.read_text(encoding="utf-8"), re.MULTILINE)
+def test_every_promise_names_a_test() -> None:
+    tables = re.findall(r"^\| Promise \|.*\n.*\n((?:\|.*\n)*)", PAGE.read_text(encoding="utf-8"), re.MULTILINE)
     assert tables
     assert [row for table in tables for row in table.splitlines() if not TEST_REFERENCE.search(row)] == []

@@ -30,7 +30,7 @@ RULES: Final[Mapping[type[Observation], Sequence[Callable[[Any], Iterable[Findin
     ),
     Lookup: (
         answers.records_are_declared,
-        answers.resolver_stands_in_for_servers,
+        answers.resolver_replaces_servers,
         answers.servers_answer,
         answers.answers_match_records,
         answers.redirection_is_live,

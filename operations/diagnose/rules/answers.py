@@ -35,7 +35,7 @@ def records_are_declared(lookup: Lookup) -> Iterator[Finding]:
             yield Finding(Status.OK, f"{record} {verb} {values}", owner_of(record))
 
 
-def resolver_stands_in_for_servers(lookup: Lookup) -> Iterator[Finding]:
+def resolver_replaces_servers(lookup: Lookup) -> Iterator[Finding]:
     if lookup.by_server:
         return
     name, authority = lookup.name, lookup.authority

@@ -196,7 +196,7 @@ class Trial:
 
         state = self._install(empty, release.build_values(), zones)
         generated = await predict_record_sets(self.client, state, endpoints, endpoints)
-        _apply_refusals(zones, generated)
+        _apply_rejections(zones, generated)
         results = []
         for diff in make_plan(empty, generated.apply_to(state)).zones:
             name = diff.key.name
@@ -351,7 +351,7 @@ def _validate_settings(settings: Settings, domain: str) -> None:
         raise SettingError(f"a Zone cannot have its filters: {error}; append `--` and simpler ones")
 
 
-def _apply_refusals(zones: Mapping[str, MigratedZone], generated: SourcePrediction) -> None:
+def _apply_rejections(zones: Mapping[str, MigratedZone], generated: SourcePrediction) -> None:
     """Note why hostnames are not published, and drop the RecordSets that the core sets aside after a provider conflict."""
     for zone in zones.values():
         for key in zone.displaced:

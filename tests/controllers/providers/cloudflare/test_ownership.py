@@ -182,7 +182,7 @@ async def test_ownership_publication_recovers_from_api_faults(env: Harness) -> N
 async def test_ownership_show_command_reads_cloudflare_zone(env: Harness) -> None:
     zone_id = await env.ready_zone(parameters=PARAMETERS)
     await env.publish(a("www", "192.0.2.1"))
-    args = ("ownership", "show", "--cloudflare", zone_id, "--claims")
+    args = ("ownership", "show", "--cloudflare", zone_id, "--entries")
     cli = Cli({"CLOUDFLARE_API_TOKEN": TOKEN, "CLOUDFLARE_BASE_URL": env.cloudflare.url})
     output = await asyncio.to_thread(cli.ok, *args)
     assert output.splitlines()[-1].split() == [WWW, "A", "team", "192.0.2.1"]

@@ -231,7 +231,7 @@ async def test_ownership_show_command_reads_hosted_zone(
 ) -> None:
     await env.set_up(a("www", "192.0.2.1"), parameters=SNAPSHOT)
     monkeypatch.setenv("AWS_ENDPOINT_URL", aws.url)
-    args = ("ownership", "show", "--route53", env.zone.id, "--claims")
+    args = ("ownership", "show", "--route53", env.zone.id, "--entries")
     output = await asyncio.to_thread(Cli({}).ok, *args)
     assert output.splitlines()[-1].split() == [f"www.{DOMAIN}", "A", "team", "192.0.2.1"]
     assert "zone example.test" in await asyncio.to_thread(partial(Cli({}).fails, *args, "--zone", "a.test", code=2))
