@@ -1,4 +1,12 @@
-"""Parsing of the annotations that configure a source object, including those of external-dns."""
+"""Parse the annotations that configure a source object, including the annotations of external-dns.
+
+An annotation can be invalid or unsupported. What happens then depends on whether ignoring the annotation could send
+traffic to the wrong place. Suppose that an Ingress publishes `www.example.com`:
+
+- With `ttl: soon`, the records are published without that TTL, and the Ingress gets a warning.
+- With `ingress-hostname-source: both`, the hostnames are unclear. The records are frozen: they stay as published.
+- With `cloudflare-proxied: maybe`, the records are frozen only in Zones at Cloudflare.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +67,11 @@ _SCOPES: Final[Mapping[str, SettingScope]] = {
     "coredns-group": SettingScope.WEBHOOK,
     "scw-priority": SettingScope.WEBHOOK,
 }
-"""The settings that steer traffic only at some providers. Those without a parser in _FIELDS are unsupported."""
+"""The settings that affect traffic only at some providers, each mapped to the providers that it affects.
+
+If such a setting is invalid, records are frozen only at those providers. A setting that is listed here but has no
+parser in _FIELDS is unsupported, so any non-empty value freezes the records.
+"""
 _SCOPE_TITLES: Final = {
     SettingScope.ROUTE53: "at Route 53",
     SettingScope.CLOUDFLARE: "at Cloudflare",
@@ -69,9 +81,12 @@ _SCOPE_TITLES: Final = {
     SettingScope.ROUTING_POLICIES: "at providers with routing policies",
 }
 _ADDRESS_CHOICES: Final = {"access": ("public", "private"), "endpoints-type": ("NodeExternalIP", "HostIP")}
-"""Unsupported settings of Services, and the values with which they select other addresses."""
+"""The annotations with which external-dns selects a Service's addresses, each with the values that do so.
+
+dns-api does not support these annotations. It freezes the records rather than publish other addresses than intended.
+"""
 MAX_LIST_ITEMS: Final = 4 * MAX_HOSTNAMES
-"""The most hostnames or targets that are read from one annotation or spec. Longer lists freeze the object's records."""
+"""The limit on hostnames or targets in one annotation or spec. A longer list freezes the object's records."""
 _UNCHANGED_NOTICE: Final = "Records are left unchanged until you correct or remove it."
 _WEBHOOK_PREFIX: Final = "webhook-"
 _CONFLICTING_PREFIXES: Final = "conflicts with the same setting under another prefix"
@@ -84,9 +99,12 @@ _DURATION: Final = r"([0-9]{1,12}(?:\.[0-9]*)?|\.[0-9]+)(ms|s|m|h)"
 
 @dataclass(frozen=True, slots=True)
 class Annotations:
-    """An object's DNS settings. Each of the `blockers` is a reason to leave its records unchanged.
+    """The DNS settings that were parsed from one object's annotations.
 
-    `options.unusable` has the reasons that apply only at some providers.
+    Attributes:
+        ignored: A warning for each annotation that is skipped, while the records are still updated.
+        blockers: A message for each problem that freezes the object's records in all Zones. Problems that freeze
+            records only at some providers are in `options.unusable` instead.
     """
 
     hostnames: tuple[str, ...] = ()
@@ -101,11 +119,11 @@ class Annotations:
 
     @property
     def excluded(self) -> bool:
-        """Whether the object belongs to another DNS controller."""
+        """Whether the `controller` annotation assigns the object to a DNS controller other than dns-api."""
         return self.controller != CONTROLLER_NAME
 
     def blocked_by(self, problem: str) -> Annotations:
-        """Return these settings with one more reason to leave the records unchanged."""
+        """Return a copy with `problem` added to `blockers`, which freezes the object's records."""
         return replace(self, blockers=(*self.blockers, f"{problem}. {_UNCHANGED_NOTICE}"))
 
     def select_hostnames(self, defined: Iterable[str]) -> tuple[str, ...]:
@@ -121,12 +139,16 @@ class Annotations:
         return [SourceWarning("EndpointAnnotationUnsupported", each, regarding) for each in messages]
 
     def skip(self, hostnames: Iterable[str]) -> list[SkippedHostname]:
-        """Return the status entries for the hostnames of a blocked object."""
+        """Return an UnsupportedAnnotation entry for each hostname, with the first message in `blockers`."""
         reason: Final = EndpointReason.UNSUPPORTED_ANNOTATION
         return [SkippedHostname(hostname=each[:253], reason=reason, message=self.blockers[0]) for each in hostnames]
 
     def apply(self, desired: DesiredEndpoint, published: Published) -> DesiredEndpoint:
-        """Add the warnings to an endpoint, and empty or freeze it if the annotations require that."""
+        """Adjust a planned endpoint for problems with the object's annotations, and add the warnings about them.
+
+        An object that is assigned to another DNS controller gets an empty endpoint. An object with `blockers` keeps its
+        published hostnames unchanged, and gets no new hostnames.
+        """
         if self.excluded:
             return DesiredEndpoint()
         if self.blockers:
@@ -137,7 +159,12 @@ class Annotations:
 
 
 def _keep_weighted_members(desired: DesiredEndpoint, published: Published) -> DesiredEndpoint:
-    """Freeze a published member here rather than in its Zone, because the other members' sources request it too."""
+    """Keep an object's published share of a weighted hostname if the object's routing settings have become invalid.
+
+    Suppose that the Ingresses `blue` and `green` share `www` by weight, and `green` is edited to `aws-weight: many`.
+    The EndpointRecordSet of `green` then keeps its last valid weight and targets. So the mistake neither removes
+    `green` from the answer nor stops updates from `blue`.
+    """
     skipped = []
     for name, hostname in desired.hostnames.items():
         problems = _find_weight_problems(hostname.options)
@@ -155,7 +182,7 @@ def _keep_weighted_members(desired: DesiredEndpoint, published: Published) -> De
 
 
 def _find_weight_problems(options: EndpointOptions) -> list[str]:
-    """Return the problems that concern a provider with weights."""
+    """Return the messages of the unusable settings, except for Cloudflare and webhooks, which have no weights."""
     without_weights = (SettingScope.CLOUDFLARE, SettingScope.WEBHOOK)
     return [each.message for each in options.unusable or () if each.scope not in without_weights]
 
@@ -222,10 +249,15 @@ _FIELDS: Final[Mapping[str, tuple[str, Callable[[str], Any]]]] = {
 
 
 def parse_annotations(annotations: Mapping[str, str], supported: Container[str]) -> Annotations:
-    """Parse an object's annotations. `supported` holds the names, without prefix, that apply to its kind."""
+    """Parse an object's annotations into DNS settings.
+
+    `supported` lists the annotations that apply to the object's kind, without their prefix, such as `target`.
+    """
     settings = ((key, text) for key, text in annotations.items() if key.startswith(PREFIXES) or key in OWN_ANNOTATIONS)
     found = parse_settings(settings, supported)
-    if found.options.alias is False:  # For external-dns, only a DNSEndpoint can opt out of an alias.
+    # In external-dns, the annotation `alias: "false"` does not force a CNAME; only the property of a DNSEndpoint does.
+    # So the annotation only turns off a Zone's preference for aliases, and the provider chooses the type.
+    if found.options.alias is False:
         found = replace(found, options=found.options.model_copy(update={"alias": None, "ignore_default_alias": True}))
     if HOSTNAMES_ANNOTATION in annotations and "hostname" in supported:
         found = replace(found, controller=CONTROLLER_NAME)
@@ -272,7 +304,10 @@ def parse_settings(settings: Iterable[tuple[str, str]], supported: Container[str
 
 
 def _setting_name(key: str) -> str:
-    """Return the name of an annotation without its prefix, or that of the annotation that a property stands for."""
+    """Return the name under which an annotation or DNSEndpoint property is looked up.
+
+    For example, both `external-dns.kubernetes.io/aws-weight` and the property `aws/weight` give `aws-weight`.
+    """
     prefix, _, name = key.partition("/")
     # external-dns accepts Cloudflare's properties under any annotation prefix.
     is_cloudflare = name.startswith("cloudflare-") and prefix != "webhook"
@@ -280,7 +315,11 @@ def _setting_name(key: str) -> str:
 
 
 def _steers_traffic(name: str, text: str) -> bool:
-    """Return whether ignoring a setting could change where traffic goes. People also invent keys, for filters."""
+    """Return whether ignoring an invalid or unsupported setting could change where traffic goes.
+
+    If so, the caller freezes the records. An unknown name does not count, because people invent annotations under the
+    prefix of external-dns to use in filters.
+    """
     if name in _FIELDS:
         return name != "ttl"
     if name in _SCOPES:
@@ -289,14 +328,18 @@ def _steers_traffic(name: str, text: str) -> bool:
 
 
 def _is_misplaced(name: str, supported: Container[str]) -> bool:
-    """Return whether a setting is known, but not on this kind of object."""
+    """Return whether dns-api knows a setting, but the setting does not apply to this kind of object."""
     if name in _SCOPES or name.startswith(_WEBHOOK_PREFIX):
-        return "alias" not in supported  # Properties apply wherever the other options of records do.
+        # Provider-specific settings are not all listed in `supported`. They apply to the same kinds as `alias`.
+        return "alias" not in supported
     return (name in _FIELDS or name in _ADDRESS_CHOICES) and name not in supported
 
 
 def _store_property(properties: dict[str, ProviderProperty], key: str, text: str) -> str | None:
-    """Store `webhook-NAME`, or a DNSEndpoint's `webhook/NAME`, as the latter. Returns an error message, if any."""
+    """Add a setting for the webhook provider to `properties`. Return an error message, or None on success.
+
+    The annotation `webhook-NAME` and the DNSEndpoint property `webhook/NAME` are both stored as `webhook/NAME`.
+    """
     setting = key.partition("/")[2] if key.startswith(PREFIXES) else key
     name = f"webhook/{setting[len(_WEBHOOK_PREFIX) :]}"
     try:
@@ -319,7 +362,9 @@ def _store(values: dict[str, Any], name: str, text: str) -> str | None:
         return str(error)
     if values.setdefault(field, value) == value:
         return None
-    # An ambiguous value must not narrow the hostnames whose records are kept.
+    # The setting appears under two prefixes with different values, so the caller freezes the records. Neither value may
+    # win here, because it could drop hostnames or assign the object to another controller. So combine the lists of
+    # hostnames, and reset the two settings that can exclude hostnames to their defaults.
     if field == "hostnames":
         values[field] += value
     elif field in {"controller", "hostname_source"}:

@@ -49,9 +49,10 @@ MapFunc = Callable[[Change[Any]], Iterable[ObjectKey]]
 
 @dataclass(frozen=True, slots=True)
 class Source(Generic[T]):
-    """A mapping from the objects of one kind to endpoints.
+    """One kind of source object, such as Ingress, with its informer and the function that plans an object's hostnames.
 
-    `related` holds the other informers that `plan` reads, each with a function that finds the affected objects.
+    `related` lists the other informers that `plan` reads, such as the Gateways of routes. Each informer maps to a
+    function that takes a watch event and returns the keys of the source objects to reconcile.
     """
 
     ref: ResourceRef
@@ -60,7 +61,10 @@ class Source(Generic[T]):
     related: Mapping[Informer[Any], MapFunc] = field(default_factory=dict)
 
     def attach(self, context: SourceContext, *, required: bool = False) -> AttachedApp:
-        """Build the app. Unless the kind is `required`, the manager starts even if it is not installed."""
+        """Build the app that runs this source in the manager.
+
+        If `required` is true, the manager cannot start without listing this kind. Related kinds are always optional.
+        """
         app = attach_sources([self], context)
         if not required:
             return app
@@ -76,14 +80,17 @@ class Source(Generic[T]):
                 yield writer.preview(obj.meta, self.plan_object(obj, existing), existing)
 
     def plan_object(self, obj: T, existing: EndpointRecordSet | None) -> DesiredEndpoint:
-        """Compute an object's endpoint, with the metadata that Zones can select it by."""
+        """Plan an object's hostnames, and attach the object's labels and annotations for the selectors of Zones."""
         desired = self.plan(obj, existing.spec.by_hostname if existing is not None else {})
         own = {LABELS: obj.meta.labels, ANNOTATIONS: obj.all_annotations}
         return replace(desired, selectable={**desired.selectable, **own})
 
 
 def attach_sources(sources: Sequence[Source[Any]], context: SourceContext) -> AttachedApp:
-    """Build one app for sources that may share informers. The manager starts even if their kinds are not installed."""
+    """Build one app that runs several sources, which may share informers.
+
+    The informers are marked as optional, so the manager starts even if the CRD of a source is not installed.
+    """
 
     @contextmanager
     def lead() -> Iterator[Sequence[Controller[Any]]]:
@@ -101,7 +108,11 @@ def attach_sources(sources: Sequence[Source[Any]], context: SourceContext) -> At
 
 
 def keep_while_unknown(informers: Collection[Informer[Any]], published: Published) -> DesiredEndpoint | None:
-    """Return an endpoint that changes nothing if the objects of one of the informers are unknown, or else None."""
+    """Return an endpoint that keeps the published hostnames if one of `informers` has no usable cache, or else None.
+
+    A planner calls this before it reads related objects. For example, while the Gateways are not listed yet or cannot
+    be listed, an empty cache would make every route look as if its Gateway had been deleted.
+    """
     for informer in informers:
         if informer.is_unlistable:
             return freeze_unreadable(published, _describe_unlistable(informer))
@@ -147,7 +158,11 @@ class SourceController(Generic[T]):
         self._enqueue_changed()
 
     def _enqueue_changed(self) -> None:
-        """Put the objects that probably changed while no controller ran ahead of the initial pass."""
+        """Enqueue the objects that were probably edited, created or deleted while no leader was running.
+
+        A new leader reconciles every object once, which takes long in a large cluster. The objects enqueued here go
+        first. An object counts as edited if its resourceVersion is higher than that of its EndpointRecordSet.
+        """
         objects, ref = self._source.objects, self._source.ref
         last_write = max((_version_of(each.meta) for _, each in self._endpoints.items()), default=0)
         edited, new = [], []
@@ -155,9 +170,12 @@ class SourceController(Generic[T]):
             endpoint = self._endpoints.get(endpoint_key(ref, key))
             if endpoint is not None and _version_of(obj.meta) > _version_of(endpoint.meta):
                 edited.append(obj.meta)
-            elif endpoint is None and _version_of(obj.meta) > last_write:  # An older one probably has no hostname.
+            # An object without an EndpointRecordSet is probably new only if it was written after the last
+            # EndpointRecordSet. An older object probably requests no hostname.
+            elif endpoint is None and _version_of(obj.meta) > last_write:
                 new.append(obj.meta)
-        # An edit that does not concern DNS leaves its object newer for good, so the latest go first.
+        # An edit that does not affect DNS causes no write, so that object stays newer than its EndpointRecordSet
+        # forever. Start with the latest edits, which are the most likely to be unhandled.
         for meta in (*sorted(edited, key=_version_of, reverse=True), *new):
             self.controller.queue.add(meta.key)
         for owner in filter(None, (find_owner(ref, each.meta) for _, each in self._endpoints.items())):
@@ -199,7 +217,9 @@ class SourceController(Generic[T]):
     def _plan(self, obj: T, existing: EndpointRecordSet | None) -> EndpointDraft:
         try:
             return self._writer.draft(obj.meta, self._source.plan_object(obj, existing), existing)
-        except Exception:  # The other sources of its namespace must not wait for this one.
+        # The endpoint controller delays some changes in a namespace while the backlog lists an unread source there.
+        # Take this object off the backlog, so that a planner that keeps failing does not delay the other sources.
+        except Exception:
             self._backlog.remove(obj.meta.key)
             raise
 
@@ -214,9 +234,10 @@ class SourceController(Generic[T]):
         return requeue
 
     async def _was_deleted_with_crd(self, owner: ObjectMeta) -> bool:
-        """Return whether the CRD that an object was created under is terminating or gone. Raises KubeError.
+        """Return whether a source object disappeared because its CRD was deleted. Raises KubeError.
 
-        A watch reports the objects of a terminating CRD like any other deletion, so only the CRD shows the cause.
+        The caller then keeps the object's records. A watch reports such a deletion like any other, so this reads the
+        CRD. A CRD that is newer than the object has been deleted and installed again, which counts too.
         """
         ref = self._source.ref
         if ref.group in _BUILT_IN_GROUPS:
@@ -238,7 +259,7 @@ class SourceController(Generic[T]):
             self._report_blocked(replace(blocked, key=owner))
 
     def _enqueue_all(self) -> None:
-        """Enqueue every object, including those that are known only from their EndpointRecordSets."""
+        """Enqueue every source object, including objects that are not cached but still have an EndpointRecordSet."""
         cached = [key for key, _ in self._source.objects.items()]
         owners = [find_owner(self._source.ref, each.meta) for _, each in self._endpoints.items()]
         for key in (*cached, *filter(None, owners)):
@@ -250,7 +271,11 @@ class SourceController(Generic[T]):
         return (change.key,)
 
     def _map_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
-        """Yield the objects with hostnames in a Zone whose source settings have changed or taken effect."""
+        """Yield the source objects to reconcile after a Zone's `spec.sources`, or the Zone's usability, has changed.
+
+        An EndpointRecordSet stores whether its source object matches the selectors of Zones, so the objects with a
+        hostname in the Zone's domain must be planned again.
+        """
         zones = list(old_and_new(change))
         states = [(each.meta.uid, each.spec.sources, earlier_settings(each), is_usable(each)) for each in zones]
         if len(states) == 2 and states[0] == states[1]:
@@ -261,7 +286,10 @@ class SourceController(Generic[T]):
             yield from filter(None, (find_owner(self._source.ref, each.meta) for each in endpoints))
 
     def _map_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
-        """Yield the owner, ignoring status updates that bring nothing to report."""
+        """Yield the source object of an EndpointRecordSet that has changed.
+
+        A status update is ignored unless it changes the fields from which the source object's Events are built.
+        """
         metas = [each.meta for each in old_and_new(change)]
         states = [(each.uid, each.generation, each.labels, each.annotations, each.deleting) for each in metas]
         reports = [_reportable(each) for each in old_and_new(change)]
@@ -270,12 +298,15 @@ class SourceController(Generic[T]):
 
 
 def _version_of(meta: ObjectMeta) -> int:
-    """Return the position of an object's last write. The API does not promise that order, so it is only a hint."""
+    """Return an object's resourceVersion as a number, to guess which of two objects was written later.
+
+    The Kubernetes API does not promise that order, so use the result only to prioritize work.
+    """
     return int(meta.resource_version) if meta.resource_version.isdecimal() else 0
 
 
 def _reportable(endpoint: EndpointRecordSet) -> tuple[object, ...]:
-    """Return the parts of the status from which a source's Events are made."""
+    """Return the status fields of an EndpointRecordSet from which the Events on its source object are built."""
     status = endpoint.status
     states = [(each.hostname, each.publication) for each in status.hostnames]
     return status.observed_generation, states, list(find_private_addresses(status))

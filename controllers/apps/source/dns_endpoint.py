@@ -59,7 +59,10 @@ class Entry:
 
 @dataclass(frozen=True, slots=True)
 class DnsEndpoint:
-    """A DNSEndpoint's entries by hostname. An object that is `too_large` to read has none."""
+    """The items of a DNSEndpoint's `spec.endpoints`, grouped by hostname.
+
+    If the object exceeds the size limits, `too_large` is true and `entries` is empty.
+    """
 
     meta: ObjectMeta
     entries: Mapping[str, Sequence[Entry]]
@@ -79,7 +82,11 @@ def parse_dns_endpoint(obj: Mapping[str, Any]) -> DnsEndpoint:
 
 
 def _is_too_large(items: Sequence[Mapping[str, Any]]) -> bool:
-    """Return whether reading the entries would take too long. This runs before any grant is checked."""
+    """Return whether a DNSEndpoint has so many entries or values that parsing them would take too long.
+
+    Every DNSEndpoint is parsed, even in a namespace without a grant. So without a limit, any tenant could stall the
+    manager.
+    """
     if len(items) > MAX_LIST_ITEMS:
         return True
     values = sum(len(item.get("targets") or ()) + len(item.get("providerSpecific") or ()) for item in items)
@@ -104,7 +111,7 @@ def _parse_entry(item: Mapping[str, Any]) -> Entry:
 
 
 def plan_dns_endpoint(obj: DnsEndpoint, published: Published) -> DesiredEndpoint:
-    """Compute a DNSEndpoint's endpoint. An unusable entry freezes only its own hostname."""
+    """Plan the hostnames of a DNSEndpoint. An invalid entry freezes only the hostname of that entry."""
     annotations = parse_annotations(obj.meta.annotations, ())
     if obj.too_large:
         problem = f"spec.endpoints must have at most {MAX_LIST_ITEMS} entries, and {EXPECTED_RECORDS_SIZE}"
@@ -142,22 +149,30 @@ def _plan_hostname(entries: Sequence[Entry]) -> DesiredHostname:
         else:
             rdata = tuple(map(_format_text, entry.targets)) if kind in TEXT_TYPES else entry.targets
             records.append(EndpointRecords(type=kind, ttl=entry.settings.options.ttl, rdata=rdata))
-            records[-1].body()  # Report invalid data on the DNSEndpoint.
+            # Parse the record data now. A ValueError is then reported on the DNSEndpoint, where users look.
+            records[-1].body()
     targets = classify_targets(target for each in converted for target in each.targets)
     options = merge_options(
         each.settings.options.for_targets(classify_targets(each.targets).valid) for each in converted or without_targets
     )
     has_sets = options.routing is not None and bool(options.routing.sets)
-    if (has_sets or options.unusable) and targets.valid:  # The unusable setting may be that of a set.
+    # Entries with different set identifiers can have targets that cannot be merged, such as an address and a hostname.
+    # That is no error, because each routing set stores its own targets. An unusable setting counts too, because it may
+    # be the reason why an entry has no routing set.
+    if (has_sets or options.unusable) and targets.valid:
         targets = _representative_targets(targets)
-    # The entries of other types have no options, but a routing policy that is unusable concerns them too.
+    # `options` so far comes only from A, AAAA and CNAME entries. An unusable setting on an entry of another type, such
+    # as TXT, must freeze the hostname too, so collect these settings from all entries.
     unusable = first_of_each_scope(setting for each in entries for setting in each.settings.options.unusable or ())
     options = options.model_copy(update={"unusable": unusable})
     return DesiredHostname(targets, options, tuple(records), keep_s=0, takes_default=bool(without_targets))
 
 
 def _representative_targets(targets: Targets) -> Targets:
-    """Return valid targets for a hostname whose sets have their own: all addresses, or else one of the hostnames."""
+    """Reduce the combined targets of a hostname's routing sets to a list that is valid for one hostname.
+
+    The result has all IP addresses, or the first hostname target if there is no address. Parsing errors are dropped.
+    """
     addresses = tuple(each for each in targets.valid if each.type is TargetType.IP_ADDRESS)
     return Targets(addresses or targets.valid[:1])
 
@@ -170,7 +185,8 @@ def _validate_targets(entry: Entry) -> None:
         if targets.valid[0].type is TargetType.IP_ADDRESS:
             actual = "AAAA" if ":" in text else "A"
         elif entry.settings.options.alias:
-            continue  # An alias to a hostname has the type A or AAAA.
+            # An alias has a hostname as its target, but may have the record type A or AAAA.
+            continue
         else:
             actual = "CNAME"
         if actual != entry.type:

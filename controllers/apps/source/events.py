@@ -1,4 +1,9 @@
-"""Events that show the states of hostnames on the objects that request them."""
+"""Record Events on a source object, so that `kubectl describe` shows whether each of its hostnames is published.
+
+The states come from the status of the object's EndpointRecordSet. Suppose that an Ingress requests `www` and `api`. If
+both hostnames go live, the Ingress gets one `HostnameLive` Event that names both. If `api` has a problem, the Ingress
+gets an Event about `api`, which is repeated every 30 minutes while the problem lasts.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +24,9 @@ from kube.text import format_list
 from kube.timestamp import parse_time
 
 REPEAT_S: Final = 1800.0
-"""API servers delete an Event after an hour, and a problem must stay visible for as long as it lasts."""
+"""How often the Event about a lasting problem is repeated. API servers delete an Event after an hour."""
 MAX_PROBLEMS: Final = 5
-"""The most Events about the problems of one object. Hostnames with the same problem share one."""
+"""The limit on Events about one source object's problems. Hostnames with the same problem share one Event."""
 MAX_LISTED_HOSTNAMES: Final = 5
 
 States = Mapping[str, Publication]
@@ -44,31 +49,32 @@ _BLOCKED: Final = _StateEvent(
 )
 
 _Sent = dict[_StateEvent, float]
-"""The Events that describe an object now, and the monotonic time at which each was last recorded."""
+"""The Events already recorded on one source object, each with the monotonic time at which it was last recorded."""
 
 
 class HostnameEvents:
-    """A recorder of state changes for one kind of source. Create one for each leader term."""
+    """A recorder of Events about the hostnames of one kind of source object. Create one for each leader term."""
 
     def __init__(self, context: AppContext) -> None:
         self._context = context
         self._term_start = context.wall_clock().replace(microsecond=0)
         self._sent: dict[ObjectKey, tuple[ObjectReference, _Sent]] = {}
         self._last_warned: dict[ObjectKey, float] = {}
-        """The start of each source's latest grace period that has had its warning."""
+        """For each source object, the start time of the latest grace period about which a warning has been recorded."""
 
     def record(self, owner: ObjectReference, endpoint: EndpointRecordSet, notices: Notices) -> float:
-        """Record the Events that are due on a source. Return the seconds until the next one, or infinity.
+        """Record the Events that are due on a source object. Return the seconds until the next is due, or infinity.
 
-        The warning about lost targets must come when the grace period starts, and only then, whatever else the status
-        reports in the meantime.
+        A hostname in `notices.losses` has lost targets, and is reported as Frozen whatever the EndpointRecordSet's
+        status says. So the user gets the warning once, when the grace period starts, even if the status is stale.
         """
         states = {each.hostname: each.publication for each in endpoint.status.hostnames if each.publication}
         states = {name: each for name, each in states.items() if each.reason not in LEFT_OUT_BY_CHOICE}
         key = ObjectKey(owner.namespace, owner.name)
         regarding, sent = self._sent.get(key, (owner, {}))
         if regarding != owner:
-            sent = {}  # A new object with the same name has none of its predecessor's Events.
+            # The object was deleted and created again under the same name, so it has no Events yet.
+            sent = {}
             self.forget(key)
         self._sent[key] = owner, sent
         for name, cause in notices.undecided.items():
@@ -85,10 +91,15 @@ class HostnameEvents:
             return self._record_on(owner, states | frozen, sent)
         for event in list(_describe(frozen))[:MAX_PROBLEMS]:
             self._repeat_if_due(owner, event, sent, self._context.clock())
-        return math.inf  # The status write that follows requeues the source.
+        # The status is stale. No timer is needed, because the next status write requeues the source object.
+        return math.inf
 
     def _skip_warned(self, key: ObjectKey, frozen: States, started: Mapping[str, float], sent: _Sent) -> None:
-        """Count a period's later causes as sent. For example, a Gateway loses its address and is then deleted."""
+        """Suppress further warnings about a grace period that has already had a warning, by marking them as sent.
+
+        For example, a Gateway loses its address and is deleted a minute later. The cause in the message changes, but
+        the grace period is the same, so the route gets no second Event.
+        """
         last_warned = self._last_warned.get(key, -math.inf)
         periods = {name: started[name] for name in frozen if name in started}
         warned = {name: frozen[name] for name, start in periods.items() if start <= last_warned}
@@ -98,16 +109,22 @@ class HostnameEvents:
             self._last_warned[key] = max(last_warned, *periods.values())
 
     def record_blocked(self, owner: ObjectReference, blocked: Blocked[ObjectKey]) -> None:
-        """Warn that the manager cannot store a source's changes, unless that has only just begun."""
+        """Warn on a source object that the manager cannot write its changes to the API server.
+
+        Nothing is recorded until the writes have failed for ORDINARY_CHANGE_S.
+        """
         if blocked.duration_s < ORDINARY_CHANGE_S:
             return
         key, now = ObjectKey(owner.namespace, owner.name), self._context.clock()
         regarding, sent = self._sent.get(key, (owner, {}))
         if regarding == owner and now < sent.get(_BLOCKED, -math.inf) + ORDINARY_CHANGE_S:
-            return  # Each hostname fails on its own. Together they would use up the object's limit on Events.
+            # A failure is reported separately for each hostname of the object. Record only the first report, because
+            # the recorder limits the number of Events for one object.
+            return
         message = f"{_BLOCKED.message} Cause: {blocked.message}"
         self._context.recorder.event(owner, EventType.WARNING, "EndpointWriteFailed", message)
-        # This supersedes the earlier Events, so the states are announced again after recovery.
+        # Forget the Events recorded so far. When writes work again, the hostnames' states are then recorded again, and
+        # this warning is no longer the object's latest Event.
         self._sent[key] = owner, {_BLOCKED: now}
 
     def forget(self, owner: ObjectKey) -> None:
@@ -124,7 +141,8 @@ class HostnameEvents:
         current = list(_describe(problems))[:MAX_PROBLEMS]
         repeats_s = [self._repeat_if_due(regarding, event, sent, now) for event in current]
         if waits_s:
-            # The live hostnames are announced together, once the change has settled.
+            # Some hostnames are in the middle of an ordinary change. Delay the Event about live hostnames until that
+            # change ends, so that one Event lists all of them.
             _drop(sent, _superseded(sent, current)[:-MAX_PROBLEMS])
             return min([*waits_s.values(), *repeats_s])
 
@@ -137,7 +155,7 @@ class HostnameEvents:
         return min(repeats_s, default=math.inf)
 
     def _repeat_if_due(self, regarding: ObjectReference, problem: _StateEvent, sent: _Sent, now: float) -> float:
-        """Record a problem at most once in REPEAT_S, and return the seconds until it is due again."""
+        """Record the Event for a problem, at most once in REPEAT_S. Return the seconds until the Event is due again."""
         if now >= sent.get(problem, -math.inf) + REPEAT_S:
             kind = EventType.NORMAL if problem.state is HostnameState.WAITING else EventType.WARNING
             self._context.recorder.event(regarding, kind, problem.reason, problem.message)
@@ -145,7 +163,8 @@ class HostnameEvents:
         return sent[problem] + REPEAT_S - now
 
     def _announce(self, regarding: ObjectReference, event: _StateEvent, live: States, *, ends_problem: bool) -> None:
-        # A new leader must not announce every hostname in the cluster again.
+        # Record the Event only if a hostname went live recently and during this leader's term, or if a problem has
+        # ended. Otherwise, each new leader would record an Event for every source object in the cluster.
         is_recent = any(self._age_s(each) < min(ORDINARY_CHANGE_S, self._term_age_s()) for each in live.values())
         if ends_problem:
             self._context.recorder.event(regarding, EventType.NORMAL, event.reason, event.message)
@@ -153,14 +172,19 @@ class HostnameEvents:
             self._context.recorder.routine_event(regarding, event.reason, event.message)
 
     def _remaining_wait_s(self, publication: Publication) -> float:
-        """Return how much longer a hostname may wait before that is worth an Event."""
-        # After a selector is edited, every source is unknown for a moment.
+        """Return for how many more seconds a hostname's state is too recent to report. Zero or less means report now.
+
+        Every ordinary change passes through Waiting, so that state gets an Event only after ORDINARY_CHANGE_S.
+        """
+        # SourceUnknown is delayed like Waiting. After a Zone's selector is edited, every source object has that reason
+        # until it has been matched against the new selector.
         if publication.state is not HostnameState.WAITING and publication.reason != EndpointReason.SOURCE_UNKNOWN:
             return 0.0
         return ORDINARY_CHANGE_S - self._age_s(publication)
 
     def _term_age_s(self) -> float:
-        # Timestamps are whole seconds, and the first second of the term counts.
+        # Status timestamps are rounded down to whole seconds. Add a second, so that a hostname that went live in the
+        # first second of this leader's term counts as part of the term.
         return (self._context.wall_clock() - self._term_start).total_seconds() + 1
 
     def _age_s(self, publication: Publication) -> float:
@@ -178,7 +202,10 @@ def _drop(sent: _Sent, events: Iterable[_StateEvent]) -> None:
 
 
 def _describe(states: States) -> Iterator[_StateEvent]:
-    """Yield one Event for each group of hostnames with the same explanation, those that are only waiting last."""
+    """Yield one Event for each group of hostnames with the same state and explanation.
+
+    Events for the state Waiting come last, so they are dropped first if the caller limits the number of Events.
+    """
     groups: dict[tuple[HostnameState, str], list[str]] = {}
     for name, each in sorted(states.items(), key=lambda item: (item[1].state is HostnameState.WAITING, item[0])):
         explanation = "" if each.is_live else f" ({each.reason}): {each.message} Fix: {each.fix}"

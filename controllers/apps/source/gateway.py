@@ -38,11 +38,11 @@ P = TypeVar("P", Gateway, ListenerSet)
 
 
 class _MalformedError(Exception):
-    """An object on the way from a route to its addresses exists, but cannot be read."""
+    """A Gateway or ListenerSet that a route depends on exists, but the informer could not parse it."""
 
 
 class RoutePlanner:
-    """The mapping from routes to endpoints, and the informers of the parents that all kinds of routes share."""
+    """The planner for all kinds of Gateway API routes. It owns the informers for Gateways and ListenerSets."""
 
     def __init__(self, context: SourceContext) -> None:
         self._context = context
@@ -77,7 +77,8 @@ class RoutePlanner:
         return report_disabled_listener_sets(route, desired, published)
 
     def _plan(self, route: Route, published: Published) -> DesiredEndpoint:
-        # A route waits only for the kinds that it uses, because many clusters have no ListenerSet CRD.
+        # Wait only for the informers of the parent kinds that this route references. Many clusters have no ListenerSet
+        # CRD, and that must not freeze the routes that use only Gateways.
         needed: list[Informer[Any]] = [self._gateways] if route.supported_parents else []
         if route.parent_keys(LISTENER_SETS):
             needed.append(self._listener_sets)
@@ -96,7 +97,10 @@ class RoutePlanner:
         return plan_route(route, gateways, self._labels_of(route.meta.namespace), published, evaluations)
 
     def _find_gateway(self, parent: ParentRef) -> Gateway | None:
-        """Return the Gateway that a reference leads to, if any. Raises _MalformedError."""
+        """Return the Gateway that a route's parent reference leads to, directly or through a ListenerSet.
+
+        Return None if either object is missing or terminating. Raises _MalformedError.
+        """
         if parent.kind == GATEWAYS.kind:
             return _get_parent(self._gateways, parent.key)
         listener_set = _get_parent(self._listener_sets, parent.key)
@@ -116,21 +120,27 @@ class RoutePlanner:
         return self._find_routes(routes, _GATEWAY_INDEX, change.key) if _affects_routes(change) else ()
 
     def _map_namespace(self, routes: Informer[Route], change: Change[ObjectMeta]) -> Iterable[ObjectKey]:
-        """Return the routes of a relabelled namespace, since parents can select namespaces by label."""
+        """Return the routes to reconcile after a namespace's labels have changed.
+
+        A Gateway can allow routes and ListenerSets by the labels of their namespace.
+        """
         old, new = change.old, change.new
         if old is not None and new is not None and old.labels == new.labels:
             return ()
         return self._find_routes(routes, _NAMESPACE_INDEX, change.key.name)
 
     def _find_routes(self, routes: Informer[Route], index: str, value: ObjectKey | str) -> Iterator[ObjectKey]:
-        """Yield the routes with a value in an index, and the routes of the ListenerSets that have it."""
+        """Yield the routes that have `value` in `index`, and the routes attached to ListenerSets that have it.
+
+        For a Gateway, these are the routes that reference the Gateway either directly or through a ListenerSet.
+        """
         yield from routes.keys_by_index(index, value)
         for key in self._listener_sets.keys_by_index(index, value):
             yield from routes.keys_by_index(_LISTENER_SET_INDEX, key)
 
 
 def _get_parent(informer: Informer[P], key: ObjectKey) -> P | None:
-    """Return a parent unless it is missing or terminating. Raises _MalformedError."""
+    """Return a cached Gateway or ListenerSet, or None if it is missing or terminating. Raises _MalformedError."""
     found = informer.get(key)
     if found is None and key in informer.undecodable:
         raise _MalformedError
@@ -142,7 +152,10 @@ def _map_listener_set(routes: Informer[Route], change: Change[ListenerSet]) -> I
 
 
 def _affects_routes(change: Change[P]) -> bool:
-    """Return whether a parent has changed for its routes. Its status also changes whenever a route is attached."""
+    """Return whether an event changes any field of a Gateway or ListenerSet that the planning of routes reads.
+
+    A Gateway's status changes whenever a route is attached. Such an event must not reconcile all the other routes.
+    """
     old, new = change.old, change.new
     if old is None or new is None:
         return True

@@ -1,13 +1,19 @@
-"""Pure computation of the hostnames and targets that a route publishes. Its Gateways supply acceptance, listeners
-and targets. A ListenerSet stands for its Gateway, with other listeners.
+"""Compute the hostnames and targets that a Gateway API route publishes. This module does no I/O.
 
-Each parent is evaluated alone, for each hostname:
+A route has no address of its own. It gets addresses from its parents, which are the Gateways and ListenerSets in
+`spec.parentRefs`. A ListenerSet is treated as its Gateway, but with the ListenerSet's listeners. Each parent is
+evaluated separately for each hostname:
 
-    The parent                                              Its addresses
-    accepts the route on a matching listener                are published
-    has a stale, Unknown or missing status                  stay for the hostnames that have them, and none is added
-    rejects the route, or has no listener or address left   stay as they were for a grace period
-    is no longer in `parentRefs`                            the same, but only while another parent may replace it
+| State of the parent                              | What happens to the parent's addresses                     |
+|--------------------------------------------------|------------------------------------------------------------|
+| Accepts the route on a matching listener         | They are published.                                        |
+| Route's status is stale, Unknown or missing      | Published addresses stay. No address or hostname is added. |
+| Rejects the route, or has no listener or address | Published addresses stay for a grace period.               |
+| Is no longer in `spec.parentRefs`                | As above, but only while another parent may replace it.    |
+
+The last row covers a move. Suppose that the route for `www.example.com` is edited to reference the Gateway `green`
+instead of `blue`. `www` keeps the address of `blue` until `green` has accepted the route and has an address, but for at
+most five minutes. `grace.py` runs the timers.
 """
 
 from __future__ import annotations
@@ -85,7 +91,11 @@ ACCEPTANCE_GRACE_S: Final = 300.0
 
 
 class RouteAcceptance(IntEnum):
-    """What a parent says about a route, from worst to best."""
+    """Whether a Gateway or ListenerSet has accepted a route, ordered from worst to best.
+
+    RECENTLY_REJECTED is a rejection whose grace period is still running. UNKNOWN means that the Accepted condition is
+    stale, Unknown or missing.
+    """
 
     REJECTED = 0
     RECENTLY_REJECTED = 1
@@ -95,7 +105,10 @@ class RouteAcceptance(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class RouteEvaluation:
-    """One acceptance, with its explanation. `requeue_after_s` is the remaining grace period, if one is running."""
+    """Whether a route is accepted, with a message for the user if it is not.
+
+    After a recent rejection, `requeue_after_s` is the time until the grace period for the published addresses ends.
+    """
 
     acceptance: RouteAcceptance
     message: str = ""
@@ -117,7 +130,11 @@ class AcceptedCondition:
 
 @dataclass(frozen=True, slots=True)
 class AllowedNamespaces:
-    """The `namespaces` of allowedRoutes or allowedListeners. `own` is the namespace of the object that has them."""
+    """The namespaces from which routes may attach to a listener, or ListenerSets to a Gateway.
+
+    `mode` is the field `from` of `allowedRoutes.namespaces` or `allowedListeners.namespaces`. `own` is the namespace of
+    the Gateway or ListenerSet that has the field, which the mode `Same` compares with.
+    """
 
     own: str
     mode: str
@@ -138,9 +155,10 @@ class AllowedNamespaces:
 
 @dataclass(frozen=True, slots=True)
 class Listener:
-    """A listener. `namespaces` and `kinds` come from allowedRoutes; empty `kinds` means the default.
+    """A listener of a Gateway or ListenerSet.
 
-    `evaluation` is whether the Gateway has accepted the listener of a ListenerSet.
+    `namespaces` and `kinds` come from `allowedRoutes`. Empty `kinds` allows every kind of route that fits the protocol.
+    For a listener of a ListenerSet, `evaluation` says whether the Gateway has accepted that listener.
     """
 
     name: str
@@ -154,7 +172,7 @@ class Listener:
 
 @dataclass(frozen=True, slots=True)
 class ListenerSet:
-    """The ListenerSet fields that affect DNS. `targets` are those of its annotation."""
+    """The ListenerSet fields that affect DNS. `targets` is the parsed `target` annotation."""
 
     meta: ObjectMeta
     annotations: Annotations
@@ -167,9 +185,13 @@ class ListenerSet:
 
 @dataclass(frozen=True, slots=True)
 class Gateway:
-    """The Gateway fields that affect DNS. With `listener_set`, the listeners and addresses are those of that set.
+    """The Gateway fields that affect DNS.
 
-    `discovered` has the addresses in its status if a target annotation replaces them.
+    Attributes:
+        addresses: The targets of a `target` annotation, or else the addresses in the Gateway's status.
+        listener_set: The ListenerSet through which a route attaches, if any. `listeners` are then the ListenerSet's
+            listeners, and a `target` annotation on the ListenerSet replaces `addresses`.
+        discovered: The addresses in the Gateway's status, if a `target` annotation has replaced them in `addresses`.
     """
 
     meta: ObjectMeta
@@ -219,7 +241,10 @@ class RouteParentStatus:
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """The route fields that affect DNS. An empty hostname stands for the listener's."""
+    """The route fields that affect DNS.
+
+    `hostnames` is `("",)` if the route names no hostname, and so takes the hostnames of the listeners it attaches to.
+    """
 
     ref: ResourceRef
     meta: ObjectMeta
@@ -353,20 +378,28 @@ def _parse_addresses(addresses: Iterable[Mapping[str, Any]]) -> Targets:
 
 
 def intersect_hostnames(ours: Set[str], theirs: Set[str]) -> set[str]:
-    """Return the more specific name of each pair that overlaps. An empty hostname matches any name."""
+    """Return the hostnames that two sets, such as those of a route and of its listeners, have in common.
+
+    Where a wildcard overlaps another name, the more specific name is returned: `*.example.com` and `www.example.com`
+    give `www.example.com`. An empty hostname matches any name.
+    """
     found = {each for each in ours if not theirs.isdisjoint(_patterns(each))}
     found |= {each for each in theirs if not ours.isdisjoint(_patterns(each))}
     return found - {""}
 
 
 def _patterns(hostname: str) -> list[str]:
-    """Return the hostnames that match all of `hostname`. In the Gateway API, `*` matches one or more labels."""
+    """Return every listener or route hostname that covers `hostname`.
+
+    For `www.example.com`, these are the empty hostname, the name itself, `*.example.com` and `*.com`. In the Gateway
+    API, `*` matches one or more labels.
+    """
     wildcards = [f"*{hostname[index:]}" for index, char in enumerate(hostname[:MAX_HOSTNAME_CHARS]) if char == "."]
     return ["", hostname, *wildcards]
 
 
 def evaluate_references(route: Route, now: datetime, grace_s: float) -> dict[ParentRef, RouteEvaluation]:
-    """Evaluate the status of each item of a route's `parentRefs`."""
+    """Return for each item of a route's `parentRefs` whether the route's status shows that the parent accepts it."""
     evaluations = {}
     for parent in route.parents:
         conditions = [each.condition for each in route.parent_statuses if each.ref == parent]
@@ -378,9 +411,13 @@ def evaluate_references(route: Route, now: datetime, grace_s: float) -> dict[Par
 def through_listener_set(
     gateway: Gateway, listener_set: ListenerSet, labels: Mapping[str, str] | None, now: datetime, grace_s: float
 ) -> Gateway:
-    """Return a Gateway as the routes of a ListenerSet see it. `labels` are those of the set's namespace, if known."""
+    """Return a copy of a Gateway that has a ListenerSet's listeners, for planning the routes of that ListenerSet.
+
+    `labels` are the labels of the ListenerSet's namespace, or None if the namespace is unknown.
+    """
     meta = listener_set.meta
-    # The status alone is not enough: where tenants can write it, they could attach to any Gateway.
+    # Check the Gateway's `allowedListeners` instead of trusting the ListenerSet's Accepted condition. A tenant who may
+    # write that status could otherwise attach to any Gateway.
     if not gateway.allowed_listeners.allows(meta.namespace, labels):
         return replace(gateway, listeners=(), listener_set=listener_set)
     label = f"ListenerSet {meta.key}"
@@ -396,7 +433,10 @@ def through_listener_set(
 
 
 def _rank(evaluation: RouteEvaluation) -> tuple[RouteAcceptance, float]:
-    """Order evaluations so that `min` combines requirements, and `max` alternatives."""
+    """Return a sort key that orders evaluations from worst to best.
+
+    Use `min` where all evaluations must accept, as for a route and its listener, and `max` where one is enough.
+    """
     return evaluation.acceptance, evaluation.requeue_after_s or 0.0
 
 
@@ -421,7 +461,10 @@ def _evaluate(
 
 
 def _remaining_grace_s(rejection: AcceptedCondition, now: datetime, grace_s: float) -> float:
-    """Return the remaining grace period. If lastTransitionTime is invalid, only the writer's timer ends it."""
+    """Return the seconds left of the grace period that began with a rejection's lastTransitionTime.
+
+    If that time is invalid, always return a full period. The in-memory timer in `grace.py` then ends the period.
+    """
     try:
         since = datetime.fromisoformat(rejection.last_transition_time)
     except ValueError:
@@ -433,13 +476,13 @@ def _remaining_grace_s(rejection: AcceptedCondition, now: datetime, grace_s: flo
 
 @dataclass(frozen=True, slots=True)
 class _Parent:
-    """A Gateway or ListenerSet, with all of a route's references to it.
+    """A Gateway or ListenerSet, evaluated for one route. A route can reference the same parent several times.
 
     Attributes:
-        gateway: None if it does not exist.
-        evaluation: That of the best reference.
-        listeners: The hostnames of the listeners that the route is attached to.
-        hostnames: The route's hostnames on those listeners, each with its best evaluation.
+        gateway: None if the Gateway or ListenerSet does not exist.
+        evaluation: The best acceptance among the route's references to this parent.
+        listeners: The hostnames of the listeners that the route references and that allow the route.
+        hostnames: The route's hostnames that match those listeners, each with the best acceptance among the listeners.
     """
 
     ref: ParentRef
@@ -449,7 +492,11 @@ class _Parent:
     hostnames: Mapping[str, RouteEvaluation] = field(default_factory=dict)
 
     def serves(self, name: str, published: HostnameSpec | None) -> bool:
-        """Return whether a hostname gets the Gateway's current addresses."""
+        """Return whether the route's hostname `name` should point to this parent's current addresses.
+
+        Normally the parent must have accepted the route. While the route's status for the parent is stale, Unknown or
+        missing, it is enough that the hostname is already published with all of these addresses.
+        """
         if self.gateway is None or name not in self.hostnames:
             return False
         if self.is_undecided(name) and published is not None:
@@ -464,13 +511,20 @@ class _Parent:
         return next(filter(self.matches_origin, published.origins or ()), None)
 
     def matches_origin(self, origin: Origin) -> bool:
-        """Return whether an origin stands for this parent. A ListenerSet on another Gateway is another parent."""
+        """Return whether an origin in the existing EndpointRecordSet refers to this parent.
+
+        A ListenerSet that has since moved to another Gateway does not match, because the addresses were the old
+        Gateway's.
+        """
         if _parent_of(origin) != str(self.ref):
             return False
         return self.gateway is None or origin.gateway == str(self.gateway.meta.key)
 
     def may_serve_soon(self, name: str, published: HostnameSpec) -> bool:
-        """Return whether the parent gives a hostname no address, but may be about to."""
+        """Return whether this parent gives a hostname no address now, but may do so soon.
+
+        For example, the Gateway does not exist yet, has no address yet, or has not accepted the route yet.
+        """
         if self.gateway is None:
             return True
         if self.serves(name, published):
@@ -481,7 +535,11 @@ class _Parent:
 
 
 def _has_new_address(gateway: Gateway, origin: Origin, published: HostnameSpec) -> bool:
-    """Return whether a Gateway would add a target in any Zone, including one that ignores target annotations."""
+    """Return whether a Gateway now has an address that a hostname's published origin for the Gateway lacks.
+
+    If the Gateway has a `target` annotation, the addresses in its status are compared as well, because a Zone that
+    ignores target annotations publishes the addresses in the status.
+    """
     targets = own_targets(origin, published.targets or ())
     had_in_status = targets if origin.discovered is None else origin.discovered
     in_status = gateway.discovered or gateway.addresses
@@ -489,7 +547,7 @@ def _has_new_address(gateway: Gateway, origin: Origin, published: HostnameSpec) 
 
 
 def _adds_to(before: Iterable[EndpointTarget], now: Targets) -> bool:
-    # Strings are much faster to hash and compare than models.
+    # Compare the values, because strings are much faster to hash and compare than pydantic models.
     return not {each.value for each in now.valid} <= {each.value for each in before}
 
 
@@ -500,9 +558,10 @@ def plan_route(
     published: Published,
     evaluations: Mapping[ParentRef, RouteEvaluation],
 ) -> DesiredEndpoint:
-    """Compute a route's endpoint.
+    """Plan the hostnames of a route, and the targets that each hostname gets from the route's parents.
 
-    `gateways` are those of its parents that exist, in order. `labels` are those of the route's namespace, if known.
+    `gateways` has an entry for each parent that exists, in the order of `spec.parentRefs`. `labels` are the labels of
+    the route's namespace, or None if the namespace is unknown.
     """
     annotations = route.annotations
     warnings = list(_find_unsupported_parents(route))
@@ -513,7 +572,9 @@ def plan_route(
         parent = _evaluate_parent(route, ref, gateway, labels, evaluations)
         if gateway is None or not parent.listeners:
             parents.append(parent)
-            continue  # Anyone can point a route at a Gateway, which must not reveal its settings.
+            # Skip the warnings about the Gateway's annotations if no listener allows the route. Anyone can reference
+            # any Gateway, and must not learn the Gateway's settings that way.
+            continue
         if any(each.excluded for _, each in gateway.annotated_objects()):
             message = f"A controller annotation excludes {gateway.parent}, so no records point to it."
             warnings.append(SourceWarning(_PARENT_UNSUPPORTED, message))
@@ -545,7 +606,11 @@ def _evaluate_parent(
     labels: Mapping[str, str] | None,
     evaluations: Mapping[ParentRef, RouteEvaluation],
 ) -> _Parent:
-    """Combine a route's references to one parent. The status of each counts only for the listeners that it names."""
+    """Combine all of a route's references to one Gateway or ListenerSet into one `_Parent`.
+
+    A reference can select listeners by `sectionName` or `port`. The Accepted condition for a reference applies only to
+    the listeners that the reference selects.
+    """
     references = [each for each in route.parents if each.is_supported and str(each) == str(parent)]
     attached = attached_listeners(gateway, route, labels) if gateway is not None else []
     listeners, of_references = [], []
@@ -559,7 +624,7 @@ def _evaluate_parent(
 
 
 def _match_hostnames(route: Route, listeners: Sequence[Listener]) -> dict[str, RouteEvaluation]:
-    """Return the hostnames that a route has on some listeners, each with the evaluation of its best listener."""
+    """Return the route's hostnames that match any of `listeners`, each with the best acceptance among its matches."""
     found: dict[str, RouteEvaluation] = {}
     for acceptance in sorted(RouteAcceptance):
         if group := [each for each in listeners if each.evaluation.acceptance is acceptance]:
@@ -569,7 +634,10 @@ def _match_hostnames(route: Route, listeners: Sequence[Listener]) -> dict[str, R
 
 
 def _is_too_large(parents: Sequence[_Parent]) -> bool:
-    """Return whether planning the route would take too long. This runs before any grant is checked."""
+    """Return whether a route with several parents has so many hostnames and addresses that planning would be slow.
+
+    Every route is planned, even in a namespace without a grant. So without a limit, any tenant could stall the manager.
+    """
     if len(parents) == 1:
         return False
     sizes = (len(each.hostnames) * _count_addresses(each.gateway) for each in parents if each.gateway is not None)
@@ -582,7 +650,11 @@ def _count_addresses(gateway: Gateway) -> int:
 
 
 def _describe_parents(route: Route, gateways: Sequence[Gateway]) -> tuple[Origin, ...]:
-    """Return an origin for each parent, whether or not it accepts the route, or none if a Gateway is not known."""
+    """Return an origin for each parent of a route, whether or not the parent accepts the route.
+
+    Zones match their selectors against these origins for the hostnames that the route cannot publish. If a ListenerSet
+    or its Gateway is missing, the Gateway is unknown, and the result is empty.
+    """
     origins = {each.parent: _build_route_origin(route, each) for each in gateways}
     for parent in route.supported_parents:
         if str(parent) in origins:
@@ -594,7 +666,7 @@ def _describe_parents(route: Route, gateways: Sequence[Gateway]) -> tuple[Origin
 
 
 class _RoutePlan:
-    """The hostnames of one route, each with the parents that serve it and those that it has lost."""
+    """The planning of one route: which parents serve each hostname, and which published parents no longer do."""
 
     def __init__(self, route: Route, parents: Sequence[_Parent], published: Published) -> None:
         self._route = route
@@ -607,12 +679,17 @@ class _RoutePlan:
         }
 
     def build(self, matched: Set[str]) -> DesiredEndpoint:
-        """Plan the hostnames that listeners match, and the published ones that the route may still be asking for."""
+        """Plan the hostnames in `matched`, which match a listener, and the published hostnames still requested.
+
+        A published hostname that no longer matches a listener must be planned too, to keep its addresses for a grace
+        period.
+        """
         route, parents = self._route, self._parents.values()
         names = set(matched)
         skipped = []
         if self._missing:
-            names |= set(route.hostnames) - {""}  # Without its listeners, a Gateway might match any of them.
+            # A parent does not exist, so its listeners are unknown. Any of the route's hostnames may match later.
+            names |= set(route.hostnames) - {""}
         elif route.supported_parents:
             skipped += _skip_unmatched(route, names)
 
@@ -636,7 +713,8 @@ class _RoutePlan:
         if len(targets.valid) > MAX_TARGETS:
             error = f"The route's Gateways must have at most {MAX_TARGETS} addresses in total"
             return DesiredHostname(Targets(errors=(error,)))
-        # A Gateway without an address can get a Zone's default targets.
+        # Leave out only the Gateways whose addresses are all invalid. A Gateway that has no address at all keeps its
+        # origin, so that a Zone can apply its default targets.
         origins = self._select_origins([each for each in gateways if not each.addresses.unknown])
         published = self._published.get(name)
         lost = tuple(self._find_lost(published)) if published is not None and published.origins else None
@@ -652,7 +730,10 @@ class _RoutePlan:
         return None
 
     def _explain_unserved(self, name: str) -> SkippedHostname:
-        """Return the cause at the parent that is closest to serving a hostname."""
+        """Explain why no parent serves a hostname.
+
+        Of several parents, describe the one that is closest to accepting.
+        """
         evaluations = [each.hostnames[name] for each in self._parents.values() if name in each.hostnames]
         if all(each.acceptance is RouteAcceptance.REJECTED for each in evaluations):
             for parent in self._missing:
@@ -662,7 +743,11 @@ class _RoutePlan:
         return _skip_unaccepted(name, max(evaluations, key=_rank))
 
     def _find_lost(self, published: HostnameSpec) -> Iterator[LostParent]:
-        """Yield the parents that no longer give a hostname what it has from them, unless that is to go at once."""
+        """Yield the parents whose published addresses a hostname should keep, although they no longer serve it.
+
+        A parent that the route no longer references is yielded only while a new parent may be about to replace it. The
+        addresses of a parent that is not yielded are updated or removed at once.
+        """
         name = published.hostname
         is_moving = self._is_moving(published)
         for origin in published.origins or ():
@@ -675,27 +760,38 @@ class _RoutePlan:
                 yield LostParent(origin, _skip_undecided(name, message), LossKind.MOVED)
 
     def _is_moving(self, published: HostnameSpec) -> bool:
-        """Return whether a hostname waits for a parent that may replace those that the route has left."""
+        """Return whether one of the route's current parents may soon start to serve a published hostname.
+
+        If so, the hostname keeps the addresses of the parents that were removed from `spec.parentRefs`, so that moving
+        a route to another Gateway leaves no gap in DNS.
+        """
         name = published.hostname
         parents = [
             each for each in self._parents.values() if each.evaluation.acceptance is not RouteAcceptance.REJECTED
         ]
         if any(each.may_serve_soon(name, published) for each in parents):
             return True
-        # A Gateway accepts a route as soon as it has a listener for one of the hostnames.
+        # A Gateway accepts a route as soon as one of the route's hostnames has a listener. So the listener for this
+        # hostname may still be added, although the route is already accepted.
         lacks_listener = bool(parents) and not any(name in each.hostnames for each in parents)
         return lacks_listener and name in self._route.hostnames
 
     def _find_loss(self, parent: _Parent, origin: Origin, published: HostnameSpec) -> LostParent | None:
-        """Return why a parent's published addresses are kept, or None if they are not."""
+        """Return why a hostname should keep the addresses that it has published from a parent, or None.
+
+        None means that the parent still serves the hostname, or that the addresses are to be removed at once.
+        """
         name = published.hostname
         if parent.evaluation.acceptance is RouteAcceptance.REJECTED:
-            return None  # The status shows that the grace period is over, even to a manager that has just started.
+            # The rejection's lastTransitionTime is more than a grace period ago. Do not keep the addresses, even if
+            # this manager has just started and has no timer for them.
+            return None
         if parent.gateway is None:
             return LostParent(origin, _skip_missing(name, parent.ref))
         if name not in parent.hostnames:
             if not parent.listeners.isdisjoint(_patterns(name)):
-                return None  # A listener would still match, so it is the route that has dropped the hostname.
+                # A listener still matches, so the user has removed the hostname from the route on purpose.
+                return None
             return LostParent(origin, _skip_without_listener(name, self._route, [parent.ref]))
 
         evaluation, addresses = parent.hostnames[name], parent.gateway.addresses
@@ -721,7 +817,7 @@ class _RoutePlan:
 
 
 def _still_requested(route: Route, published: Published) -> set[str]:
-    """Return the published hostnames that a route lists, or could get from a listener."""
+    """Return the published hostnames that a route still lists, or that its wildcard or empty hostname covers."""
     return intersect_hostnames(set(route.hostnames), published.keys()) & published.keys()
 
 
@@ -757,7 +853,12 @@ def _parent_of(origin: Origin) -> str:
 
 
 def report_disabled_listener_sets(route: Route, desired: DesiredEndpoint, published: Published) -> DesiredEndpoint:
-    """Complete an endpoint that was planned without the route's ListenerSets. Disabling a source deletes nothing."""
+    """Adjust the endpoint of a route that references ListenerSets while the ListenerSet source is disabled.
+
+    `desired` was planned from the route's other parents. A hostname that was published through a ListenerSet keeps its
+    records, because disabling a source must not delete records. Such hostnames, and the hostnames that no other parent
+    provides, are reported as SourceDisabled.
+    """
     if route.annotations.excluded:
         return desired
     requested = _still_requested(route, published)
@@ -778,7 +879,11 @@ def report_disabled_listener_sets(route: Route, desired: DesiredEndpoint, publis
 
 
 def _combine_targets(gateways: Sequence[Gateway]) -> Targets:
-    """Return the targets of all Gateways, even those that cannot be merged. Each Zone picks its own from them."""
+    """Return the targets of all Gateways in one list, even if the list mixes IP addresses and hostnames.
+
+    One record cannot have such a mix. But Zones may select different Gateways, so the endpoint controller picks the
+    targets for each Zone later.
+    """
     if len(gateways) == 1:
         return gateways[0].addresses
     valid = {target for each in gateways for target in each.addresses.valid}
@@ -787,9 +892,10 @@ def _combine_targets(gateways: Sequence[Gateway]) -> Targets:
 
 
 def _find_unsupported_parents(route: Route) -> Iterator[SourceWarning]:
-    """Yield a warning for each parent whose addresses the route's hostnames cannot get."""
+    """Yield a warning for each of a route's parents that is neither a Gateway nor a ListenerSet."""
     for parent in route.parents:
-        is_mesh_route = parent.kind == "Service" and not any(route.hostnames)  # It does not ask for a DNS name.
+        # A service mesh route has a Service as its parent. Without hostnames it needs no DNS, and so no warning.
+        is_mesh_route = parent.kind == "Service" and not any(route.hostnames)
         if not parent.is_supported and not is_mesh_route:
             message = (
                 f"The parent {parent} is not supported, so no records point to it. "
@@ -799,7 +905,7 @@ def _find_unsupported_parents(route: Route) -> Iterator[SourceWarning]:
 
 
 def attached_listeners(gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> list[Listener]:
-    """Return the listeners that the route references and that allow it, regardless of hostnames."""
+    """Return the listeners of a Gateway that a route references and is allowed to use. Hostnames are not compared."""
     parents = [each for each in route.parents if each.is_supported and str(each) == gateway.parent]
     referenced = [each for each in gateway.listeners if any(_matches_listener(parent, each) for parent in parents)]
     return [each for each in referenced if _allows_route(each, route, labels)]

@@ -1,10 +1,15 @@
-"""The grace period, during which a hostname keeps the targets that its source has lost.
+"""Keep a hostname's published targets for a grace period after its source object has lost them.
 
-Each parent of a route has a period of its own, because the others may belong in another Zone. The kept targets are read
-from the EndpointRecordSet. Only the timers are in memory, so a new leader starts them again.
+A load balancer controller that restarts may briefly clear the address in an object's status. Suppose that this happens
+to the Ingress for `www.example.com`. The EndpointRecordSet of the Ingress keeps the old address for five minutes. If
+the address returns in that time, DNS never changes. Otherwise the address is removed.
 
-A kept origin gets `lostAt`. With that field, the endpoint controller switches to another parent or source as soon as one
-serves the hostname, as `controllers/apps/endpoint/lost.py` describes.
+A route has a separate grace period for each parent (a Gateway or ListenerSet), because the parents may be published in
+different Zones. The kept targets are read from the existing EndpointRecordSet. Only the timers are in memory, so a new
+leader starts the timers again.
+
+The origin of kept targets gets the field `lostAt`. With that field, the endpoint controller switches to another parent
+or source as soon as one serves the hostname, as `controllers/apps/endpoint/lost.py` describes.
 """
 
 from __future__ import annotations
@@ -21,7 +26,7 @@ from controllers.apps.source.plan import DesiredHostname, LossKind, LostParent, 
 from controllers.apps.source.zones import SourceZones
 
 Timers = dict[tuple[str, ParentKey], float]
-"""The monotonic time at which each period began, by hostname and parent."""
+"""The monotonic time at which each grace period of a source object began, by hostname and by parent of the route."""
 
 _WHOLE_SOURCE: Final[ParentKey] = (None, None)
 _UNDECIDED_PARENTS: Final[ParentKey] = ("", "")
@@ -30,12 +35,14 @@ _CONSEQUENCE: Final = "The affected targets are removed within five minutes."
 
 @dataclass(slots=True)
 class Notices:
-    """What a source's team needs to hear, by hostname.
+    """The problems that `GracePeriods` has found, by hostname. They become Events on the source object.
 
     Attributes:
-        losses: Why a hostname keeps lost targets.
-        started: The monotonic time at which the grace period of that loss began, if it has one.
-        undecided: The parent that a published hostname has been waiting for, for longer than a grace period.
+        losses: Why the hostname keeps targets that the source object no longer has.
+        started: The monotonic time at which the grace period for the entry in `losses` began. A hostname is missing
+            here if its targets are kept without a time limit.
+        undecided: A Gateway or ListenerSet that has neither accepted nor rejected the route for longer than a grace
+            period, while other parents serve the hostname.
     """
 
     losses: dict[str, SkippedHostname] = field(default_factory=dict)
@@ -45,16 +52,19 @@ class Notices:
 
 @dataclass(slots=True)
 class GracePeriods:
-    """One pass over the hostnames of a source. `resolve` fills in the fields from `timers` on.
+    """The grace periods of one source object's hostnames, during one reconcile.
+
+    The caller passes the fields up to `previous`, calls `resolve` for each hostname, and reads the other fields.
 
     Attributes:
-        find_replaced: Returns the lost parents of a route's hostname that no Zone needs any more.
-        skipped: The source's explanations, by hostname.
+        find_replaced: Given a route's hostname, returns the lost parents that other parents replace in every Zone.
+        skipped: The planner's explanation for each hostname that cannot be published or updated.
         now: The monotonic time.
-        timestamp: The wall-clock time, for the origins that this pass finds to be lost.
-        previous: The `timers` of the last pass. One that this pass does not read is reset.
-        awaiting_targets: The hostnames that have no targets yet, and the monotonic time at which they stop waiting.
-        delay_s: The time until the next period ends.
+        timestamp: The wall-clock time to store in `lostAt` of an origin that has just lost its targets.
+        previous: The `timers` of the last reconcile. A timer that this reconcile does not use is dropped, so the next
+            loss gets a full grace period.
+        awaiting_targets: The hostnames that are waiting for targets, each with the monotonic time at which that ends.
+        delay_s: The seconds until the next grace period ends.
     """
 
     zones: SourceZones
@@ -70,7 +80,7 @@ class GracePeriods:
     delay_s: float = math.inf
 
     def resolve(self, name: str, desired: DesiredHostname, published: HostnameSpec | None) -> HostnameSpec | None:
-        """Return what to publish for a hostname, if anything."""
+        """Return a hostname's entry for the EndpointRecordSet, including kept targets, or None to leave it out."""
         spec = _build_hostname(name, desired)
         if published is not None and desired.has_content:
             spec = self._keep_discovered(spec, published)
@@ -83,13 +93,18 @@ class GracePeriods:
 
         remaining_s = self._remaining_s(name, _WHOLE_SOURCE, self._keep_time_s(desired, published))
         if 0 < remaining_s < math.inf:
-            # The object may be replacing another one, whose records stay until this one has targets.
+            # The hostname may be moving to this object from another object in the namespace. This entry makes the
+            # endpoint controller keep the existing records while this object waits for an address.
             self.awaiting_targets[name] = self.now + remaining_s
-        # A default target waits for the grace period too, so that a restarting load balancer moves no traffic.
+        # List the hostname without targets, so that a Zone can apply its default targets. A hostname that had an
+        # address gets here only after the grace period, so a restarting load balancer moves no traffic.
         return spec if desired.lacks_only_address and self.zones.may_have_default_targets(name) else None
 
     def _keep_lost(self, spec: HostnameSpec, desired: DesiredHostname, published: HostnameSpec) -> HostnameSpec | None:
-        """Return a hostname with the published targets that it still keeps, or None if it keeps none."""
+        """Return a hostname's entry with the published targets that the source object has lost but may still keep.
+
+        Return None if no target was lost, or if the grace period is over.
+        """
         name = spec.hostname
         if desired.lost and (kept := self._keep_parents(spec, desired.lost, published)):
             return kept
@@ -97,7 +112,8 @@ class GracePeriods:
         if desired.has_content or never_had_address:
             return None
         if desired.lost is not None:
-            # The last parent's period is over. Waiting for another parent must not keep the records a second time.
+            # None of the route's lost parents is kept any more. Mark the hostname's own timer as expired too. Otherwise
+            # `resolve` would start waiting for targets, which keeps the records for a second grace period.
             self.timers[name, _WHOLE_SOURCE] = -math.inf
             return None
 
@@ -106,7 +122,8 @@ class GracePeriods:
             return None
         kept = published.model_copy(update={"standby": desired.standby or None})
         if keep_s == math.inf:
-            return kept  # The targets are unknown rather than lost.
+            # The object may still have these targets, so do not set `lostAt` or warn about their removal.
+            return kept
         self._report(self.skipped.get(name) or skip_without_targets(name), _WHOLE_SOURCE)
         return kept.model_copy(update={"origins": tuple(map(self._mark_lost, published.origins or ())) or None})
 
@@ -114,7 +131,11 @@ class GracePeriods:
         return origin.model_copy(update={"lost_at": origin.lost_at or self.timestamp})
 
     def _keep_time_s(self, desired: DesiredHostname, published: HostnameSpec | None) -> float:
-        """Return how long a hostname without targets keeps its published state."""
+        """Return for how many seconds a hostname that has no targets keeps its published targets.
+
+        There is no limit if the object's new targets are all invalid, or if the object was restored from a backup and
+        has had no address since. `_keep_parents` handles the second case for routes.
+        """
         awaits_first_address = published is not None and published.restored and desired.lost is None
         if desired.targets.unknown or awaits_first_address:
             return math.inf
@@ -123,7 +144,10 @@ class GracePeriods:
     def _keep_parents(
         self, spec: HostnameSpec, lost: Sequence[LostParent], published: HostnameSpec
     ) -> HostnameSpec | None:
-        """Return a route's hostname with the parents whose period still runs, or None if there are none."""
+        """Add to a route's hostname the published addresses of each lost parent whose grace period is still running.
+
+        Return None if no lost parent is kept.
+        """
         is_restored = bool(published.restored) and is_empty(spec)
         running: list[LostParent] = []
         for parent in lost:
@@ -146,7 +170,10 @@ class GracePeriods:
     def _without_replaced(
         self, spec: HostnameSpec, lost: list[LostParent], published: HostnameSpec
     ) -> list[LostParent]:
-        """End the grace period of the parents that no Zone needs, so that the route is not reported as frozen."""
+        """Drop the lost parents whose addresses no Zone publishes any more, because other parents have replaced them.
+
+        Keeping such a parent until its grace period ends would report the hostname as frozen, although DNS is correct.
+        """
         if not lost or is_empty(spec):
             return lost
         merged = _with_origins(spec, [parent.origin for parent in lost], published)
@@ -154,7 +181,11 @@ class GracePeriods:
         return [each for each in lost if each.origin.parent_key not in replaced]
 
     def _keep_discovered(self, spec: HostnameSpec, published: HostnameSpec) -> HostnameSpec:
-        """Keep the addresses that are lost behind a target annotation. A Zone that ignores it serves them."""
+        """Apply the grace period to the load balancer addresses of an object that also has a `target` annotation.
+
+        If the load balancer loses its address, the hostname still has the annotated targets. But a Zone that ignores
+        target annotations publishes the load balancer's address, so the origin keeps that address in `discovered`.
+        """
         name = spec.hostname
         before = {each.parent_key: each for each in published.origins or ()}
         origins = list(spec.origins or ())
@@ -174,21 +205,28 @@ class GracePeriods:
         return spec
 
     def _remaining_s(self, name: str, parent: ParentKey, keep_s: float) -> float:
-        """Start or continue a timer, and return what is left of `keep_s`."""
+        """Start or continue the timer for a hostname and parent, and return how many of `keep_s` seconds remain."""
         if keep_s == math.inf:
             return math.inf
         since = self.timers.setdefault((name, parent), self.previous.get((name, parent), self.now))
         return keep_s - (self.now - since)
 
     def _is_running(self, name: str, parent: ParentKey, keep_s: float) -> bool:
-        """Return whether a timer has time left, and if so, ask for another pass at its end."""
+        """Return whether a grace period has time left.
+
+        If so, lower `delay_s` to reconcile again when the period ends.
+        """
         remaining_s = self._remaining_s(name, parent, keep_s)
         if remaining_s > 0:
             self.delay_s = min(self.delay_s, remaining_s)
         return remaining_s > 0
 
     def _report(self, cause: SkippedHostname, parent: ParentKey) -> None:
-        """Record a cause. The latest grace period takes precedence, because the others have had their warning."""
+        """Store why a hostname keeps lost targets, for the warning on the source object.
+
+        If a hostname has several losses, store the cause whose grace period began last. The user has already been
+        warned about the earlier losses.
+        """
         name, notices = cause.hostname, self.notices
         started = self.timers.get((name, parent))
         if started is None:
@@ -203,20 +241,28 @@ def is_empty(hostname: HostnameSpec) -> bool:
 
 
 def _has_no_deadline(parent: LostParent, *, is_restored: bool) -> bool:
-    """Return whether a parent's addresses are unknown rather than gone, as they also are just after a restore."""
+    """Return whether a hostname keeps a parent's published addresses without a time limit.
+
+    That applies if the parent's current addresses are unknown. It also applies to a route that was restored from a
+    backup, while the route waits for a Gateway to exist, get an address or replace the previous parent.
+    """
     if parent.kind is LossKind.UNKNOWN:
         return True
     return is_restored and (parent.is_move or parent.cause.reason is EndpointReason.NO_TARGETS)
 
 
 def _with_origins(spec: HostnameSpec, kept: Sequence[Origin], published: HostnameSpec) -> HostnameSpec:
-    """Add some published origins and their targets to a hostname. If they do not fit, it stays as published."""
+    """Add the `kept` origins, with the targets that they have in `published`, to a route's hostname.
+
+    If the result would exceed the limit on origins or targets, return `published` unchanged.
+    """
     parts = {each.parent_key: (each, own_targets(each, spec.targets or ())) for each in spec.origins or ()}
     parts |= {each.parent_key: (each, own_targets(each, published.targets or ())) for each in kept}
     targets = sorted({target for _, own in parts.values() for target in own}, key=lambda each: each.value)
     if len(parts) > MAX_ORIGINS or len(targets) > MAX_TARGETS:
         return published
-    # The first parent decides between hostname targets, so the published ones keep their order.
+    # If parents have hostnames as targets, only the first parent's target is used. Keep the order of the published
+    # parents, so that losing a parent does not by itself change which target that is.
     order = dict.fromkeys((*(each.parent_key for each in published.origins or ()), *parts))
     origins = []
     for origin, own in (parts[key] for key in order if key in parts):

@@ -47,20 +47,21 @@ def parse_ingress(obj: Mapping[str, Any]) -> Ingress:
     class_name = spec.get("ingressClassName") or meta.annotations.get("kubernetes.io/ingress.class", "")
     rule_hosts = [rule.get("host") for rule in spec.get("rules") or ()]
     hosts = rule_hosts + [host for tls in spec.get("tls") or () for host in tls.get("hosts") or ()]
-    # One more than the limit is enough to know that it is exceeded.
+    # Keep one hostname more than the limit, so that `plan_ingress` can tell that the limit is exceeded.
     hostnames = tuple(islice(dict.fromkeys(filter(None, hosts)), MAX_LIST_ITEMS + 1))
     tls_only = frozenset(hostnames).difference(rule_hosts)
     return Ingress(meta, class_name, hostnames, tls_only, load_balancer_targets(obj), read_all_annotations(obj))
 
 
 def plan_ingress(ingress: Ingress, published: Published) -> DesiredEndpoint:
-    """Compute an Ingress's endpoint."""
+    """Plan the hostnames of an Ingress. The targets come from the `target` annotation, or else from the status."""
     annotations = parse_annotations(ingress.meta.annotations, COMMON_NAMES | {"target", "ingress-hostname-source"})
     if len(ingress.hostnames) > MAX_LIST_ITEMS:
         annotations = annotations.blocked_by(f"The Ingress must have at most {MAX_LIST_ITEMS} hosts")
     targets = classify_targets(annotations.targets) if annotations.targets else ingress.addresses
     hostnames = annotations.select_hostnames(ingress.hostnames)
-    # A solver exists only during a renewal, and must not change where an existing hostname points.
+    # cert-manager creates a temporary Ingress to solve an HTTP-01 challenge. That Ingress must not change where an
+    # existing hostname points, so its targets are used only if no other source has targets.
     is_solver = SOLVER_LABEL in ingress.meta.labels
     discovered = ingress.addresses if annotations.targets else None
     hostname = DesiredHostname(targets, annotations.options, standby=is_solver, discovered=discovered)

@@ -1,7 +1,13 @@
 """The sources for Istio's Gateways and VirtualServices.
 
-Neither kind reports an address. A Gateway has those of the Services in front of the Pods that it selects, and a
-VirtualService has those of the Gateways that admit its hosts (Istio reference, `Server.hosts`).
+Neither kind reports an address in its status. A Gateway gets the addresses of the Services in front of the Pods that
+the Gateway selects. A VirtualService gets the addresses of each Gateway that admits its host (Istio reference,
+`Server.hosts`).
+
+Suppose that the Gateway `edge/public` selects `istio: ingressgateway` and lists the host `shop/*.example.com`. A
+VirtualService in `shop` references that Gateway and has the host `www.example.com`. `www` then points to the
+LoadBalancer Service in `edge` whose selector includes `istio: ingressgateway`. The same VirtualService in `blog` would
+get no address.
 """
 
 from __future__ import annotations
@@ -47,10 +53,10 @@ from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 ISTIO_GATEWAYS: Final = ResourceRef(ISTIO_GROUP, "v1", "gateways", "Gateway")
 VIRTUAL_SERVICES: Final = ResourceRef(ISTIO_GROUP, "v1", "virtualservices", "VirtualService")
 MAX_GATEWAYS: Final = 32
-"""For one VirtualService. The Gateway API has the same limit."""
+"""The limit on `spec.gateways` of one VirtualService. The Gateway API has the same limit for the parents of a route."""
 MAX_HOST_CHARS: Final = 253
 _OLDER_VERSIONS: Final = ("v1beta1",)
-"""Istio serves v1 since 1.22."""
+"""The API versions to read if the cluster does not serve v1, which Istio added in release 1.22."""
 _ANY: Final = "*"
 _MESH: Final = "mesh"
 _SELECTOR_INDEX: Final = "selector"
@@ -70,7 +76,10 @@ Selector = frozenset[tuple[str, str]]
 
 @dataclass(frozen=True, slots=True)
 class IstioGateway:
-    """The Gateway fields that affect DNS. `hosts` pairs a namespace with a host that it may use; either can be `*`."""
+    """The fields of an Istio Gateway that affect DNS.
+
+    Each item of `hosts` is a namespace and a host that VirtualServices in that namespace may use. Either can be `*`.
+    """
 
     meta: ObjectMeta
     annotations: Annotations
@@ -87,7 +96,10 @@ class IstioGateway:
 
 @dataclass(frozen=True, slots=True)
 class VirtualService:
-    """The VirtualService fields that affect DNS. `exported_to` holds namespaces or `*`."""
+    """The VirtualService fields that affect DNS.
+
+    `exported_to` lists the namespaces of `spec.exportTo`, or `*` for all.
+    """
 
     meta: ObjectMeta
     annotations: Annotations
@@ -99,7 +111,11 @@ class VirtualService:
 
 @dataclass(frozen=True, slots=True)
 class Balancer:
-    """A Service. `selector` is empty unless it can be reached from outside the cluster."""
+    """A Service that may be the load balancer of an Istio Gateway.
+
+    If the Service is neither of type LoadBalancer nor has external IPs, `selector` is left empty, so that no Gateway
+    matches the Service.
+    """
 
     namespace: str
     selector: Selector
@@ -128,7 +144,7 @@ def parse_virtual_service(obj: Mapping[str, Any]) -> VirtualService:
     return VirtualService(
         meta,
         parse_annotations(meta.annotations, COMMON_NAMES | {"target"}),
-        # A host without a dot is `*` or the short name of a Service.
+        # Skip hosts without a dot. Such a host is `*` or the short name of a Service, and not a name to publish.
         hosts=tuple(normalize_hostname(each) for each in hosts if "." in each),
         gateways=tuple(_resolve_key(each, meta) for each in gateways if each != _MESH),
         exported_to=frozenset(_resolve_namespace(each, meta) for each in exported_to),
@@ -165,7 +181,7 @@ def _resolve_key(text: str, meta: ObjectMeta) -> ObjectKey:
 
 
 def _admitting_entries(namespace: str, host: str) -> set[tuple[str, str]]:
-    """Return the items of `IstioGateway.hosts` that would admit a VirtualService's host."""
+    """Return every (namespace, host) pair with which a Gateway would allow a VirtualService to use `host`."""
     wildcards = [f"*{host[index:]}" for index, char in enumerate(host[:MAX_HOST_CHARS]) if char == "."]
     return {(scope, pattern) for scope in (namespace, _ANY) for pattern in (host, _ANY, *wildcards)}
 
@@ -177,8 +193,9 @@ def _count(groups: Iterable[Targets]) -> int:
 def _merge_by_name(
     admitted: Mapping[str, tuple[ObjectKey, ...]], targets: Mapping[ObjectKey, Targets]
 ) -> dict[str, Targets]:
-    """Merge the targets of each name's Gateways."""
-    # A tenant can give each of thousands of hosts its own combination of Gateways, which would stall the manager.
+    """Return the merged targets for each hostname, given the Gateways that admit it and each Gateway's targets."""
+    # Merge once for each distinct combination of Gateways, and limit the total work. A tenant could otherwise stall the
+    # manager by giving each of thousands of hosts a different combination.
     combinations = set(admitted.values())
     if _count(targets[key] for keys in combinations for key in keys) > MAX_LIST_ITEMS:
         return dict.fromkeys(admitted, _TOO_MANY)
@@ -193,7 +210,7 @@ def _create_balancer_informer(client: Client) -> Informer[Balancer]:
 
 
 def _find_balancers(gateway: IstioGateway, balancers: Informer[Balancer]) -> list[Balancer]:
-    """Return the Services in all namespaces whose selector includes the Gateway's."""
+    """Return the Services, in any namespace, whose selector has all the labels of the Gateway's selector."""
     if not gateway.selector:
         return []
     candidates = balancers.by_index(_SELECTOR_INDEX, min(gateway.selector))
@@ -201,7 +218,11 @@ def _find_balancers(gateway: IstioGateway, balancers: Informer[Balancer]) -> lis
 
 
 async def find_balancer_namespaces(client: Client) -> frozenset[str]:
-    """Return the namespaces that alone have Services for a Gateway in another namespace. Raises KubeError."""
+    """Return the namespaces that `--istio-namespace` must list for the existing Gateways to get their addresses.
+
+    The trial of a migration from external-dns uses this. A namespace is returned if all Services that match some
+    Gateway are in that namespace, and the Gateway itself is in a different namespace. Raises KubeError.
+    """
     gateways = Informer(client, ISTIO_GATEWAYS, parse_istio_gateway, other_versions=_OLDER_VERSIONS)
     balancers = _create_balancer_informer(client)
     await gateways.list_once()
@@ -217,7 +238,7 @@ async def find_balancer_namespaces(client: Client) -> frozenset[str]:
 
 
 class IstioPlanner:
-    """The mappings from Gateways and VirtualServices to endpoints, and the informers that they read."""
+    """The planner for Istio's Gateways and VirtualServices. It owns the informers that both sources read."""
 
     def __init__(self, context: SourceContext) -> None:
         client = context.app.client
@@ -258,7 +279,11 @@ class IstioPlanner:
         return annotations.apply(DesiredEndpoint(hostnames, skipped).with_origin(origin), published)
 
     def plan_virtual_service(self, route: VirtualService, published: Published) -> DesiredEndpoint:
-        """Compute a VirtualService's endpoint. One that only routes inside the mesh requests nothing."""
+        """Plan the hostnames of a VirtualService.
+
+        A VirtualService with neither a Gateway nor a `target` annotation only routes inside the mesh, and gets no
+        records.
+        """
         annotations = route.annotations
         if not route.gateways and not annotations.targets:
             return DesiredEndpoint()
@@ -288,7 +313,7 @@ class IstioPlanner:
     def _find_admitted(
         self, route: VirtualService, names: Sequence[str], targets_of: Callable[[IstioGateway], Targets]
     ) -> dict[str, Targets]:
-        """Return each name that a Gateway admits, with the targets of all Gateways that do."""
+        """Return the `names` that some Gateway of the VirtualService admits, each with those Gateways' targets."""
         visible = [key for key in route.gateways if route.exported_to & {_ANY, key.namespace}]
         gateways = {key: gateway for key in visible if (gateway := self._gateways.get(key))}
         targets = {key: targets_of(gateway) for key, gateway in gateways.items()}
@@ -306,7 +331,8 @@ class IstioPlanner:
     def _discover(self, gateway: IstioGateway) -> Targets:
         if gateway.ingress is not None:
             return self._ingresses.get(gateway.ingress) or Targets()
-        # Any tenant can copy the selector into a Service of its own, which must not get the traffic.
+        # Use only Services in the Gateway's namespace, or else in a namespace that `--istio-namespace` lists. Any
+        # tenant can create a Service with the same selector, and that Service must not get the Gateway's traffic.
         matching = _find_balancers(gateway, self._balancers)
         beside = [each for each in matching if each.namespace == gateway.meta.namespace]
         chosen = beside or [each for each in matching if each.namespace in self._trusted_namespaces]

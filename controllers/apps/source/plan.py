@@ -1,4 +1,9 @@
-"""The desired state that a source computes for an object, and target parsing."""
+"""The types in which every source describes the hostnames and targets that an object requests.
+
+A source's planner turns one object, such as an Ingress, into a `DesiredEndpoint`. `writer.py` then combines that
+request with the hostnames that are already published, and writes the object's EndpointRecordSet. This module also
+parses targets, which are the IP addresses or the hostname that a name should point to.
+"""
 
 from __future__ import annotations
 
@@ -33,14 +38,18 @@ MAX_QUOTED_CHARS = 80
 
 @dataclass(frozen=True, slots=True)
 class Targets:
-    """Sorted, unique targets, with an error message for each one that was dropped."""
+    """The result of parsing targets: the valid targets, sorted and unique, and a message for each dropped value."""
 
     valid: tuple[EndpointTarget, ...] = ()
     errors: tuple[str, ...] = ()
 
     @property
     def unknown(self) -> bool:
-        """Whether targets were reported but none is valid. This must not be treated as having no targets."""
+        """Whether the object reported targets, but all of them are invalid.
+
+        An object with no targets loses its records after a grace period. An object with only invalid targets keeps its
+        records until the mistake is corrected, so callers must tell the two cases apart.
+        """
         return bool(self.errors) and not self.valid
 
 
@@ -73,7 +82,11 @@ def parse_targets(addresses: Iterable[str], names: Iterable[str]) -> Targets:
 
 
 def classify_targets(values: Iterable[str]) -> Targets:
-    """Parse targets that may be addresses or hostnames. A malformed address is not taken for a hostname."""
+    """Parse a list of targets in which IP addresses and hostnames are not marked, such as a `target` annotation.
+
+    A value that has a colon, or only digits and dots, counts as an address. So `192.0.2.999` is reported as an invalid
+    address instead of becoming the target of a CNAME.
+    """
     unique = set(values)
     addresses = {each for each in unique if ":" in each or re.fullmatch("[0-9.]+", each)}
     names = sorted(unique - addresses)
@@ -101,36 +114,51 @@ def load_balancer_targets(obj: Mapping[str, Any]) -> Targets:
 
 AllAnnotations = Mapping[str, str] | None
 Selectable = Mapping[str, Mapping[str, str] | None]
-"""The labels or annotations for each subject of a selector. None means that they are too many to keep."""
+"""The labels and annotations that a Zone's selectors can match for one source object.
+
+The keys are `LABELS` and `ANNOTATIONS` for the object's own metadata, and `namespace/name` for the labels of each
+Gateway of a route. A value is None if the object has too many labels or annotations to keep in memory.
+"""
 
 
 def read_all_annotations(obj: Mapping[str, Any]) -> AllAnnotations:
-    """Return an object's annotations as far as selectors can tell them apart, or None if there are too many."""
+    """Return an object's annotations for matching against Zones' selectors, or None if the object has too many.
+
+    Long values are replaced by `*`, so that the cache does not store them.
+    """
     annotations = obj["metadata"].get("annotations") or {}
     if len(annotations) > MAX_METADATA_ENTRIES:
         return None
-    # Selectors contain only label values, so they match neither a longer value nor its replacement.
+    # A selector can name only valid label values. Neither a value that is too long for a label nor `*` is valid, so the
+    # replacement does not change which selectors match.
     return {key: value if len(value) <= MAX_LABEL_CHARS else "*" for key, value in annotations.items()}
 
 
 Published = Mapping[str, HostnameSpec]
-"""The contents of an object's current EndpointRecordSet."""
+"""The hostnames in a source object's existing EndpointRecordSet, each with the targets and settings last written."""
 
 
 class LossKind(Enum):
-    """Why a hostname does not follow a parent that it was published with."""
+    """The reason why a route's published hostname no longer gets the current addresses of one Gateway or ListenerSet."""
 
     GONE = auto()
-    """The parent rejects the route, is deleted, or has no listener or address left."""
+    """The Gateway or ListenerSet rejects the route, is deleted, or has no matching listener or no address left."""
     MOVED = auto()
-    """The route has left the parent for another one."""
+    """The route no longer references this Gateway or ListenerSet, and a new parent does not serve the hostname yet."""
     UNKNOWN = auto()
-    """The parent's addresses are invalid, or new while its status is undecided. This has no deadline."""
+    """The parent's addresses are invalid, or include a new one while the route's status for the parent is undecided.
+
+    Undecided means stale, Unknown or missing. The hostname keeps the old addresses without a time limit.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class LostParent:
-    """A published origin of a route's hostname that can only be kept as it is."""
+    """A Gateway or ListenerSet whose published addresses a route's hostname can keep, but can no longer update.
+
+    For example, the Gateway was deleted. `origin` is the parent's entry in the existing EndpointRecordSet, and `cause`
+    is the explanation for the user.
+    """
 
     origin: Origin
     cause: SkippedHostname
@@ -143,15 +171,23 @@ class LostParent:
 
 @dataclass(frozen=True, slots=True)
 class DesiredHostname:
-    """The desired state of a hostname.
+    """The targets, records and settings that a source object requests for one hostname.
 
-    Without targets or records, it keeps its published state for `keep_s` seconds. The default is a grace period,
-    because a restarting load balancer controller may briefly clear the status. With `standby`, another object's
-    targets replace these instead of being merged with them. A route sets `lost` for a published hostname, which then
-    keeps only the targets of those parents, each for a grace period of its own.
-    `undecided` names a parent whose addresses the hostname lacks only because its status is stale, Unknown or missing.
-    `takes_default` is false if the hostname lacks more than an address, so that a Zone's default targets do not help.
-    `discovered` is set if a target annotation replaces those targets, and becomes part of the origin.
+    Attributes:
+        keep_s: How many seconds the hostname keeps its published targets once it has no targets or records. None
+            selects the usual grace period, because a restarting load balancer controller may briefly clear an object's
+            status.
+        standby: Whether to use these targets only while no other object in the namespace has targets for the hostname.
+        lost: The parents of a route whose published addresses may be kept, each for a separate grace period. None if
+            the object is not a route, or the hostname is not published yet.
+        undecided: Names a parent of a route whose addresses are left out only because the route's status for that
+            parent is stale, Unknown or missing.
+        sources: The source that generated the hostname, such as `headless`. None for the main source of the kind.
+        origins: The properties by which Zones select the object. A route has one origin for each parent.
+        takes_default: Whether a Zone's default targets may be used if the object has no address. False if something
+            else is missing too, such as a Gateway that admits a VirtualService's host.
+        discovered: The targets that the object would have without its `target` annotation, for the Zones that ignore
+            such annotations. None if no annotation replaces the targets.
     """
 
     targets: Targets = field(default_factory=Targets)
@@ -177,7 +213,11 @@ class DesiredHostname:
 
 
 def build_origin(kind: SourceKind, *, inferred: bool, **fields: str | None) -> Origin:
-    """Describe a source object. Its targets are `inferred` unless the user has written them down for DNS."""
+    """Build the origin by which Zones select a source object.
+
+    `inferred` is false if the user wrote the targets down for DNS, as in a `target` annotation, and true if the targets
+    come from somewhere else, such as a load balancer's status.
+    """
     return Origin.model_validate({"kind": kind, "inferred": inferred or None, **fields})
 
 
@@ -189,7 +229,7 @@ KEEP: Final = DesiredHostname(keep_s=math.inf)
 
 
 class SourceWarning(NamedTuple):
-    """A Warning Event. By default, it regards the source object."""
+    """A Warning Event to record on the object `regarding`, or on the source object if `regarding` is None."""
 
     reason: str
     message: str
@@ -207,11 +247,15 @@ def skip_without_targets(hostname: str, message: str = "The source has no addres
 
 @dataclass(frozen=True, slots=True)
 class DesiredEndpoint:
-    """The hostnames that an object requests, before validation.
+    """All hostnames that one source object requests. The hostnames have not been validated yet.
 
-    `skipped` is in order of importance, and also explains the hostnames that are only kept. `origins` describe the
-    object for the skipped ones. `tls_only` holds those that an Ingress lists only in `spec.tls`.
-    `is_provisional` means that the hostnames are not known yet, because a related kind is still being listed.
+    Attributes:
+        skipped: An explanation for each hostname that is not published, or that only keeps its old records. If a
+            hostname has several entries, the first entry is reported.
+        origins: The properties by which Zones select the object, for the hostnames in `skipped`.
+        tls_only: The hostnames that an Ingress lists in `spec.tls` but in no rule. A Zone can ignore such hostnames.
+        is_provisional: Whether the real hostnames are still unknown, because the manager has not finished listing a
+            related kind, such as the Gateways of a route.
     """
 
     hostnames: Mapping[str, DesiredHostname] = field(default_factory=dict)
@@ -224,7 +268,7 @@ class DesiredEndpoint:
     is_provisional: bool = False
 
     def with_origin(self, origin: Origin) -> DesiredEndpoint:
-        """Return the endpoint with `origin` as the object that requests all its hostnames."""
+        """Return a copy in which every hostname has `origin`, except the hostnames that only keep their old records."""
         hostnames = {
             name: each if each == KEEP else replace(each, origins=(with_discovered(origin, each.discovered),))
             for name, each in self.hostnames.items()
@@ -242,7 +286,8 @@ class DesiredEndpoint:
     def _without_targets(self, names: Iterable[str]) -> Iterator[SkippedHostname]:
         for name in names:
             desired = self.hostnames[name]
-            # Whoever keeps a hostname on purpose gives the reason, unless it is only for a moment.
+            # Do not report missing targets for a hostname that a planner has marked with KEEP. The planner adds the
+            # real reason to `skipped`, or no reason if it only waits for an informer to sync.
             is_kept_on_purpose = bool(desired.keep_s)
             if desired.has_content or is_kept_on_purpose:
                 continue
@@ -253,7 +298,11 @@ class DesiredEndpoint:
 
 
 def freeze_unreadable(published: Published, message: str) -> DesiredEndpoint:
-    """Return an endpoint that keeps its hostnames, because the objects that decide them are unknown."""
+    """Return an endpoint that keeps all published hostnames unchanged, and reports SourceUnreadable for each.
+
+    This is for a source object, or a related object such as a Gateway, that the manager cannot read. Treating the
+    object as absent would delete working records.
+    """
     reason: Final = EndpointReason.SOURCE_UNREADABLE
     skipped = [SkippedHostname(hostname=each, reason=reason, message=message) for each in published]
     return DesiredEndpoint(dict.fromkeys(published, KEEP), skipped)

@@ -1,4 +1,4 @@
-"""The annotations that give a source object a health check or a place in a routing policy."""
+"""Parse the annotations that give a source object a health check, or make it a member of a routing policy."""
 
 from __future__ import annotations
 
@@ -65,7 +65,8 @@ _SET_FIELDS: Final[Mapping[str, tuple[str, Callable[[str], Any]]]] = {
     "aws-geolocation-continent-code": ("continent", _matching("AF|AN|AS|EU|NA|OC|SA", "a continent code such as EU")),
     "aws-geolocation-country-code": ("country", _matching("[A-Z]{2}|[*]", "a country code such as DE, or *")),
     "aws-geolocation-subdivision-code": ("subdivision", _matching("[A-Z0-9]{1,3}", "a subdivision code such as CA")),
-    "aws-multi-value-answer": ("multivalue", lambda _: True),  # external-dns ignores the value too.
+    # The presence of this annotation enables the policy, whatever its value, as in external-dns.
+    "aws-multi-value-answer": ("multivalue", lambda _: True),
     "aws-health-check-id": ("health_check_id", _matching("[A-Za-z0-9-]{1,64}", "the ID of a Route 53 health check")),
 }
 ROUTING_FIELDS: Final[Mapping[str, tuple[str, Callable[[str], Any]]]] = {
@@ -73,12 +74,16 @@ ROUTING_FIELDS: Final[Mapping[str, tuple[str, Callable[[str], Any]]]] = {
     HEALTH_CHECK_ANNOTATION.replace("/", "-"): ("health_checks", _parse_health_check),
     BACKUP_ANNOTATION.replace("/", "-"): ("backup", _parse_backup),
 }
-"""The field and the parser of each setting, by the name that `parse_settings` gives it."""
+"""For each routing annotation, the key under which `parse_settings` stores its value, and the value's parser."""
 ROUTING_SCOPES: Final = dict.fromkeys(_SET_FIELDS, SettingScope.ROUTING_POLICIES) | {"aws-weight": SettingScope.WEIGHTS}
 
 
 def take_routing(values: dict[str, Any], report: Callable[[str, SettingScope | None], None]) -> EndpointRouting | None:
-    """Remove the fields of ROUTING_FIELDS from `values` and combine them. `report` gets what is incomplete."""
+    """Remove the parsed routing settings from `values`, and combine them into one EndpointRouting, if there are any.
+
+    `report` is called for an incomplete combination, such as a weight without a set identifier. It receives the message
+    and the affected providers, where None means all providers.
+    """
     checks, backup = values.pop("health_checks", None), values.pop("backup", None)
     fields = {name.removeprefix(_SET_PREFIX): values.pop(name) for name in list(values) if name.startswith(_SET_PREFIX)}
     routing_set = RoutingSet(**fields) if fields else None

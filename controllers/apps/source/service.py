@@ -1,4 +1,8 @@
-"""The Service sources. They share a controller, so that a Service keeps its records when its type changes."""
+"""The sources for the five types of Service: LoadBalancer, ExternalName, ClusterIP, NodePort and headless.
+
+Each source is enabled separately. They share one controller and one EndpointRecordSet for each Service, so that a
+Service keeps its records when its type changes.
+"""
 
 from __future__ import annotations
 
@@ -38,12 +42,15 @@ from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 PODS: Final = ResourceRef("", "v1", "pods", "Pod")
 NODES: Final = ResourceRef("", "v1", "nodes", "Node", namespaced=False)
 MAX_CANDIDATES: Final = 20 * MAX_HOSTNAMES
-"""Bounds the work for a headless Service with many hostnames and Pods."""
+"""The limit on names planned for one annotation of a headless Service, where each hostname gets a name for each Pod."""
 NAMESPACE_INDEX: Final = "namespace"
 SOURCE_INDEX: Final = "source"
 SERVICE_INDEX: Final = "service"
 _ADDRESS_ANNOTATIONS: Final = {"nodeport": "access", "headless": "endpoints-type"}
-"""The annotation with which external-dns selects the addresses of each type, unless the Service has a target."""
+"""The annotation with which external-dns chooses the addresses of a NodePort or headless Service.
+
+The annotation has no effect if the Service also has a `target` annotation.
+"""
 _WITHOUT_PODS: Final = DesiredHostname(keep_s=0, takes_default=False)
 _TYPES_BY_SOURCE: Final = {
     "service": ServiceType.LOAD_BALANCER,
@@ -56,7 +63,10 @@ _TYPES_BY_SOURCE: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Service:
-    """The Service fields that affect DNS. `source` names the source that handles its type."""
+    """The Service fields that affect DNS.
+
+    `source` is the name of the source for the Service's type, such as `nodeport`.
+    """
 
     meta: ObjectMeta
     annotations: Annotations
@@ -191,7 +201,7 @@ def _lacks_cluster_ip(service: Service, internal: bool) -> bool:
 
 
 def _merge_hostnames(requests: Sequence[DesiredHostname]) -> DesiredHostname:
-    """Return the last of a Service's requests for one name, with the targets of all."""
+    """Merge a Service's requests for the same hostname: the targets of all requests, and the settings of the last."""
     merged = replace(requests[-1], targets=merge_targets([each.targets for each in requests]))
     if all(each.discovered is None for each in requests):
         return merged
@@ -199,18 +209,21 @@ def _merge_hostnames(requests: Sequence[DesiredHostname]) -> DesiredHostname:
 
 
 def _kind_exists(informer: Informer[Any]) -> bool:
-    """Return whether the API server has a built-in kind. The embedded one has no Nodes or Pods."""
+    """Return whether the API server has the informer's kind. The embedded API server has no Nodes or Pods."""
     return not isinstance(informer.persistent_error, NotFound | ResourceNotServed)
 
 
 def _is_requested(hostname: HostnameSpec, names: Container[str]) -> bool:
-    """Return whether a published hostname is one of `names`, or the per-Pod hostname of one."""
+    """Return whether a published hostname is in `names`, or is a headless Service's name for a Pod below one of them.
+
+    For example, `db-0.db.example.com` counts as requested if `names` has `db.example.com`.
+    """
     is_per_pod = hostname.sources == ("headless",) and hostname.hostname.partition(".")[2] in names
     return hostname.hostname in names or is_per_pod
 
 
 class ServicePlanner:
-    """The mapping from Services to endpoints, and the informers that it reads."""
+    """The planner for all types of Service. It owns the informers for Services, Nodes, Pods and EndpointSlices."""
 
     def __init__(self, context: SourceContext) -> None:
         client = context.app.client
@@ -241,7 +254,7 @@ class ServicePlanner:
         internal = self._plan_names(service, annotations.internal_hostnames, published, internal=True)
         hostnames = dict(public.hostnames)
         for name, desired in internal.hostnames.items():
-            # A name in both annotations gets the targets of both.
+            # A name that is in both `hostname` and `internal-hostname` gets the targets of both annotations.
             hostnames[name] = _merge_hostnames([each for each in (hostnames.get(name), desired) if each is not None])
         desired_endpoint = DesiredEndpoint(hostnames, [*public.skipped, *internal.skipped])
         origin = build_origin(
@@ -252,7 +265,7 @@ class ServicePlanner:
     def _plan_names(
         self, service: Service, names: Sequence[str], published: Published, *, internal: bool
     ) -> DesiredEndpoint:
-        """Plan the hostnames of one of the two annotations."""
+        """Plan the `names` from a Service's `hostname` annotation, or from `internal-hostname` if `internal` is true."""
         if not names:
             return DesiredEndpoint()
         source = self._select_source(service, internal)
@@ -278,7 +291,9 @@ class ServicePlanner:
             skipped = [skip_without_targets(each, "The Service has no spec.clusterIP.") for each in names]
         elif not hostnames:
             skipped = [skip_without_targets(each, "The Service has no ready Pods.") for each in names]
-            # The records are deleted without a grace period, unless the Service was restored ahead of its Pods.
+            # The headless Service has no ready Pods, so its records are deleted without a grace period. The published
+            # names are still listed, so that `grace.py` can keep them if the Service was restored from a backup before
+            # its Pods.
             requested = set(names)
             hostnames = {name: _WITHOUT_PODS for name, each in published.items() if _is_requested(each, requested)}
         else:
@@ -286,7 +301,11 @@ class ServicePlanner:
         return DesiredEndpoint(hostnames, skipped)
 
     def _select_source(self, service: Service, internal: bool) -> str:
-        """Return the source that must be enabled. The default one suffices if the annotations name the address."""
+        """Return the name of the source that must be enabled to publish these hostnames of a Service.
+
+        That is normally the source for the Service's type. The default source `service` is enough if the annotations
+        say which address to publish: a `target` annotation, or `internal-hostname` on a ClusterIP Service.
+        """
         names_cluster_ip = internal and service.source == "clusterip"
         is_explicit = bool(service.annotations.targets) or names_cluster_ip
         if is_explicit and "service" in self._enabled:
@@ -294,13 +313,19 @@ class ServicePlanner:
         return service.source
 
     def _from_disabled_source(self, names: set[str], published: Published) -> Iterator[str]:
-        """Yield those of `names`, and their per-Pod hostnames, that a source published before it was disabled."""
+        """Yield the published hostnames that are still requested, but whose source has been disabled since.
+
+        The caller keeps their records, because disabling a source must not delete records.
+        """
         for name, each in published.items():
             if _is_requested(each, names) and self._enabled.isdisjoint(each.sources or ["service"]):
                 yield name
 
     def _find_annotated(self, service: Service, discovered: Mapping[str, Targets]) -> Mapping[str, Targets]:
-        """Return the targets by hostname prefix, with the annotations of the Service and its Pods applied."""
+        """Return a Service's targets after applying the `target` annotations of the Service and of its Pods.
+
+        The keys are prefixes for the requested hostname: "" for the hostname itself, and `db-0.` for the Pod `db-0`.
+        """
         if service.annotations.targets:
             return {"": classify_targets(service.annotations.targets)}
         if service.source == "headless":
@@ -308,21 +333,31 @@ class ServicePlanner:
         return discovered
 
     def _discover(self, service: Service, internal: bool) -> Mapping[str, Targets]:
-        """Return the targets by hostname prefix, regardless of target annotations."""
+        """Return the targets that a Service has without any `target` annotation.
+
+        The keys are prefixes for the requested hostname: "" for the hostname itself, and `db-0.` for the Pod `db-0`.
+        """
         if internal and service.source in ("service", "clusterip"):
             return {"": service.cluster_ip}
         if service.source not in self._enabled:
-            return {}  # An annotation must not reveal the addresses that the operator has chosen not to publish.
+            # The operator has disabled the source for this type of Service. A Zone that ignores the Service's `target`
+            # annotation must not publish the Service's own addresses instead.
+            return {}
         if service.source == "headless":
             return self._pod_targets(service, annotated=False)
         return {"": self._node_targets(service) if service.source == "nodeport" else service.addresses}
 
     def _pod_targets(self, service: Service, *, annotated: bool) -> dict[str, Targets]:
-        """Return a headless Service's targets by hostname prefix."""
+        """Return the Pod addresses of a headless Service, by the prefix to put before the requested hostname.
+
+        The prefix "" has all Pods, and a prefix such as `db-0.` has the Pod with that hostname. If `annotated` is true,
+        a Pod's `target` annotation replaces the Pod's address.
+        """
         found: dict[str, list[str]] = {}
         for backend in chain.from_iterable(self._slices.by_index(SERVICE_INDEX, service.meta.key)):
             pod = self._pods.get(ObjectKey(service.meta.namespace, backend.pod))
-            # The embedded API server has no Pods, so there the EndpointSlice is enough.
+            # An endpoint counts only if its Pod exists and matches the Service's selector. The embedded API server has
+            # no Pods, so there every endpoint in the EndpointSlice counts.
             selected = service.selects(pod) if pod else not self._pods.synced.is_set()
             if selected and (backend.ready or service.publish_not_ready):
                 hostname = (pod or backend).hostname
@@ -332,7 +367,10 @@ class ServicePlanner:
         return {prefix: classify_targets(each) for prefix, each in found.items()}
 
     def _node_targets(self, service: Service) -> Targets:
-        """Return the external addresses of the Nodes that accept the traffic, or else their internal ones."""
+        """Return the external addresses of a NodePort Service's Nodes, or the internal addresses if there are none.
+
+        With `externalTrafficPolicy: Local`, only the Nodes that run the Service's healthiest Pods count.
+        """
         if not self._nodes.synced.is_set():
             return Targets(errors=("This API server has no Nodes. Set the target annotation instead",))
         nodes = {key.name: addresses for key, addresses in self._nodes.items()}

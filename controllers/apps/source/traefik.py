@@ -40,7 +40,7 @@ INGRESS_ROUTES: Final = tuple(
     for kind in ("IngressRoute", "IngressRouteTCP", "IngressRouteUDP")
 )
 MAX_RULE_CHARS: Final = 100_000
-"""For all rules of one object together."""
+"""The limit on the total length of all `match` rules in one IngressRoute. Longer rules freeze the object's records."""
 _HOST_MATCHERS: Final = frozenset({"host", "hostheader", "hostsni"})
 _TOKEN: Final = re.compile(r'`[^`]*`?|"(?:[^"\\]|\\.)*"?|\w+|[!()]')
 _NO_TARGET: Final = "Traefik reports no address. Set the annotation external-dns.kubernetes.io/target."
@@ -48,7 +48,7 @@ _NO_TARGET: Final = "Traefik reports no address. Set the annotation external-dns
 
 @dataclass(frozen=True, slots=True)
 class IngressRoute:
-    """The fields of any of the three kinds that affect DNS."""
+    """The fields of an IngressRoute, IngressRouteTCP or IngressRouteUDP that affect DNS."""
 
     meta: ObjectMeta
     annotations: Annotations
@@ -57,8 +57,9 @@ class IngressRoute:
 
 
 def rule_hosts(rule: str) -> Iterator[str]:
-    """Yield the hosts that a router rule of Traefik 2 or 3 matches, without those that it negates."""
-    negated = [False]  # for each open parenthesis
+    """Yield the hosts in a router rule of Traefik 2 or 3, except the hosts that are negated with `!`."""
+    # A stack with an entry for the top level and for each open parenthesis: whether the text inside is negated.
+    negated = [False]
     negates_next = False
     matcher = ""
     for token in _TOKEN.findall(rule):

@@ -1,4 +1,8 @@
-"""Naming, ownership and writes of the EndpointRecordSets that sources generate."""
+"""Write the EndpointRecordSet of each source object.
+
+The EndpointRecordSet is in the namespace of the source object, which this module calls its owner. Labels identify the
+owner. An EndpointRecordSet that has the expected name but not these labels is never changed or deleted.
+"""
 
 from __future__ import annotations
 
@@ -52,13 +56,19 @@ M = TypeVar("M", bound=Model)
 ISTIO_GROUP: Final = "networking.istio.io"
 NO_TARGETS_GRACE_S: Final = 300.0
 MAX_WARNING_EVENTS: Final = 10
-"""Maximum number of Events per object and reconcile."""
+"""The limit on Warning Events that one reconcile records on one object."""
 REJECTED_RETRY_S: Final = 60.0
-"""Ownership conflicts and API rejections can clear without a watch event, so they are retried on a timer."""
+"""The delay before retrying an EndpointRecordSet that the API server rejected, or whose name has another owner.
+
+The cause can go away without any watch event for the source object, so a timer is needed.
+"""
 
 
 def source_kind(ref: ResourceRef) -> str:
-    """Return a name for a kind of source that is unique, although both Istio and the Gateway API have a Gateway."""
+    """Return a unique name for a kind of source object.
+
+    Both Istio and the Gateway API have a kind named Gateway, so Istio's kind is called IstioGateway.
+    """
     return "IstioGateway" if (ref.group, ref.kind) == (ISTIO_GROUP, "Gateway") else ref.kind
 
 
@@ -76,7 +86,10 @@ def find_owner(ref: ResourceRef, endpoint: ObjectMeta) -> ObjectKey | None:
 
 
 def recorded_source(owner: ObjectKey, endpoint: EndpointRecordSet) -> ObjectMeta:
-    """Return the metadata of a source object, as far as its EndpointRecordSet has a copy."""
+    """Rebuild a source object's metadata from the annotations of its EndpointRecordSet.
+
+    This is for a source object that has been deleted or cannot be read.
+    """
     annotations = endpoint.meta.annotations
     return ObjectMeta(
         name=owner.name,
@@ -93,7 +106,10 @@ def manager_label(kind: str) -> str:
 
 
 def _owner_annotation(ref: ResourceRef) -> str:
-    """Return the annotation for the owner's namespace/name, which may be too long for a label value."""
+    """Return the key of the annotation in which an EndpointRecordSet stores its source object's `namespace/name`.
+
+    An annotation is needed because the name may be too long for a label value.
+    """
     kind = source_kind(ref).lower()
     return f"{kind}.{ENDPOINT_GROUP}/{kind}"
 
@@ -113,7 +129,13 @@ def _is_owned(ref: ResourceRef, owner: ObjectKey, endpoint: ObjectMeta) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class EndpointDraft:
-    """What to write for a source: the spec, its hostnames, why some keep lost targets, and when the first stops."""
+    """The EndpointRecordSet that has been computed for a source object, but not written yet.
+
+    Attributes:
+        hostnames: The hostnames to publish, and the hostnames to report as skipped.
+        notices: Why some hostnames keep targets that the source object has lost.
+        delay_s: The seconds until the first grace period ends and the object must be reconciled again, or infinity.
+    """
 
     desired: DesiredEndpoint
     spec: EndpointRecordSetSpec
@@ -134,10 +156,16 @@ class EndpointWriter:
         self._awaiting_targets = context.deletion_delay.awaiting_targets
         self._kept_since: dict[ObjectKey, Timers] = {}
         self._seen_uids: dict[ObjectKey, str] = {}
-        """For each source, the last UID that this term has seen both on the object and on its EndpointRecordSet."""
+        """For each source object, the last UID that this leader saw both on the object and in its EndpointRecordSet.
+
+        `_read_published` uses this to tell an object that was replaced from an object that was restored from a backup.
+        """
 
     def draft(self, owner: ObjectMeta, desired: DesiredEndpoint, existing: EndpointRecordSet | None) -> EndpointDraft:
-        """Combine the desired hostnames with the published ones. For a large source, this is most of the work."""
+        """Compute a source object's next EndpointRecordSet from the requested and the already published hostnames.
+
+        This sends no request, but takes most of the CPU time of reconciling a large object.
+        """
         if existing is None or not _is_owned(self._ref, owner.key, existing.meta):
             return self._build(owner.key, desired, {}, None)
         return self._build(owner.key, desired, self._read_published(owner, existing), existing)
@@ -155,7 +183,9 @@ class EndpointWriter:
         key = endpoint_key(self._ref, owner.key)
         warnings = [*desired.warnings, *_target_warnings(desired, hostnames), *_status_warnings(existing)]
         if (warnings or key in self._awaiting_targets) and self._zones.is_left_out(key, spec, hostnames.requested):
-            # The object is someone else's business. It will not take over the records of another one either.
+            # Every Zone for these hostnames deliberately leaves the object out, so warnings about it would be noise.
+            # The object will not publish its hostnames either, so existing records need not be kept until it has an
+            # address.
             self._awaiting_targets.pop(key, None)
         else:
             self._warn(owner, *warnings)
@@ -170,22 +200,30 @@ class EndpointWriter:
         return Requeue(delay_s) if delay_s < math.inf else None
 
     async def freeze(self, owner: ObjectKey, existing: EndpointRecordSet | None, message: str) -> Requeue | None:
-        """Keep the hostnames of an object that cannot be read, and report why. Raises KubeError."""
+        """Keep the published hostnames of a source object that cannot be read, and report `message` as the reason.
+
+        Raises KubeError.
+        """
         requeue = None
         if existing is not None and not existing.deleting and _is_owned(self._ref, owner, existing.meta):
             desired = freeze_unreadable(existing.spec.by_hostname, message)
             desired = replace(desired, tls_only=existing.spec.tls_only_hostnames or ())
             source = recorded_source(owner, existing)
             requeue = await self.sync(source, self.draft(source, desired, existing), existing)
-        # If the object returns with another UID, it has been restored.
+        # Forget the object's UID. If the object comes back with a new UID, `_read_published` then treats it as restored
+        # from a backup, and keeps its records until it has an address.
         self._seen_uids.pop(owner, None)
         return requeue
 
     def _read_published(self, owner: ObjectMeta, existing: EndpointRecordSet) -> Published:
-        """Return the hostnames of an EndpointRecordSet, marked as `restored` if its source has just been restored.
+        """Return the hostnames of an EndpointRecordSet, marked as `restored` if the source object came from a backup.
 
-        The load balancer of the original object may still serve. But if an object is replaced while we watch, its
-        address has been released and may be given to a stranger.
+        A restored Ingress has a new UID and no address yet, but the original load balancer may still work. So a
+        `restored` hostname keeps its targets without a time limit.
+
+        An Ingress that is deleted and created again also has a new UID. But the old address has then been released, and
+        may be given to a stranger, so only the usual grace period applies. The difference is that in this case the
+        current leader has seen the Ingress with the old UID.
         """
         published = existing.spec.by_hostname
         recorded_uid = existing.meta.annotations.get(SOURCE_UID_ANNOTATION, owner.uid)
@@ -243,7 +281,10 @@ class EndpointWriter:
             self._awaiting_targets[key] = periods.awaiting_targets
 
     async def delete(self, owner: ObjectKey, existing: EndpointRecordSet | None) -> None:
-        """Clean up after a deleted object, unless its EndpointRecordSet changed since it was read. Raises KubeError."""
+        """Delete the EndpointRecordSet of a deleted source object, and drop the object's timers. Raises KubeError.
+
+        The EndpointRecordSet is not deleted if it has changed since `existing` was read.
+        """
         self._kept_since.pop(owner, None)
         self._seen_uids.pop(owner, None)
         self._awaiting_targets.pop(endpoint_key(self._ref, owner), None)
@@ -296,7 +337,10 @@ class EndpointWriter:
 
 
 def _build_annotations(ref: ResourceRef, owner: ObjectMeta, hostnames: Hostnames) -> dict[str, str | None]:
-    """Return the annotations that a source manages, with None for those that must be absent."""
+    """Return the annotations that the source controller sets on an EndpointRecordSet.
+
+    None means remove the annotation.
+    """
     return {
         _owner_annotation(ref): str(owner.key),
         RETIREMENT_ANNOTATION: owner.annotations.get(RETIREMENT_ANNOTATION),
@@ -318,7 +362,7 @@ def _build_manifest(
 
 
 def _unskip_defaulted(hostnames: Hostnames, desired: DesiredEndpoint, specs: Sequence[HostnameSpec]) -> Hostnames:
-    """Stop reporting a lack of targets for the hostnames that a Zone may give its default targets."""
+    """Remove the NoTargets entry of each hostname that is written without targets, for a Zone to fill in its defaults."""
     defaulted = {each.hostname for each in specs if is_empty(each) and desired.hostnames[each.hostname].origins}
     skipped = []
     for each in hostnames.skipped:
@@ -343,14 +387,21 @@ def _target_warnings(desired: DesiredEndpoint, hostnames: Hostnames) -> list[Sou
 
 
 def _status_warnings(endpoint: EndpointRecordSet | None) -> list[SourceWarning]:
-    """Return the warnings about private addresses, which users look for on the source."""
+    """Return the warnings about private addresses from an EndpointRecordSet's status, unless the status is stale.
+
+    The warnings are recorded on the source object, because that is where users look.
+    """
     if endpoint is None or endpoint.status.observed_generation != endpoint.meta.generation:
         return []
     return [SourceWarning(PRIVATE_ADDRESS_EVENT, each) for each in find_private_addresses(endpoint.status)]
 
 
 def _build_spec(hostnames: list[HostnameSpec]) -> EndpointRecordSetSpec:
-    """Build a spec with the most common targets and origins, and overrides for the hostnames that need more."""
+    """Build a compact EndpointRecordSet spec.
+
+    The most common targets and origins are stored once, at the top level. A hostname gets an item in `overrides` only
+    if it has different targets or origins, or other settings.
+    """
     if not hostnames:
         return EndpointRecordSetSpec(hostnames=())
     targets = _most_common([each.targets or () for each in hostnames])
@@ -369,7 +420,8 @@ def _build_spec(hostnames: list[HostnameSpec]) -> EndpointRecordSetSpec:
 
 
 def _most_common(groups: Sequence[tuple[M, ...]]) -> tuple[M, ...]:
-    # Usually all hostnames share the same objects, which are much faster to compare than to hash.
+    # Try the first group before counting all groups. Usually all hostnames share the same Python objects, and comparing
+    # those is much faster than hashing them.
     if 2 * groups.count(groups[0]) >= len(groups):
         return groups[0]
     return Counter(groups).most_common(1)[0][0]

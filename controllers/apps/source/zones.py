@@ -1,4 +1,9 @@
-"""What a source needs to know about the Zones that contain its hostnames."""
+"""Look up the settings of the Zones that contain a source object's hostnames.
+
+The endpoint controller decides which Zones publish a hostname, but it reads only EndpointRecordSets and not the source
+objects. So the source controller matches the Zones' selectors against the object's labels and annotations, and stores
+the results in the EndpointRecordSet.
+"""
 
 from __future__ import annotations
 
@@ -27,19 +32,21 @@ from kube.objects import ObjectKey
 
 
 def earlier_settings(zone: Zone) -> list[SourceSettings]:
-    """Return a Zone's stored settings, except those that have nothing but its current `spec.sources`."""
+    """Return the versions of a Zone's source settings in `status.sourceHistory` that differ from its `spec.sources`."""
     current = SourceSettings(sources=zone.spec.sources)
     return [each for each in stored_settings(zone) if each != current]
 
 
 class SourceZones:
-    """Lookups in the cache of Zones."""
+    """The questions that a source controller has about Zones. All are answered from the informer's cache."""
 
     def __init__(self, context: AppContext) -> None:
         self._context = context
 
     def may_have_default_targets(self, hostname: str) -> bool:
-        # The defaults of an invalid Zone are unknown, and a hostname that leaves the spec loses its records.
+        """Return whether some Zone may have default targets for a hostname whose source object has no address."""
+        # An invalid Zone's settings cannot be read, so assume that it has default targets. Otherwise the hostname would
+        # be left out of the EndpointRecordSet, and its records would be deleted.
         if not self._context.invalid_zones_by_domain().keys().isdisjoint(domain_suffixes(hostname)):
             return True
         all_sources = (each.sources or ALL_SOURCES for each in self._settings_for([hostname]))
@@ -52,7 +59,10 @@ class SourceZones:
     def find_replaced_parents(
         self, source: ObjectKey, selectable: Selectable, previous: Mapping[str, bool], spec: HostnameSpec
     ) -> list[Origin]:
-        """Return the lost parents of a route's hostname that no Zone needs, because other parents serve the name."""
+        """Return the lost Gateways or ListenerSets of a route's hostname that other parents replace in every Zone.
+
+        The route need not keep the addresses of such a parent for the rest of the grace period.
+        """
         origins = spec.origins or ()
         gateways = [each.gateway for each in origins if each.gateway]
         results = self.evaluate_selectors([spec.hostname], gateways, selectable, previous)
@@ -62,7 +72,11 @@ class SourceZones:
     def evaluate_selectors(
         self, hostnames: Iterable[str], gateways: Iterable[str], selectable: Selectable, previous: Mapping[str, bool]
     ) -> dict[str, bool]:
-        """Return a source's `spec.selectorResults`. Those for an object that is missing keep their `previous` value."""
+        """Match the selectors of the hostnames' Zones against a source object and its Gateways.
+
+        The result becomes `spec.selectorResults` of the EndpointRecordSet. If `selectable` lacks an object, such as a
+        deleted Gateway, each selector for that object keeps its result from `previous`.
+        """
         gateways = sorted(gateways)
         requested = (
             each
@@ -80,20 +94,30 @@ class SourceZones:
         return results
 
     def is_left_out(self, endpoint: ObjectKey, spec: EndpointRecordSetSpec, hostnames: Iterable[str]) -> bool:
-        """Return whether Zones contain some of a source's hostnames, and deliberately publish none of them."""
+        """Return whether the Zones' settings deliberately exclude every hostname of a source object.
+
+        Hostnames that are in no Zone are ignored. If no hostname is in a Zone, the result is False.
+        """
         inside = [each for each in hostnames if candidate_zones(each, self._of_domain)]
         requests = (SourceRequest.from_spec(endpoint, spec, each) for each in inside)
         return bool(inside) and all(explain_left_out(each, self._of_domain) for each in requests)
 
     def _settings_for(self, hostnames: Iterable[str]) -> Iterator[SourceSettings]:
-        """Yield the settings of the hostnames' Zones, and then the earlier ones, which decide what stays frozen."""
+        """Yield the current source settings of the Zones that contain the hostnames, and then their earlier settings.
+
+        Earlier settings matter because records stay frozen when an edit of a Zone leaves out a source that the earlier
+        settings selected.
+        """
         zones = list(self._containing(hostnames))
         yield from (SourceSettings(sources=each.spec.sources) for each in zones if each.spec.sources is not None)
         for zone in zones:
             yield from earlier_settings(zone)
 
     def _containing(self, hostnames: Iterable[str]) -> Iterator[Zone]:
-        """Yield the Zones at and above the hostnames, nearest first. A parent keeps a name until its child serves it."""
+        """Yield the Zones whose domain contains one of the hostnames, longest domain first.
+
+        Parent Zones are included, because a parent keeps publishing a hostname until the child Zone serves it.
+        """
         domains = {domain for each in hostnames for domain in domain_suffixes(each)}
         for domain in sorted(domains, key=lambda each: (-len(each), each)):
             yield from sorted(self._of_domain(domain), key=lambda zone: zone.key)[:MAX_ZONES_PER_DOMAIN]
