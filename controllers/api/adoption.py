@@ -1,4 +1,7 @@
-"""A Zone's rule for the RecordSets that controllers write, if the provider already has their records."""
+"""Decide whether the RecordSets that controllers generate adopt records that already exist at the provider.
+
+Users do not write generated RecordSets, so the Zone's owner opts in for the whole zone with `ADOPTION_ANNOTATION`.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ ADOPTION_REQUIREMENTS: Final = (
 
 
 def describe_listing_grant(namespace: str, name: str) -> str:
-    """Return the entry of `allowedRecordSets` that lists one relative hostname for one namespace, as YAML."""
+    """Return a `spec.allowedRecordSets` entry, as YAML, that grants the relative hostname `name` to `namespace`."""
     pattern = re.sub(r"[.*]", r"[\g<0>]", name)
     selector = f"{{matchLabels: {{kubernetes.io/metadata.name: {namespace}}}}}"
     return f"{{namespaces: {{selector: {selector}}}, records: [{{name: {{pattern: '{pattern}'}}, types: [A, AAAA, CNAME]}}]}}"
@@ -27,7 +30,11 @@ def adopts_generated(zone: Zone) -> bool:
 
 
 def generated_adoption(zone: Zone, version: ProviderVersion | None) -> dict[str, Any] | None:
-    """Return `spec.adoption` if the Zone opts in, with the fields that its Provider supports."""
+    """Return the `spec.adoption` for a RecordSet that a controller generates in `zone`.
+
+    The result has only the fields that the Provider's schema defines. Return None if the Zone lacks the adoption
+    annotation, or if the Provider is unknown or its adoption schema has no `enabled` field.
+    """
     if version is None or not adopts_generated(zone):
         return None
     schema = version.record_set.schemas.adoption

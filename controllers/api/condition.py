@@ -20,13 +20,19 @@ MAX_MESSAGE_CHARS = 2048
 STALLED: Final = "Stalled"
 RECONCILING: Final = "Reconciling"
 HEALTH_TYPES: Final = (STALLED, RECONCILING)
-"""The condition types that kstatus reads. They summarize the other conditions and are present only while true."""
+"""The condition types from which kstatus, a library that deployment tools use, reads the health of an object.
+
+`with_health` derives both types from the other conditions. Each is present only while it is True.
+"""
 
 INVALID_SPEC: Final = "InvalidSpec"
-"""The reason of an object of any kind that admission would have rejected, in an installation without admission."""
+"""The condition reason for an invalid object that was stored because the installation has no admission webhook."""
 
 ORDINARY_CHANGE_S: Final = 90.0
-"""How long a change can take before statuses, Events and doctor treat that as news. Route 53 takes up to a minute."""
+"""How many seconds a change may be in progress before statuses, Events and `dns-api doctor` report the delay.
+
+An ordinary change at Route 53 takes up to a minute.
+"""
 
 
 class ConditionStatus(StrEnum):
@@ -54,19 +60,19 @@ class AdvisoryType(StrEnum):
 
 
 class Cause(StrEnum):
-    """Why a record set is not Programmed, where the condition's reason does not say enough."""
+    """A detail that a provider adds to a Programmed condition that is not True, if the reason is ambiguous."""
 
     QUEUED = "Queued"
-    """A ProviderChangeDeferred that ends by itself. Without this cause, that reason can need someone to act."""
+    """The change is queued, and no user has to act. ProviderChangeDeferred without this cause counts as a failure."""
     SUBMITTED = "Submitted"
-    """A ProviderChangePending whose records the provider has stored. Without this cause, it may not have them."""
+    """The provider has stored the change. ProviderChangePending without this cause does not guarantee that."""
     TRACKING_BLOCKED = "TrackingBlocked"
-    """The zone's ownership records are the problem, and not the request. This goes with any reason."""
+    """The change is blocked by a problem with the zone's ownership entries, not by the RecordSet. Any reason fits."""
     SHARED = "Shared"
-    """A ProviderConflict about the record set's own live records, which another owner also lists."""
+    """The RecordSet's records are live, but a second owner ID lists them too. The reason is ProviderConflict."""
 
 
-# The cause is stored beside the conditions, so that those keep the format of `metav1.Condition`.
+# The cause is a separate status field, because `metav1.Condition`, the format of conditions, has no field for it.
 ProgrammedCause = Annotated[
     Cause | None, Field(description="Why Programmed is not True, if the provider can say more than the reason does.")
 ]
@@ -87,9 +93,10 @@ class Condition(Model):
     message: Annotated[str, Field(max_length=32768, description="Human-readable explanation of the status.")] = ""
 
     def is_failure(self, cause: Cause | None) -> bool:
-        """Return whether an Accepted or Programmed condition is False for another reason than work in progress.
+        """Return whether this Accepted or Programmed condition reports a failure.
 
-        `cause` comes from the same status as the condition.
+        A condition is also False while a change is merely pending or queued, which is not a failure. `cause` is the
+        `cause` field of the status that contains the condition.
         """
         is_queued = self.reason == Reason.PROVIDER_CHANGE_DEFERRED and cause is Cause.QUEUED
         is_in_progress = self.reason == Reason.PROVIDER_CHANGE_PENDING or is_queued
@@ -115,7 +122,7 @@ def is_condition_true(conditions: Iterable[Condition], condition_type: str) -> b
 
 
 def is_progress(reason: str, cause: Cause | None) -> bool:
-    """Return whether a condition that is not True says only that a change is in progress."""
+    """Return whether the reason and cause of a condition that is not True mean that a change is still in progress."""
     if reason == Reason.PROVIDER_CHANGE_DEFERRED:
         return cause is Cause.QUEUED
     return reason in (Reason.RECONCILING, Reason.OWNER_STATE_NOT_RESOLVED, Reason.PROVIDER_CHANGE_PENDING)
@@ -128,7 +135,10 @@ def find_unmet(conditions: Iterable[Condition]) -> list[Condition]:
 
 
 def find_provider_conflict(conditions: Iterable[Condition]) -> Condition | None:
-    """Return the Programmed condition if it says that the provider has someone else's records in the way."""
+    """Return the Programmed condition if its reason is ProviderConflict, or else None.
+
+    A provider reports that reason if a change would affect a zone or records that belong to someone else.
+    """
     programmed = find_condition(conditions, ConditionType.PROGRAMMED)
     return programmed if programmed is not None and programmed.reason == Reason.PROVIDER_CONFLICT else None
 
@@ -156,9 +166,11 @@ def _strip_transition_times(document: Any) -> Any:
 
 
 def status_cache_key(meta: ObjectMeta, provider: ObjectMeta | None, *statuses: Model) -> object:
-    """Return a value that is equal for two status writes that admission would treat the same.
+    """Return the key under which a controller remembers that the API server has rejected a status write.
 
-    The key covers the object's generation, the Provider's generation and the statuses without their timestamps.
+    The controller uses the key to avoid sending the same rejected status again. The key changes with the generation of
+    the object or its Provider and with the content of `statuses`, because admission might then accept the write.
+    Transition times are ignored.
     """
     provider_revision = (provider.uid, provider.generation) if provider is not None else None
     return (
@@ -170,7 +182,7 @@ def status_cache_key(meta: ObjectMeta, provider: ObjectMeta | None, *statuses: M
 
 
 def changed_conditions(old: Iterable[Condition], new: Iterable[Condition]) -> list[Condition]:
-    """Return the conditions of `new` whose status or reason differs from `old`, except health conditions."""
+    """Return the conditions of `new` whose status or reason differs from `old`, except Stalled and Reconciling."""
     before = {condition.type: condition for condition in old}
     return [
         condition
@@ -349,42 +361,46 @@ CAUSE_REASONS: Final = {
     Cause.SUBMITTED: R.PROVIDER_CHANGE_PENDING,
     Cause.SHARED: R.PROVIDER_CONFLICT,
 }
-"""The reason that the Programmed condition must have, for the causes that require one."""
+"""The reason that a Programmed condition must have for each cause. A cause that is not listed allows any reason."""
 
 HEALTHY_REASONS: Final = {
     (AdvisoryType.HEALTHY, _T): frozenset({R.HEALTHY}),
     (AdvisoryType.HEALTHY, _F): frozenset({R.DEGRADED, R.FAILED_OVER, R.ALL_UNHEALTHY}),
     (AdvisoryType.HEALTHY, _U): frozenset({R.HEALTH_CHECK_PENDING, R.HEALTH_CHECK_DENIED, R.HEALTH_UNKNOWN}),
 }
-"""The additional condition of a RecordSet that has a health check."""
+"""The allowed reasons of the Healthy condition, which a RecordSet has if it has a health check."""
 
 DELEGATED_REASONS: Final = {
     (AdvisoryType.DELEGATED, _T): frozenset({R.DELEGATED, R.MANUALLY_DELEGATED}),
     (AdvisoryType.DELEGATED, _F): frozenset({R.NOT_DELEGATED, R.DELEGATION_FAILED}),
     (AdvisoryType.DELEGATED, _U): frozenset({R.DELEGATION_PENDING}),
 }
-"""The additional condition of a Zone that has a parent Zone, or asks for a delegation."""
+"""The allowed reasons of the Delegated condition, which a Zone has if it has a parent Zone or sets `spec.delegation`.
+"""
 
 OWNERSHIP_REASONS: Final = {
     (AdvisoryType.OWNERSHIP_TRACKED, _T): frozenset({R.TRACKED}),
     (AdvisoryType.OWNERSHIP_TRACKED, _F): frozenset(map(R, TrackingFault)),
 }
-"""The additional condition of a Zone that tracks ownership."""
+"""The allowed reasons of the OwnershipTracked condition, which a Zone has if ownership tracking is enabled."""
 
 WARNING_REASONS: Final = {
     (AdvisoryType.WARNING, _T): frozenset(
         {R.HIDDEN_BY_DELEGATION, R.TUNNEL_NOT_PROXIED, R.SHARED_HOSTNAME, R.ADOPTION_IGNORED, R.TTL_ADJUSTED}
     )
 }
-"""The core controller's own remark on an accepted Zone or RecordSet. It is present only while it applies."""
+"""The allowed reasons of the Warning condition.
+
+The core controller sets that condition on an accepted Zone or RecordSet, and removes it when it no longer applies.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class ConditionResult:
     """The status, reason and message of a condition, without its type or timestamp.
 
-    A claim that the core controller accepts must still be accepted by its provider.
-    A `cause` is stored only for the Programmed condition of a record set.
+    An accepted result from the core controller is not final, because the provider can still reject the Zone or
+    RecordSet. `cause` is stored only if the result becomes the Programmed condition of a record set.
     """
 
     status: ConditionStatus
@@ -421,7 +437,7 @@ _SELF_RESOLVING_REASONS: Final = frozenset(
         R.PROVIDER_IDENTITY_NOT_READY,
         R.PROVIDER_UNAVAILABLE,
         R.RECONCILE_ERROR,
-        # The missing object may be part of the same apply.
+        # The missing Secret or Zone may be created a moment later by the same `kubectl apply`.
         "SecretNotFound",
         "ZoneNotFound",
     }
@@ -445,17 +461,24 @@ def with_health(
     *,
     unconfirmed: str = "",
 ) -> tuple[Condition, ...]:
-    """Append Stalled or Reconciling, unless all conditions and `dependencies` are True at `generation`.
+    """Return `conditions` plus a Stalled or Reconciling condition that summarizes them for deployment tools.
 
-    The result changes only when its inputs do, so it needs no status write of its own. `before` is the stored list.
-    `unconfirmed` describes a change that waits for a person. No reason shows that, but it also means Stalled.
+    Nothing is added if all conditions and `dependencies` are True at `generation`. Advisory conditions are ignored.
+    Otherwise, the object is Stalled if a person must act, and Reconciling if the problem can end by itself. The summary
+    depends only on the arguments, not on the clock, so it never causes an additional status write.
+
+    Args:
+        before: The stored conditions, from which the summary keeps its transition time.
+        unconfirmed: The message about a change that a user must confirm, if any. Such a change also makes the object
+            Stalled, although no condition reason shows that.
     """
     primary = without_health(conditions)
     unmet = [each for each in (*primary, *dependencies) if _is_unmet(each, generation)]
     if not unmet:
         return primary
     current = [each for each in unmet if each.observed_generation == generation]
-    current.sort(key=lambda each: each.status is not _F)  # False explains more than Unknown.
+    # Prefer a False condition for the summary, because its message explains more than that of an Unknown one.
+    current.sort(key=lambda each: each.status is not _F)
     failed = [each for each in current if _needs_intervention(each)]
     worst = (failed or current or unmet)[0]
     kind = STALLED if failed or unconfirmed else RECONCILING

@@ -41,12 +41,14 @@ class PrinterColumn:
 class KindDefinition:
     """The inputs needed to generate the CRD of one kind.
 
-    A `strict` kind enforces all constraints in its schema. Other kinds leave them to the admission webhook, which
-    reports all errors at once. `immutable` lists spec fields by dotted path, and `movable` those of them that
-    `spec.moves` overrides.
-
-    `atomic` names `spec` or `status` if only one controller writes it. `metadata.managedFields` then has one entry for it,
-    instead of one for every field and list item.
+    Attributes:
+        strict: Whether the CRD's schema enforces all constraints on the spec. If not, the admission webhook enforces
+            them, and reports all errors at once.
+        immutable: The spec fields that cannot be changed, by dotted path.
+        movable: The immutable fields that an entry of `spec.moves` overrides. The error message for an edit of such a
+            field suggests a move.
+        atomic: `spec` or `status`, if only one controller writes that section. `metadata.managedFields` then has one
+            entry for the section, instead of one for every field and list item.
     """
 
     ref: ResourceRef
@@ -70,7 +72,8 @@ def condition_column(kind: str) -> PrinterColumn:
 
 
 ACCEPTED, PROGRAMMED = condition_column("Accepted"), condition_column("Programmed")
-# The API server prints the first match, so a failing Accepted condition takes precedence over Programmed.
+# This JSONPath selects the conditions that are not True. A printer column shows only the first match, so a failing
+# Accepted condition takes precedence over Programmed, which comes later in the list.
 NOT_TRUE = '.status.conditions[?(@.status!="True")]'
 AGE = PrinterColumn("Age", ".metadata.creationTimestamp", "date")
 STATUS_COLUMNS = (
@@ -261,7 +264,8 @@ def _root_schema(kind: KindDefinition) -> dict[str, Any]:
         properties["status"] = structural_schema(kind.status, strict=True)
         properties["status"]["description"] = f"Observed state of the {kind.ref.kind}. Written by controllers."
         if "conditions" in kind.status.model_fields and kind.ref != ZONE_UNITS:
-            # kstatus treats an object without status as healthy, and one with an old generation as in progress.
+            # Deployment tools that use kstatus treat an object without a status as healthy. With this default, a new
+            # object has an outdated generation instead, and counts as in progress until a controller writes its status.
             properties["status"]["default"] = {"observedGeneration": 0}
     for name in kind.atomic:
         properties[name]["x-kubernetes-map-type"] = "atomic"

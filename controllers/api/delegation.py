@@ -1,4 +1,8 @@
-"""What an automatic delegation stores on its Zone, and how a provider asks for DS records."""
+"""The data of automatic delegations, in which a parent Zone gets the NS, glue and DS records of a child Zone.
+
+The delegation controller stores a finalizer and two annotations on the child Zone. The child's provider reports the
+zone's DS records, DNSSEC keys and glue in `status.provider.data`.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +17,15 @@ from controllers.api.zone import DEFAULT_DELEGATION_TTL_S, MAX_DELEGATION_TTL_S
 from zonemodel.model import Model
 
 DELEGATION_FINALIZER: Final = f"{GROUP}/delegation"
-"""On a Zone from before its delegation is first written until no resolver can have it. The zone outlasts it."""
+"""The finalizer that keeps a deleted child Zone until its delegation has expired from the caches of resolvers.
+
+The delegation controller adds the finalizer before it first writes the delegation.
+"""
 DELEGATION_TTL_ANNOTATION: Final = f"{GROUP}/delegation-ttl"
-"""The highest TTL, in seconds, that the delegation has had."""
+"""The annotation of a child Zone with the highest TTL, in seconds, that its delegation has had."""
 DELEGATION_EXPIRES_ANNOTATION: Final = f"{GROUP}/delegation-expires"
-"""When a delegation that has been removed leaves the last cache (RFC 3339)."""
+"""The annotation of a child Zone with the time (RFC 3339) at which its removed delegation has expired from all caches.
+"""
 
 CDS_FIELD: Final = "cds"
 DELETE_DS: Final = "0 0 0 00"
@@ -71,21 +79,25 @@ class DelegationData(CdsData):
 
 
 def read_delegation_ttl_s(annotations: Mapping[str, str]) -> int:
-    """Return the TTL that is stored on a Zone, or the default if someone has removed or damaged it."""
+    """Return the delegation TTL in a child Zone's annotations, or the default if it is missing or invalid."""
     text = annotations.get(DELEGATION_TTL_ANNOTATION, "")
     is_valid = text.isascii() and text.isdecimal() and len(text) < 10
     return min(int(text), MAX_DELEGATION_TTL_S) if is_valid else DEFAULT_DELEGATION_TTL_S
 
 
 def read_glue(data: Mapping[str, Any] | None) -> list[tuple[str, str]]:
-    """Return the pairs of a name server and an address in a zone's provider data."""
+    """Return the glue in a zone's provider data, as pairs of a name server's name and one of its addresses."""
     records = (data or {}).get(GLUE_FIELD)
     words = (str(each).partition(" ") for each in (records if isinstance(records, list | tuple) else ()))
     return [(name, address) for name, _, address in words][:MAX_GLUE_RECORDS]
 
 
 def read_cds(data: Mapping[str, Any] | None) -> tuple[str, ...] | None:
-    """Return the DS records that a zone's provider data asks for, or None if the parent's must stay as they are."""
+    """Return the DS records that the parent zone should publish, according to the child zone's provider data.
+
+    An empty result means that the parent's DS records must be removed. None means that the provider reports nothing, so
+    the parent's DS records must stay unchanged.
+    """
     records = (data or {}).get(CDS_FIELD)
     if not isinstance(records, list | tuple) or not records:
         return None
@@ -93,7 +105,10 @@ def read_cds(data: Mapping[str, Any] | None) -> tuple[str, ...] | None:
 
 
 def describe_dnskey(rdata: bytes) -> str:
-    """Return the entry of `dnskeys` for a DNSKEY record in wire format. The tag is that of RFC 4034 appendix B."""
+    """Format a DNSKEY record, given in wire format, as an entry of the `dnskeys` list in a zone's provider data.
+
+    The entry consists of the key tag (RFC 4034 appendix B), the algorithm and a SHA-256 digest.
+    """
     total = (sum(rdata[::2]) << 8) + sum(rdata[1::2])
     tag = (total + (total >> 16)) & 0xFFFF
     algorithm = int.from_bytes(rdata[3:4])
@@ -101,6 +116,9 @@ def describe_dnskey(rdata: bytes) -> str:
 
 
 def read_dnskeys(data: Mapping[str, Any] | None) -> frozenset[str] | None:
-    """Return the keys in a zone's provider data. The set is empty if the zone is unsigned, and None if it does not say."""
+    """Return the DNSSEC keys that a zone's provider data lists.
+
+    The set is empty if the zone is unsigned. Return None if the provider does not report keys.
+    """
     keys = (data or {}).get(DNSKEYS_FIELD)
     return frozenset(map(str, keys[:MAX_DNSKEYS])) if isinstance(keys, list | tuple) else None

@@ -1,11 +1,16 @@
-"""Derived records, which a controller writes for what a source Zone has accepted, and whose record a RecordSet is.
+"""Recognize derived records, and decide which tenant a RecordSet belongs to.
 
-A derived record is an ordinary RecordSet that keeps the *tenant* of its source. Where it is stored decides who consents:
+A derived record is a RecordSet that a controller writes because of another Zone, called the source Zone. The derived
+record keeps the tenant of the original. Controllers store such RecordSets in one of two namespaces:
 
-- In the Zone's namespace, if that Zone asks for the records. They need no grant, and a label names their tenant.
-- In the tenant's namespace, if the source asks. The Zone's grants then apply.
+- In the namespace of the Zone that publishes the record, if that Zone requests the record. Suppose that `shop` has
+  `www` in the Zone `dns/public`, and the Zone `dns/internal` includes that Zone. The copy of `www` is stored in `dns`,
+  so the copy needs no grant. A label on the copy names `shop` as the tenant.
+- In the tenant's namespace, if the source Zone requests the record. Suppose that `shop` sets `spec.delegation` in its
+  Zone for lab.example.com. The NS RecordSet for example.com is stored in `shop`, so it needs a grant.
 
-Tenants can write any label in their own namespace, so only the functions here may interpret these labels.
+A tenant can put any label on the RecordSets in its own namespace. Use the functions of this module instead of reading
+the labels directly, because the functions also check where a RecordSet is stored.
 """
 
 from __future__ import annotations
@@ -23,27 +28,29 @@ if TYPE_CHECKING:  # Building the model would slow the start of `dns-api record 
     from controllers.api.record_set import RecordSet
 
 TENANT_LABEL: Final = f"{GROUP}/tenant"
-"""The label of a derived record that names the namespace whose record it is."""
+"""The label of a derived record that names its tenant."""
 DERIVED_FROM_ANNOTATION: Final = f"{GROUP}/derived-from"
 """The annotation of a derived record that names its source Zone."""
 EXPORT_MARK: Final = "derived by dns-api from "
-"""The start of a derived record's comment in a zone file."""
+"""The start of the comment that marks a derived record in an exported zone file."""
 
 
 @dataclass(frozen=True, slots=True)
 class Derivation:
-    """One kind of derived record.
+    """One kind of derived record, such as the copies in a view or automatic PTR records.
 
     Attributes:
-        manager: The field manager of its RecordSets.
-        label: The name and value of the label that marks them.
-        is_stored_with_zone: Whether they are in the Zone's namespace, as opposed to the tenant's.
-        types: Their record types, or None for any.
-        source_annotation: The annotation that names their source Zone, if they have one.
-        origin: Where they come from, for people. `{zone}` stands for the source Zone.
-        hint: How to change one.
-        gives_way: Whether they only fill a gap. Any other record set displaces one, without a conflict. They claim no
-            hostname, dynamic updates do not see them, and the change guard leaves them to the guard of their source.
+        manager: The field manager that writes the RecordSets.
+        label: The name and value of the label that marks the RecordSets.
+        is_stored_with_zone: Whether the RecordSets are in the namespace of the Zone that publishes them. If not, they
+            are in the tenant's namespace.
+        types: The record types that the RecordSets can have, or None for any type.
+        source_annotation: The annotation that names the Zone from which a RecordSet was derived, if there is one.
+        origin: A phrase for messages that says where a record comes from. `{zone}` is replaced by the source Zone.
+        hint: The advice for a user who tries to edit such a record.
+        gives_way: Whether such a record is only a default, which any other record set replaces without a conflict. The
+            record does not make its tenant the holder of the hostname, and dynamic updates do not see it. The change
+            guard does not count it, because the guard of the source Zone counts the original.
     """
 
     manager: str
@@ -56,11 +63,11 @@ class Derivation:
     gives_way: bool = False
 
     def find_source(self, annotations: Mapping[str, str]) -> str | None:
-        """Return the name of the Zone that the RecordSet with these annotations comes from, if it records one."""
+        """Return the name of the source Zone from a derived RecordSet's annotations, or None if they name none."""
         return annotations.get(self.source_annotation) if self.source_annotation else None
 
     def describe_origin(self, namespace: str, annotations: Mapping[str, str]) -> str:
-        """Return where the RecordSet with this namespace and these annotations comes from."""
+        """Return a phrase for messages that says where a derived RecordSet comes from, such as `Zone dns/public`."""
         return self.origin.format(zone=f"{namespace}/{self.find_source(annotations) or ''}")
 
 
@@ -114,7 +121,11 @@ DERIVATIONS: Final = (INCLUDED, WILDCARD, REVERSE, CHILD_DS, DELEGATION)
 
 
 def find_derivation(labels: Mapping[str, str], record_type: str, *, is_local: bool) -> Derivation | None:
-    """Return how a RecordSet was derived, or None if it was not. `is_local` means that it is in its Zone's namespace."""
+    """Return the kind of derived record that a RecordSet is, or None if the RecordSet is not derived.
+
+    `is_local` says whether the RecordSet is in the namespace of its Zone. A label counts only if the namespace and the
+    record type fit that kind of derived record, because a tenant can set any label.
+    """
     for derivation in DERIVATIONS:
         name, value = derivation.label
         if labels.get(name) != value:
@@ -126,19 +137,25 @@ def find_derivation(labels: Mapping[str, str], record_type: str, *, is_local: bo
 
 
 def derivation_of(claim: RecordSet) -> Derivation | None:
-    """Return how a RecordSet was derived, or None if it was not."""
+    """Return the kind of derived record that a RecordSet is, or None if the RecordSet is not derived."""
     return find_derivation(claim.meta.labels, claim.spec.type, is_local=_is_local(claim))
 
 
 def is_generated_delegation(record_set_name: str, claim: RecordSet | None) -> bool:
-    """Return whether an NS item was generated for a child Zone. `claim` is its RecordSet, unless that is missing."""
+    """Return whether an NS item belongs to an automatic delegation, as opposed to being written by hand.
+
+    `claim` is the item's RecordSet. If that RecordSet is not available, the prefix of its object name decides.
+    """
     if claim is None:
         return record_set_name.startswith(DELEGATION_PREFIX)
     return derivation_of(claim) is DELEGATION
 
 
 def gives_way(claim: RecordSet | None) -> bool:
-    """Return whether a RecordSet is a derived record that any other displaces. See `Derivation.gives_way`."""
+    """Return whether a RecordSet is a derived record that any other record set replaces without a conflict.
+
+    An automatic PTR record is an example. See `Derivation.gives_way`.
+    """
     derivation = derivation_of(claim) if claim is not None else None
     return derivation is not None and derivation.gives_way
 
@@ -149,38 +166,43 @@ def has_endpoint_label(labels: Mapping[str, str]) -> bool:
 
 
 def has_source_beside_it(namespace: str, labels: Mapping[str, str]) -> bool:
-    """Return whether a RecordSet was generated for a source, such as an Ingress, in its own namespace.
+    """Return whether a RecordSet was generated for a source, such as an Ingress, in the RecordSet's own namespace.
 
-    A hand-written RecordSet cannot pass for one. Admission refuses to add these labels later, and the endpoint
-    controller deletes a RecordSet that is created with them and has no source.
+    A tenant cannot pass off a hand-written RecordSet as such. Admission rejects an update that adds the labels, and the
+    endpoint controller deletes a RecordSet that is created with the labels but has no source.
     """
     is_managed = has_endpoint_label(labels) and bool(labels.get(OWNER_NAME_LABEL))
     return is_managed and labels.get(OWNER_NAMESPACE_LABEL) == namespace
 
 
 def source_of(claim: RecordSet) -> str | None:
-    """Return the name of the Zone that a derived record comes from, if it records one."""
+    """Return the name of the Zone from which a RecordSet was derived, or None if it is not derived or names no Zone."""
     derivation = derivation_of(claim)
     return derivation.find_source(claim.meta.annotations) if derivation else None
 
 
 def included_from(claim: RecordSet | None) -> str | None:
     """Return the name of the Zone from which a RecordSet was copied into a view, or None if it is no such copy."""
-    # A tenant can name any source on the other derived records, which are stored in its own namespace.
+    # Check the kind of derived record first. The RecordSets of a delegation are stored in the tenant's namespace, so a
+    # tenant could name any Zone as their source.
     if claim is None or derivation_of(claim) is not INCLUDED:
         return None
     return source_of(claim)
 
 
 def tenant_of(claim: RecordSet, endpoint_namespaces: Collection[str] = ()) -> str:
-    """Return the namespace whose record a RecordSet is. Every rule, budget and message must use this.
+    """Return the tenant of a RecordSet, which is the namespace that its records belong to.
 
-    The result is stored in the ZoneUnit, as `UnitRecordSet.tenant`. The RecordSets in `endpoint_namespaces` are
-    generated for the endpoints of other namespaces.
+    The tenant is usually the RecordSet's own namespace. But a controller can write a RecordSet in one namespace on
+    behalf of another, and then names the tenant in a label. Every rule, quota and message must therefore use this
+    function. The core controller stores the result in the ZoneUnit, as `UnitRecordSet.tenant`.
+
+    `endpoint_namespaces` are the namespaces in which the endpoint controller writes RecordSets for the sources of other
+    namespaces.
     """
     meta = claim.meta
-    # Whoever can write to the Zone's namespace already has every privilege in the zone. For those that reach beyond it,
-    # see `UnitRecordSet.proven_tenant`.
+    # Trust the tenant label only in the Zone's own namespace. A user who can write there already controls the whole
+    # zone, and gains nothing by a false label. For privileges outside the zone, see `UnitRecordSet.proven_tenant`.
     if TENANT_LABEL in meta.labels and _is_local(claim) and derivation_of(claim) is not None:
         return meta.labels[TENANT_LABEL] or meta.namespace
     if meta.namespace in endpoint_namespaces:
@@ -189,7 +211,10 @@ def tenant_of(claim: RecordSet, endpoint_namespaces: Collection[str] = ()) -> st
 
 
 def possible_tenants(claim: RecordSet) -> set[str]:
-    """Return a RecordSet's namespace and any that it claims to act for. Use this only where a forgery gains nothing."""
+    """Return a RecordSet's namespace, and the tenant that its labels name.
+
+    The labels may be forged. Use the result only where a false tenant gives the author no advantage, as in evictions.
+    """
     return {claim.meta.namespace, tenant_of(claim, (claim.meta.namespace,))}
 
 

@@ -35,7 +35,7 @@ from zonemodel.records.rdata import MAX_PARTS, MAX_TEXT_CHARS, is_too_large, par
 MAX_HOSTNAMES: Final = 500
 MAX_TARGETS: Final = 100
 MAX_ORIGINS: Final = 32
-"""A route has one origin for each Gateway, and the Gateway API allows this many parents."""
+"""The limit on a source's `origins`. A route has one origin per parent, and the Gateway API allows 32 parents."""
 MAX_SELECTOR_RESULTS: Final = 512
 MAX_STATE_MESSAGE_CHARS: Final = 320
 MAX_TIME_CHARS: Final = 40
@@ -96,9 +96,9 @@ class EndpointReason(StrEnum):
 UNKNOWN_REASONS: Final = frozenset(
     {EndpointReason.CONVERSION_UNAVAILABLE, EndpointReason.NAMESPACE_NOT_RESOLVED, EndpointReason.NO_TARGETS}
 )
-"""Transient reasons, reported with status Unknown. Other failures are reported with status False."""
+"""The reasons for which the Resolved condition is Unknown, because they are transient. Other failures make it False."""
 LEFT_OUT_BY_CHOICE: Final = frozenset({EndpointReason.NOT_SELECTED, EndpointReason.ADDRESSES_EXCLUDED})
-"""The reasons that the owner of a Zone intends, and that are therefore no problem."""
+"""The reasons that mean that a Zone's `spec.sources` leaves a hostname out on purpose, which is not a problem."""
 
 
 class PlacementReason(StrEnum):
@@ -178,7 +178,7 @@ class RoutingSet(CompactModel):
 
     @property
     def policies(self) -> list[str]:
-        """The routing policies that the fields select, by their names in a RecordSet's `options.routing`."""
+        """The routing policies for which this set has fields, named as in a RecordSet's `options.routing`."""
         selected = {
             "weighted": self.weight is not None,
             "failover": self.role,
@@ -189,7 +189,10 @@ class RoutingSet(CompactModel):
         return [name for name, is_selected in selected.items() if is_selected]
 
     def member_fields(self) -> dict[str, Any]:
-        """Return the fields that a member of a RecordSet's `options.routing` has too, apart from its answer."""
+        """Return the fields that are copied unchanged to this set's member in a RecordSet's `options.routing`.
+
+        These are the ID, the health check ID and the policy's settings, such as the weight, but not the targets or TTL.
+        """
         own = ("multivalue", "targets", "ttl", "alias", "aliasType", "evaluateTargetHealth")
         return {name: value for name, value in self.dump().items() if name not in own}
 
@@ -277,12 +280,16 @@ class EndpointOptions(CompactModel):
 
     @property
     def is_weighted(self) -> bool:
-        """Whether all targets belong to the members of a weighted policy."""
+        """Whether the hostname has routing sets, and each set has a weight."""
         sets = self.routing.sets if self.routing is not None else None
         return bool(sets) and all(each.weight is not None for each in sets or ())
 
     def for_targets(self, targets: tuple[EndpointTarget, ...]) -> EndpointOptions:
-        """Return options whose routing sets keep these targets and settings when they are merged with others."""
+        """Return a copy in which each routing set has `targets`, and the TTL and alias settings of these options.
+
+        A set keeps the values that it already has. Call this before `merge_options` combines several sources of one
+        hostname. Afterward, a set without its own values would get the merged targets and settings of all sources.
+        """
         if self.routing is None or not self.routing.sets:
             return self
         own = {
@@ -303,15 +310,19 @@ NO_OPTIONS: Final = EndpointOptions()
 
 
 def merge_options(options: Iterable[EndpointOptions]) -> EndpointOptions:
-    """Combine the options for a shared hostname. The lowest TTL that is set wins, and true wins over false."""
+    """Combine the options of several sources that request the same hostname.
+
+    The result has the lowest TTL that a source sets. A boolean option is true if any source sets it to true.
+    """
     unique = set(options)
     if len(unique) <= 1:
         return next(iter(unique), NO_OPTIONS)
     nested = ("providerSpecific", "routing", "unusable")
     merged = dict(sorted(item for each in unique for item in each.dump().items() if item[0] not in nested))
     if len({each.alias_type for each in unique}) > 1:
-        del merged["aliasType"]  # Between them, the sources ask for both types.
-    # Properties can depend on each other, so one source's are used as a whole.
+        # The sources disagree, so together they need both A and AAAA aliases, which is the default.
+        del merged["aliasType"]
+    # Provider properties can depend on each other, so take the complete list of one source instead of mixing lists.
     lists = [each.provider_specific for each in unique if each.provider_specific]
     merged["providerSpecific"] = max(lists, key=lambda found: [(each.name, each.value) for each in found], default=None)
     unusable = (setting for each in unique for setting in each.unusable or ())
@@ -321,11 +332,15 @@ def merge_options(options: Iterable[EndpointOptions]) -> EndpointOptions:
 
 
 def _merge_routing(options: Iterable[EndpointOptions]) -> EndpointRouting | None:
-    """Combine routing settings. Disagreements stay in the result, so that the conversion reports them."""
+    """Combine the routing settings of several sources that request the same hostname.
+
+    If the sources disagree, the result keeps the conflicting values. The later conversion to RecordSets reports them.
+    """
     routings = [each.routing or EndpointRouting() for each in options]
     checks = sorted({check for each in routings for check in each.health_checks or ()})
     backup = sorted({target for each in routings for target in each.backup or ()}, key=lambda each: each.value)
-    # Two checks show a disagreement, and one set above the limit shows an excess. More would fail validation here.
+    # Truncate the lists, because the model rejects longer ones. Two health checks are enough for the conversion to
+    # report a disagreement, and one set above the limit is enough for it to report too many sets.
     merged = EndpointRouting(
         health_checks=tuple(checks[:2]) or None,
         backup=tuple(backup[:MAX_CHECKED_VALUES]) or None,
@@ -335,7 +350,10 @@ def _merge_routing(options: Iterable[EndpointOptions]) -> EndpointRouting | None
 
 
 def _merge_routing_sets(routings: Sequence[EndpointRouting]) -> list[RoutingSet]:
-    """Return the distinct sets in a stable order. An empty set stands for the sources without a set identifier."""
+    """Return the distinct routing sets of all sources, in a stable order.
+
+    If only some sources have sets, add an empty set that represents the sources without a set identifier.
+    """
     sets = {member for each in routings for member in each.sets or ()}
     has_plain_source = not all(each.sets for each in routings)
     if sets and has_plain_source:
@@ -363,12 +381,12 @@ class EndpointRecords(Model):
 
 
 def are_too_large(records: Iterable[EndpointRecords]) -> bool:
-    """Return whether parsing all of these records together would take too long."""
+    """Return whether the zone file text of these records exceeds the size limits that bound the time to parse it."""
     return is_too_large([text for each in records for text in each.rdata])
 
 
 ParentKey = tuple[str | None, str | None]
-"""The Gateway and the ListenerSet that tell the origins of one route apart."""
+"""The Gateway and the ListenerSet that a route is attached to. The pair identifies one of the route's origins."""
 
 
 class Origin(CompactModel):
@@ -422,7 +440,7 @@ class Origin(CompactModel):
 
     @property
     def parent_kind(self) -> ParentKind | None:
-        """The kind of a route's parent, or None for any other source."""
+        """The kind of object that the route is attached to, or None if the source is not a route."""
         if self.listener_set:
             return ParentKind.LISTENER_SET
         return ParentKind.GATEWAY if self.gateway else None
@@ -473,7 +491,7 @@ class HostnameSpec(CompactModel):
 
     @property
     def is_own_target(self) -> bool:
-        """Whether the hostname points to itself, so that it could never be resolved."""
+        """Whether one of the hostname's targets is the hostname itself, which would be a CNAME or alias loop."""
         return any(each.value == self.hostname for each in self.targets or ())
 
 
@@ -523,12 +541,12 @@ class EndpointRecordSetSpec(CompactModel):
 
     @cached_property
     def has_oversized_records(self) -> bool:
-        """Whether the records of all hostnames together exceed what one reconcile may parse."""
+        """Whether the `records` of all hostnames together are too large to parse in one reconcile."""
         return are_too_large(records for each in self.overrides or () for records in each.records)
 
     @cached_property
     def by_hostname(self) -> Mapping[str, HostnameSpec]:
-        """The effective state of each hostname."""
+        """The settings of each hostname. `spec.targets` and `spec.origins` apply unless an override replaces them."""
         overrides = {each.hostname: each for each in self.overrides or ()}
         shared = {"targets": self.targets, "origins": self.origins}
         found = {}
@@ -578,7 +596,7 @@ class HostnameRecordSet(CompactModel):
 
 
 class HostnameState(StrEnum):
-    """Whether DNS has what a source requests for a hostname."""
+    """Whether the records that a source requests for a hostname are published."""
 
     LIVE = "Live"
     WAITING = "Waiting"
@@ -787,12 +805,15 @@ ConvertFunc = Callable[[ConversionInput], tuple[Fragment, ...] | Unconvertible]
 
 @dataclass(frozen=True, slots=True)
 class EndpointConversion:
-    """The endpoint conversion of one provider version.
+    """How one provider version converts a hostname and its targets to the content of RecordSets.
 
     Attributes:
-        convert: It can ignore `options.routing`, which the conversion API applies around it.
-        routing_policies: The policies of `options.routing` that the provider has. None if it lacks health checks too.
-        has_native_routing: Whether members can have an alias and the ID of the provider's own health check.
+        convert: The provider's function. It can ignore `options.routing`, because the conversion API adds routing to
+            the function's results.
+        routing_policies: The policies of `options.routing` that the provider supports. An empty tuple means only health
+            checks, and None means not even those.
+        has_native_routing: Whether a member of a routing policy can be an alias, and can name one of the provider's own
+            health checks by ID.
     """
 
     provider: ProviderRef

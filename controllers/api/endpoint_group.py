@@ -18,30 +18,45 @@ ENDPOINT_PROVIDER_CAPABILITIES: Final = ResourceRef(
 
 MANAGED_BY_LABEL: Final = "app.kubernetes.io/managed-by"
 ENDPOINT_MANAGER: Final = "dns-api-endpoint"
-"""Field manager of generated RecordSets, and the value of their managed-by label."""
+"""The field manager of the RecordSets that are generated for sources, and the value of their managed-by label."""
 OWNER_NAMESPACE_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-namespace"
 OWNER_NAME_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-name"
 HOSTNAME_ANNOTATION: Final = f"{ENDPOINT_GROUP}/hostname"
-"""RecordSet annotation that names the hostname it was generated for."""
+"""The annotation of a generated RecordSet with the hostname that the RecordSet was generated for."""
 SELECTED_ANNOTATION: Final = f"{ENDPOINT_GROUP}/selected"
-"""RecordSet annotation with the name of an EndpointRecordSet that its Zone publishes, if that is not its owner.
+"""The annotation of a generated RecordSet that names the EndpointRecordSet whose targets the RecordSet publishes.
 
-One endpoint owns a hostname's RecordSets in all views. This tells users which object to edit, and decides nothing.
+If several sources request a hostname, one EndpointRecordSet owns the hostname's RecordSets in all views. The annotation
+is set if a view publishes only other sources. It shows users which object to edit, and affects no decision.
 """
 SELECTED_BY_ANNOTATION: Final = f"{ENDPOINT_GROUP}/selected-by"
-"""RecordSet annotation with the digest of the source settings that last selected it. See `source_history`."""
-FROZEN_BY_ANNOTATION: Final = f"{ENDPOINT_GROUP}/frozen-by"
-"""RecordSet annotation with the digest of the source settings that leave it out, while its deletion is not confirmed."""
-LEAVING_ANNOTATION: Final = f"{ENDPOINT_GROUP}/leaving"
-"""RecordSet annotation that announces its deletion. The other types of its hostname stay published until then."""
-RELEASED: Final = "released"
-"""The value of that annotation if the source has given up the hostname, so that other namespaces may have retained records."""
-ADOPTION_ANNOTATION: Final = f"{ENDPOINT_GROUP}/route53-recordset-adoption"
-"""Zone annotation. If `enabled`, generated RecordSets adopt existing records."""
-RETIREMENT_ANNOTATION: Final = f"{ENDPOINT_GROUP}/retirement"
-"""Annotation on a Zone, source or EndpointRecordSet. If `disabled`, removed addresses get no RecordWithdrawal.
+"""The annotation of a generated RecordSet with the digest of the Zone's source settings that last selected its source.
 
-In a hosted zone, they get one only if it is `enabled`.
+See `controllers.api.source_history`.
+"""
+FROZEN_BY_ANNOTATION: Final = f"{ENDPOINT_GROUP}/frozen-by"
+"""The annotation of a generated RecordSet that is frozen, because an edit of a Zone has left out its source.
+
+The value is the digest of the new source settings. The RecordSet stays until the Zone's owner confirms the deletion.
+"""
+LEAVING_ANNOTATION: Final = f"{ENDPOINT_GROUP}/leaving"
+"""The annotation with which the endpoint controller announces that it is about to delete a RecordSet.
+
+A hostname's A and AAAA RecordSets are deleted by separate requests. The announcement lets the core controller keep the
+records of the first until the second is deleted too, so that the hostname is passed on as a whole.
+"""
+RELEASED: Final = "released"
+"""The value of `LEAVING_ANNOTATION` if the source no longer requests the records.
+
+If the provider retains the records after the deletion, another namespace may then take them over.
+"""
+ADOPTION_ANNOTATION: Final = f"{ENDPOINT_GROUP}/route53-recordset-adoption"
+"""The annotation of a Zone that, if set to `enabled`, makes generated RecordSets adopt existing records."""
+RETIREMENT_ANNOTATION: Final = f"{ENDPOINT_GROUP}/retirement"
+"""The annotation that decides whether a RecordWithdrawal is created when an address is removed from a hostname.
+
+It can be set on a Zone, a source or an EndpointRecordSet, and the value `disabled` prevents the RecordWithdrawal. In a
+hosted zone, a RecordWithdrawal is created only if the value is `enabled`.
 """
 OMITTED_HOSTNAMES_ANNOTATION: Final = f"{ENDPOINT_GROUP}/left-out"
 """EndpointRecordSet annotation with the hostnames that its source skipped or froze, and the reasons, as JSON."""
@@ -53,8 +68,9 @@ _OBJECT_NAME: Final = re.compile(r"[a-z0-9.-]{1,253}")
 
 
 def source_endpoint(labels: Mapping[str, str], annotations: Mapping[str, str]) -> ObjectKey:
-    """Return the EndpointRecordSet to show as the source of a generated RecordSet."""
+    """Return the EndpointRecordSet to show to users as the source of a generated RecordSet, given its metadata."""
     name = annotations.get(SELECTED_ANNOTATION, "")
-    if not _OBJECT_NAME.fullmatch(name):  # Unlike a label, an annotation can hold any text.
+    # The annotation can be missing, and unlike a label it can contain any text. Fall back to the owner's name then.
+    if not _OBJECT_NAME.fullmatch(name):
         name = labels.get(OWNER_NAME_LABEL, "")
     return ObjectKey(labels.get(OWNER_NAMESPACE_LABEL, ""), name)

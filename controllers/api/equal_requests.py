@@ -1,6 +1,9 @@
-"""Equal requests: a RecordSet that waits for a name, whose holder already publishes what it asks for.
+"""Detect an equal request: a RecordSet for a hostname whose holder already publishes the same records.
 
-Such a request counts as live, and inherits the name. It has no ZoneUnit item, so it cannot affect the holder's records.
+Suppose that `shop` is the holder of `www`, and an Ingress in `blog` requests `www` with the same address. The RecordSet
+of `blog` is rejected and gets no item in the ZoneUnit, so it cannot affect the records of `shop`. But DNS already gives
+the answer that `blog` requests, so the hostname is reported as live for `blog` too. When `shop` gives up `www`, `blog`
+gets the hostname before any namespace that requests another address.
 """
 
 from __future__ import annotations
@@ -18,21 +21,25 @@ Options = Mapping[str, Any] | None
 
 
 def is_answered_by(request: Records, published: Records) -> bool:
-    """Return whether the records of a name's holder fulfil another request for that name. The TTL may differ."""
+    """Return whether the `published` record set already gives the answers that `request` declares for the same name.
+
+    The type, options and values must be equal, but the TTL may differ.
+    """
     if request.type != published.type or without_members(request.options) != without_members(published.options):
         return False
     wanted, present = weighted_members(request.options), weighted_members(published.options)
     if wanted or present:
-        # A weighted request asks for a share of the answers, so other members may exist.
+        # A weighted request needs only a share of the answers, so the published record set may have more members.
         return bool(wanted) and all(member in present for member in wanted)
     try:
         return _rdatas(request) == _rdatas(published)
-    except ValueError:  # The RecordSet has bypassed admission.
+    # The records are malformed, which is possible if the RecordSet has bypassed admission.
+    except ValueError:
         return False
 
 
 def weighted_members(options: Options) -> list[dict[str, Any]]:
-    """Return the weighted members in a record set's options, without their IDs, which do not affect the answer."""
+    """Return the members of `options.routing.weighted` without their IDs, which do not affect DNS answers."""
     members = _routing(options).get("weighted")
     if not isinstance(members, list):
         return []
@@ -40,13 +47,13 @@ def weighted_members(options: Options) -> list[dict[str, Any]]:
 
 
 def without_members(options: Options) -> dict[str, Any]:
-    """Return the options that apply to all weighted members, such as the health check."""
+    """Return a record set's options without `routing.weighted`. Shared settings, such as the health check, remain."""
     routing = {name: value for name, value in _routing(options).items() if name != "weighted"}
     return {**(options or {}), ROUTING: routing}
 
 
 def _rdatas(records: Records) -> tuple[bytes, ...]:
-    """An alias has no body. Its target is in the options."""
+    """Return a record set's values in wire format. An alias has no values, because its target is in the options."""
     return encode_bodies(records, records.type) if present_body_fields(records) else ()
 
 

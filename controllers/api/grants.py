@@ -1,4 +1,7 @@
-"""Which of a Zone's grants cover a record set. The core controller and the writers of derived records must agree."""
+"""Find the entries of a Zone's `spec.allowedRecordSets` that cover a record set.
+
+The core controller and the controllers that write derived records share this code, so that they reach the same result.
+"""
 
 from __future__ import annotations
 
@@ -9,11 +12,14 @@ from controllers.api.pattern import Pattern, PatternError
 from controllers.api.zone import RecordGrant, Zone
 
 GrantLimits = Mapping[int, int | None]
-"""The `maxRecordSets` of some grants, by their index in `spec.allowedRecordSets`. None is unlimited."""
+"""Maps the index of a grant in `spec.allowedRecordSets` to the grant's `maxRecordSets`. None means unlimited."""
 
 
 def grant_limits(zone: Zone, labels: Mapping[str, str], name: str, record_type: str) -> GrantLimits:
-    """Return the limits of the grants that cover a relative name and type for a namespace with these labels."""
+    """Return the `maxRecordSets` of each grant that allows a namespace with `labels` to use a relative name and type.
+
+    The result is empty if no grant allows that.
+    """
     return {
         index: grant.max_record_sets
         for index, grant in enumerate(zone.spec.allowed_record_sets)
@@ -32,7 +38,7 @@ def matches_name(record: RecordGrant, name: str) -> bool:
 
 @lru_cache(maxsize=1024)
 def _compile(text: str) -> Pattern | None:
-    """Compile a pattern. Return None, which grants nothing, if it is invalid."""
+    """Compile a grant's name pattern. Return None if the pattern is invalid, so that the grant matches no name."""
     try:
         return Pattern(text)
     except PatternError:

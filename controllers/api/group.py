@@ -22,7 +22,7 @@ RECORD_SETS: Final = ResourceRef(GROUP, VERSION, "recordsets", "RecordSet")
 ZONE_UNITS: Final = ResourceRef(GROUP, VERSION, "zoneunits", "ZoneUnit")
 HOSTED_ZONES: Final = ResourceRef(HOSTED_GROUP, HOSTED_VERSION, HOSTED_PLURAL, HOSTED_KIND)
 EXTERNAL: Final = f"external.{GROUP}"
-"""The name of the Provider that only observes its zones."""
+"""The name of the external Provider, which checks zones that are managed elsewhere and never writes to them."""
 
 NAMESPACES: Final = ResourceRef("", "v1", "namespaces", "Namespace", namespaced=False)
 ENDPOINT_SLICES: Final = ResourceRef("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
@@ -35,7 +35,8 @@ LEASES: Final = ResourceRef("coordination.k8s.io", "v1", "leases", "Lease")
 
 CORE_FINALIZER: Final = f"{GROUP}/core"
 PROVIDER_FINALIZER: Final = f"{GROUP}/provider"
-# The finalizers of the Go implementation are never added, but are honored and removed along with their equivalents.
+# Objects that the Go implementation of dns-api has managed can still have its finalizers. This implementation never
+# adds those finalizers. It treats each like the equivalent finalizer of its own, and removes both together.
 _GO_PROVIDERS: Final = (f"route53.{GROUP}", f"cloudflare.{GROUP}")
 CORE_FINALIZERS: Final = frozenset(
     {CORE_FINALIZER, f"{GROUP}/zone-finalizer", f"{GROUP}/zoneunit-finalizer"}
@@ -44,38 +45,63 @@ CORE_FINALIZERS: Final = frozenset(
 PROVIDER_FINALIZERS: Final = frozenset({PROVIDER_FINALIZER, *(f"{each}/zoneunit-finalizer" for each in _GO_PROVIDERS)})
 GO_ENDPOINT_FINALIZER: Final = f"endpoint.{GROUP}/generated-recordsets"
 WRITE_IN_PROGRESS: Final = f"{GROUP}/write-in-progress"
-"""Marks a ZoneUnit part while the rest of an atomic change is written to other parts. Providers wait for its removal."""
+"""The annotation that the core controller sets on a ZoneUnit while it writes one change to several parts of a zone.
+
+Providers wait until the annotation is removed, so that they do not publish half of the change.
+"""
 RECONCILE_REQUEST: Final = f"{GROUP}/reconcile-request"
 DESCRIPTION: Final = f"{GROUP}/description"
 CONFIRM_CHANGE: Final = f"{GROUP}/confirm-change"
 REMOVE_ORPHANS: Final = f"{GROUP}/remove-orphans"
-"""Set to the `removalToken` in a Zone's status, it confirms the deletion of the orphaned records that are listed there."""
+"""The annotation of a Zone that confirms the deletion of the orphans that `status.ownership` lists.
+
+The value must equal `status.ownership.removalToken`.
+"""
 MOVE_TO: Final = f"{GROUP}/move-to"
-"""Names the Zone, as NAMESPACE/NAME, that may take over the domain once the annotated Zone is deleted."""
+"""The annotation with which a Zone's owner passes the domain to another Zone, given as NAMESPACE/NAME.
+
+The named Zone may take over the domain once the annotated Zone is deleted.
+"""
 UNDELETE: Final = f"{GROUP}/undelete"
-"""Set to a terminating Zone's UID, it releases the Zone without deleting its records, so that it can be re-created."""
+"""The annotation that lets a terminating Zone go without deleting its records, so that the Zone can be re-created.
+
+The value must be the Zone's UID.
+"""
 KEEP_RECORDS: Final = f"{GROUP}/keep-records"
-"""Set to a Zone's UID before its deletion, it ends the deletion at once and leaves the records at the provider."""
+"""The annotation that makes the deletion of a Zone finish at once, and leave the records at the provider.
+
+The value must be the Zone's UID, and must be set before the Zone is deleted.
+"""
 DELETED_BY_ANNOTATION: Final = f"{GROUP}/deleted-by"
-"""Set by a client just before it deletes a RecordSet, because a deletion has no field manager."""
+"""The annotation in which a client names itself just before it deletes a RecordSet.
+
+The zone's history reads the author of a deletion here, because Kubernetes records no field manager for a deletion.
+"""
 CHANGED_BY_ANNOTATION: Final = f"{GROUP}/changed-by"
-"""The user who last changed or deleted a RecordSet's records. Only the embedded API server guarantees it."""
+"""The annotation of a RecordSet that names the user who last changed or deleted its records.
+
+The value can be trusted only with the embedded API server.
+"""
 
 IMMUTABLE_MESSAGE: Final = "is immutable; to change it, create a new object and delete this one"
 
 OTHER_FAMILY_ADDRESS: Final = f"{GROUP}/other-family-address"
-"""The annotation of an EndpointSlice of `dns-api up` whose name server listens on both IPv4 and IPv6."""
+"""The annotation with the second address of a `dns-api up` name server that listens on both IPv4 and IPv6.
+
+It is set on the name server's EndpointSlice, which can list addresses of only one family.
+"""
 
 DNSSEC_LABEL: Final = f"{GROUP}/dnssec"
-"""Marks the Secrets that hold DNSSEC keys, and generated DS RecordSets."""
+"""The label of the Secrets that contain DNSSEC keys, and of generated DS RecordSets."""
 DNSSEC_NAMESPACE: Final = "dns-api-keys"
-"""The default namespace of those Secrets."""
+"""The default namespace of the Secrets that contain DNSSEC keys."""
 
 
 def with_core_finalizer(manifest: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a RecordSet's manifest with the finalizer, which the core controller would otherwise add in another write.
+    """Return a RecordSet's manifest with the core finalizer added.
 
-    A field manager that has applied the finalizer must include it in every later apply, or the API server removes it.
+    If a RecordSet is created with the finalizer, the core controller saves the write that would add it. A field manager
+    that has applied the finalizer must include it in every later apply, or the API server removes it.
     """
     metadata = manifest["metadata"]
     finalizers = dict.fromkeys((*(metadata.get("finalizers") or ()), CORE_FINALIZER))

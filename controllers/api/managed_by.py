@@ -1,4 +1,7 @@
-"""What manages a RecordSet, according to its metadata. A cached object is not enough: it lacks foreign annotations."""
+"""Find the tool or controller that manages a RecordSet, according to the RecordSet's metadata.
+
+Pass the JSON from the API server. The objects in the manager's caches lack the annotations of other tools.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +21,11 @@ _TOOLS: Final = {
     "meta.helm.sh/release-name": "Helm",
     "dns-api-up": "dns-api up -f",
 }
-"""The labels, annotations and field managers of tools that reapply their manifests."""
+"""Maps a label, annotation or field manager to the tool that sets it. These tools reapply their manifests."""
 
 
 def find_tool(metadata: Mapping[str, Any]) -> str | None:
-    """Return the name of a tool that reapplies the object's manifest."""
+    """Return the name of the deployment tool that manages an object, such as Argo CD, or else its managed-by label."""
     labels = metadata.get("labels") or {}
     managers = [each.get("manager") for each in metadata.get("managedFields") or ()]
     marks = {*labels, *(metadata.get("annotations") or {}), *managers}
@@ -33,7 +36,10 @@ def find_tool(metadata: Mapping[str, Any]) -> str | None:
 
 
 def find_adoption_obstacle(record_set: Mapping[str, Any]) -> str | None:
-    """Return why an UpdateKey must not take over a RecordSet of its namespace, as a clause, or None if it may."""
+    """Return why a dynamic update must not take over an existing RecordSet of its namespace, or None if it may.
+
+    The reason is a clause for an error message, such as "it is managed by Flux".
+    """
     metadata = record_set["metadata"]
     if DNSSEC_LABEL in (metadata.get("labels") or {}):
         return "it is managed by DNSSEC signing"
@@ -42,7 +48,8 @@ def find_adoption_obstacle(record_set: Mapping[str, Any]) -> str | None:
             return f"it is managed by {owner['kind']} {owner['name']}"
     if tool := find_tool(metadata):
         return f"it is managed by {tool}"
-    # An update cannot express options, so restoring the RecordSet after a failed update would lose them.
+    # A failed dynamic update is rolled back by restoring the RecordSet. Updates cannot express provider options, so the
+    # restored RecordSet would lose its options.
     if record_set["spec"].get("options"):
         return "it is an alias or has other provider options"
     return None

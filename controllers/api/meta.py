@@ -57,7 +57,7 @@ class ProviderRef(Model):
 
 
 _shared_key: Final = lru_cache(maxsize=128)(ObjectKey)
-"""Indexes keep the key of its Zone for every RecordSet."""
+"""Builds an ObjectKey, and reuses recent ones. Indexes store a Zone's key for each RecordSet, so this saves memory."""
 
 
 class NamespacedRef(Model):

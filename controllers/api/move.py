@@ -1,4 +1,4 @@
-"""The moves that a Zone declares, and their status. See ADR 0023."""
+"""The types of `Zone.spec.moves` and `Zone.status.move`, which move a zone to another ZoneClass. See ADR 0023."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _ATOMIC: Final[dict[str, Any]] = {"x-kubernetes-list-type": "atomic"}
 
 
 class Place(Model):
-    """Where a zone is published."""
+    """A ZoneClass at which a zone is published, with its provider and the existing zone to adopt there, if any."""
 
     zone_class_ref: Annotated[NamespacedRef, Field(description="ZoneClass of the destination.")]
     provider: Annotated[ProviderRef, Field(description="Provider and version of that ZoneClass.")]
@@ -29,7 +29,7 @@ class Place(Model):
 
 
 class MoveStep(StrEnum):
-    """How far the owner wants a move to go."""
+    """The step of a move that the Zone's owner requests: publish at both places, switch to the new one, or cancel."""
 
     PREPARE = "Prepare"
     FINISH = "Finish"
@@ -70,7 +70,10 @@ class MovePhase(StrEnum):
 
 
 class StandbyStatus(Model):
-    """The place that has a copy of the zone: the new one before the switch, and the old one after it."""
+    """The standby place of a moving zone, which gets a copy of the records.
+
+    Before the switch, the standby place is the destination. After the switch, it is the old place.
+    """
 
     place: Annotated[int, Field(ge=0, description="Number in the names of its ZoneUnits.")]
     zone_class_ref: Annotated[FullRef, Field(description="Its ZoneClass.")]
@@ -106,20 +109,26 @@ class MoveStatus(Model):
 
     @property
     def uses_both_places(self) -> bool:
-        """Whether resolvers may be sent to either place, so that a change is complete only when both have it."""
+        """Whether resolvers may query the name servers of both the old and the new place in this phase of the move.
+
+        A change to a record is then complete only when both places have it.
+        """
         return self.phase in (MovePhase.READY, MovePhase.SWITCHING, MovePhase.DRAINING)
 
 
 def place_name(zone: str, place: int | None) -> str:
-    """Return the name of a place's first ZoneUnit, and of its HostedZone."""
+    """Return the object name of the first ZoneUnit, and of any HostedZone, at the Zone's place with this number.
+
+    The Zone's original place uses the Zone's name. Later places use `<zone>.place-<number>`.
+    """
     return f"{zone}.place-{place}" if place else zone
 
 
 def zone_name_of(name: str) -> str:
-    """Return the Zone's name in a result of `place_name`."""
+    """Return the Zone's name, given the name of a place's first ZoneUnit or HostedZone. This reverses `place_name`."""
     return re.sub(r"\.place-[0-9]+\Z", "", name)
 
 
 def zone_of_place(place: ObjectKey) -> ObjectKey:
-    """Return the key of the Zone, given that of a place's first ZoneUnit."""
+    """Return the key of a Zone, given the key of the first ZoneUnit at one of the Zone's places."""
     return ObjectKey(place.namespace, zone_name_of(place.name))

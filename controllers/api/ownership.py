@@ -15,9 +15,9 @@ MAX_ORPHAN_VALUE_CHARS: Final = 100
 MAX_ORPHANS_IN_MESSAGE: Final = 10
 
 TRACKING_BLOCKED: Final = "Ownership tracking blocks this change"
-"""The wording of `Cause.TRACKING_BLOCKED` in messages."""
+"""The phrase that condition messages use if their cause is `Cause.TRACKING_BLOCKED`."""
 SHARED_RECORDS: Final = "The records are shared with another owner"
-"""The wording of `Cause.SHARED` in messages."""
+"""The phrase that condition messages use if their cause is `Cause.SHARED`."""
 
 
 class TrackingFault(StrEnum):
@@ -78,7 +78,11 @@ class OwnershipStatus(Model):
 
     @property
     def unretained_orphan_count(self) -> int:
-        """The number of orphans that are not retained. If those fill the list, the unlisted ones all count."""
+        """The number of orphans, except those that `recordDeletionPolicy: Retain` has kept on purpose.
+
+        The status lists only the first orphans, with retained ones last. If no retained orphan is listed, it is unknown
+        whether the unlisted orphans are retained, so they are all counted.
+        """
         if any(each.retained for each in self.orphans):
             return sum(not each.retained for each in self.orphans)
         return self.orphan_count or 0

@@ -17,13 +17,16 @@ def resource_version_precondition(resource_version: str) -> PatchOperation:
 
 
 def stop_tracking_fields(meta: ObjectMeta) -> list[PatchOperation]:
-    """Return the operations that clear `metadata.managedFields`, unless a client needs them. They have no effect on a subresource.
+    """Return the patch operations that clear `metadata.managedFields`, or none if a client uses server-side apply.
 
-    The API server then tracks no fields until someone uses server-side apply on the object ("Clearing managedFields"
-    in the Kubernetes documentation of server-side apply). For a long keyed list, that halves the size of every write.
+    The API server then tracks no fields until someone uses server-side apply on the object ("Clearing managedFields" in
+    the Kubernetes documentation of server-side apply). For an object with a long keyed list, such as a ZoneUnit, that
+    halves the size of every write. The operations have no effect in a patch of a subresource.
     """
     if meta.is_applied:
-        return []  # A provider that applies its status could no longer remove an entry by leaving it out.
+        # Server-side apply needs the tracked fields. Without them, a provider that applies its status could no longer
+        # remove a list entry by omitting the entry.
+        return []
     return [{"op": "add", "path": "/metadata/managedFields", "value": [{}]}]
 
 
@@ -50,7 +53,10 @@ def _diff_fields(old: Model, new: Model, path: str) -> Iterator[PatchOperation]:
 
 
 def _diff_items(old: Sequence[Any], new: Sequence[Any], path: str) -> Iterator[PatchOperation]:
-    """Patch the items between the common prefix and suffix. Removals run backwards to keep the indexes valid."""
+    """Yield the operations that turn the list `old` into `new`, skipping the equal items at the start and the end.
+
+    Items are removed from back to front, so that a removal does not shift the indexes of the next removals.
+    """
     start = _common_prefix_length(old, new)
     end = _common_prefix_length(old[start:][::-1], new[start:][::-1])
     before, after = old[start : len(old) - end], new[start : len(new) - end]

@@ -27,7 +27,7 @@ class Pattern:
 
     @property
     def size(self) -> int:
-        """The number of RE2 instructions, which bounds the work per input byte."""
+        """The number of instructions in the compiled pattern, which bounds the time to match each byte of input."""
         return int(self._compiled.programsize)
 
     def fullmatch(self, text: str) -> bool:
@@ -51,5 +51,6 @@ def _compile(text: str) -> Any:
 def _try_match(match: Any, text: str) -> bool:
     try:
         return match(text) is not None
-    except UnicodeEncodeError:  # a string with an unpaired surrogate never matches
+    # A string with an unpaired surrogate cannot be encoded as UTF-8 for RE2, so it counts as no match.
+    except UnicodeEncodeError:
         return False

@@ -117,13 +117,13 @@ class ToStorage(Model):
 
 
 class Conversion(Model):
-    """Conversion of one kind's payload."""
+    """How the provider-specific fields of one kind are converted to the Provider's storage version."""
 
     to_storage: Annotated[ToStorage, Field(description="Conversion to the storage version.")] = ToStorage()
 
 
 class KindContract(Model):
-    """The contract fields common to ZoneClasses, Zones and RecordSets."""
+    """The validation rules and the conversion that a Provider can declare for ZoneClasses, Zones and RecordSets."""
 
     validation_rules: Annotated[
         tuple[ValidationRule, ...], Field(description="CEL rules that validate the object.", json_schema_extra=ATOMIC)
@@ -134,7 +134,7 @@ class KindContract(Model):
 
 
 class ClaimContract(KindContract):
-    """The contract fields common to Zones and RecordSets."""
+    """What a Provider can declare for Zones and RecordSets, but not for ZoneClasses: additional condition reasons."""
 
     additional_condition_reasons: Annotated[
         tuple[ConditionReason, ...], Field(description="Provider-specific condition reasons.", json_schema_extra=ATOMIC)
@@ -212,7 +212,6 @@ class RecordSetContract(ClaimContract):
         return ", ".join(dict.fromkeys((*self.supported_types, *(self.extended_types or ()))))
 
     def supports(self, record_type: str) -> bool:
-        """Return whether the provider supports a record type."""
         return record_type in self.supported_types if record_type in CORE_TYPES else self.supports_rdata(record_type)
 
     def supports_rdata(self, record_type: str) -> bool:
@@ -341,7 +340,7 @@ def build_provider_manifest(name: str, spec: ProviderSpec) -> dict[str, Any]:
 
 
 def payload_schema(model: type[Model], description: str) -> PayloadSchema:
-    """Return the payload schema of a model, including its value constraints."""
+    """Return the schema of a provider-specific field, generated from `model` with all of its value constraints."""
     return PayloadSchema(open_apiv3_schema={**structural_schema(model, strict=True), "description": description})
 
 

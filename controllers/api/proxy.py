@@ -1,4 +1,4 @@
-"""Records that lead somewhere only behind Cloudflare's proxy."""
+"""Recognize the targets that work only behind Cloudflare's proxy, such as the hostname of a Cloudflare Tunnel."""
 
 from __future__ import annotations
 
@@ -9,11 +9,12 @@ from controllers.api.traits import traits_of
 _TUNNEL_SUFFIX: Final = ".cfargotunnel.com"
 _DISCARD_ADDRESS: Final = "100::"  # RFC 6666
 _PLACEHOLDERS: Final = frozenset({"192.0.2.0", "192.0.2.1"})
-"""With the discard address, these are what Cloudflare suggests for a Worker or a redirect, which has no origin."""
+"""Documentation addresses that Cloudflare suggests, like `100::`, for a Worker or redirect that has no origin server.
+"""
 
 
 def has_no_proxy(provider: str) -> bool:
-    """Return whether a provider is known to have no proxy. A third party's may be Cloudflare."""
+    """Return whether a provider is known to have no proxy. A third-party provider may have one, so it returns False."""
     return traits_of(provider).has_proxy is False
 
 
@@ -23,8 +24,9 @@ def is_tunnel(hostname: str) -> bool:
 
 
 def needs_proxy(target: str, *, is_proxied: bool) -> bool:
-    """Return whether clients cannot reach a hostname or canonical address themselves.
+    """Return whether a target, a hostname or a canonical IP address, works only behind Cloudflare's proxy.
 
-    A documentation address counts only if its author has asked for the proxy, because labs use those networks too.
+    That is always true for a Cloudflare Tunnel and for `100::`. The placeholders 192.0.2.0 and 192.0.2.1 count only if
+    the record is proxied, because a test network can use those addresses for real hosts.
     """
     return is_tunnel(target) or target == _DISCARD_ADDRESS or (is_proxied and target in _PLACEHOLDERS)

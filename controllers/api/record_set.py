@@ -62,12 +62,15 @@ class RecordSetSpec(RecordBodies):
 
     @property
     def invalid_fields(self) -> tuple[InvalidField, ...]:
-        """The values that were dropped during parsing."""
+        """The invalid values that `parse_record_set` has dropped from this spec. Only `_IncompleteSpec` has any."""
         return ()
 
 
 class _IncompleteSpec(RecordSetSpec):
-    """A spec with dropped values. It is a separate class because a private attribute costs every instance a dict."""
+    """A RecordSet's spec from which `parse_record_set` has dropped an invalid TTL or record body.
+
+    This is a separate class to save memory: a pydantic private attribute would add a dict to every valid spec too.
+    """
 
     model_config = ConfigDict(defer_build=True)
 
@@ -106,17 +109,18 @@ RecordSet = ApiObject[RecordSetSpec, RecordSetStatus]
 _parse_strict = make_parser(RecordSetSpec, RecordSetStatus)
 _parse_incomplete = make_parser(_IncompleteSpec, RecordSetStatus)
 MAX_ERRORS_PER_FIELD: Final = 50
-"""Limit on the errors kept per field, because a condition message cannot list thousands."""
+"""The maximum number of parse errors that are kept per spec field, because a condition message cannot list thousands.
+"""
 _LENIENT_FIELDS: Final = frozenset({"ttl", *BODY_FIELDS})
 
 
 def is_active(claim: RecordSet) -> bool:
-    """Return whether a RecordSet asks for its records to be published. A disabled one counts as a deleted one."""
+    """Return whether a RecordSet's records should be published, because it is neither terminating nor disabled."""
     return not claim.deleting and not claim.spec.disabled
 
 
 def accepted_reason(record_set: RecordSet) -> str | None:
-    """Return the reason of the Accepted condition at any generation, or None before the first evaluation."""
+    """Return the reason of a RecordSet's Accepted condition, even if outdated, or None if it has no such condition."""
     accepted = find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
     return accepted.reason if accepted is not None else None
 
@@ -146,9 +150,9 @@ def parse_record_set(obj: Mapping[str, Any]) -> RecordSet:
 
 
 def _select_reported(errors: Sequence[InvalidField]) -> Iterator[InvalidField]:
-    """Yield the first errors of each field.
+    """Yield at most `MAX_ERRORS_PER_FIELD` errors for each field of the spec.
 
-    When list items are invalid, pydantic also reports the list as too short. That error is skipped.
+    If the items of a list are invalid, pydantic also reports the list as too short. That misleading error is skipped.
     """
     lists = {error.path[:at] for error in errors for at, character in enumerate(error.path) if character == "["}
     reported: Counter[str] = Counter()

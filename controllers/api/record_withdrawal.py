@@ -1,7 +1,8 @@
 """The RecordWithdrawal and RecordWithdrawalWaiver kinds, their ZoneUnit entries and their condition reasons.
 
-A result records the UID and generation of its inputs, so it cannot be mistaken for the result of a recreated
-object. Providers cannot add reasons to the tables in this module.
+A provider's result records the UID and generation of the RecordWithdrawal and the ZoneClass that it was computed for.
+An old result therefore cannot be mistaken for the result of a re-created object with the same name. Providers cannot
+add reasons to the tables in this module.
 """
 
 from __future__ import annotations
@@ -256,7 +257,7 @@ parse_record_withdrawal = make_parser(RecordWithdrawalSpec, RecordWithdrawalStat
 
 
 def address_label(address: str) -> str:
-    """Return the value of the address label: the packed address in hex. Raise ValueError if it is invalid."""
+    """Return the value of `ADDRESS_LABEL` for an IP address: its bytes in hex. Raise ValueError if it is invalid."""
     return ip_address(address).packed.hex()
 
 

@@ -1,6 +1,8 @@
-"""Pairing of terminating ZoneUnit items with the items that take over their name.
+"""Pair the ZoneUnit items that are being deleted with the new items that replace them at the same name.
 
-A Provider that sets `zoneUnit.atomicReplacement` receives both at once, and applies both or neither.
+Suppose that `shop` changes `www` from an A record to a CNAME, by deleting one RecordSet and creating another. If the A
+record were deleted and the CNAME then failed, `www` would stop resolving. A Provider that sets
+`zoneUnit.atomicReplacement` therefore receives both items at once, and applies both changes or neither.
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ from zonemodel.records import RecordType
 
 @dataclass(frozen=True, slots=True)
 class Replacement:
-    """The replaced items at one name (`old`), which are terminating, and their replacements (`new`)."""
+    """The keys of the items at one name that are being deleted (`old`), and of the items that replace them (`new`)."""
 
     old: tuple[ObjectKey, ...]
     new: tuple[ObjectKey, ...]
@@ -35,7 +37,7 @@ def involves_cname(first: RecordType, second: RecordType) -> bool:
 def can_replace(
     new: RecordType, old: RecordType, conflicts: Callable[[RecordType, RecordType], bool] = involves_cname
 ) -> bool:
-    """Return whether a record set of type `new` takes the place of one of type `old` at the same name."""
+    """Return whether a record set of type `new` replaces one of type `old`, because the two cannot share a name."""
     return new == old or conflicts(new, old)
 
 
@@ -44,10 +46,14 @@ def find_replacements(
     conflicts: Callable[[RecordType, RecordType], bool] = involves_cname,
     leftovers: Container[ObjectKey] = (),
 ) -> list[Replacement]:
-    """Return at most one replacement per name. `conflicts` returns whether two different types exclude each other.
+    """Find the names at which new items replace items that are being deleted. Return one Replacement for each name.
 
-    An item whose grant was revoked replaces nothing, so it cannot delay a deletion. Addresses also replace the other
-    address family, if its deletion is among the `leftovers`.
+    An item whose grant was revoked replaces nothing, so it cannot delay a deletion.
+
+    Args:
+        conflicts: Returns whether record sets of two different types cannot share a name.
+        leftovers: The keys of the items that stand for existing records without a RecordSet. An A item also replaces
+            such AAAA records, and the reverse, although the two types do not conflict.
     """
     terminating: dict[str, list[UnitRecordSet]] = {}
     live = []
@@ -70,10 +76,12 @@ def find_replacements(
 def find_handed_over(
     items: Collection[UnitRecordSet], zone_namespace: str, conflicts: Callable[[RecordType, RecordType], bool]
 ) -> set[ObjectKey]:
-    """Return the terminating items whose records go to their replacements, although the provider retains records.
+    """Return the deleted items whose records may be replaced by new items, despite `recordDeletionPolicy: Retain`.
 
-    Suppose that the Ingress of `shop` loses its address. `blog` is refused if it asks for the hostname afterwards, so it
-    must not get it by having asked before.
+    The records of any other deleted item stay at the provider, reserved for the item's tenant. Suppose that the Ingress
+    of `shop` loses its address, so the RecordSet for `www` is deleted. If `blog` then requests `www` with another
+    address, the provider refuses. `blog` must not get `www` merely because its request was already waiting at the time
+    of the deletion, so the item of `shop` is not returned.
     """
     by_key = {item.key: item for item in items}
     handed_over: set[ObjectKey] = set()
@@ -85,16 +93,18 @@ def find_handed_over(
 
 
 def _may_succeed(new: UnitRecordSet, old: UnitRecordSet, zone_namespace: str) -> bool:
-    # The Zone's owner hands names over this way, and so do the derived records that are stored in its namespace.
+    # Allow the replacement if either RecordSet is in the Zone's namespace. The Zone's owner hands names to tenants and
+    # takes them back this way, and derived records that are stored in that namespace do the same.
     if zone_namespace in (new.record_set_namespace, old.record_set_namespace):
         return True
     has_lost_name = old.released or not old.allowed
-    # An equal request was live too, and changes no answer.
+    # Another tenant may also replace the records if it requests the same ones. That tenant's hostname was already
+    # reported as live, and DNS answers do not change.
     return has_lost_name or new.tenant == old.tenant or is_answered_by(new, old)
 
 
 def replacement_blocked(blocker: ObjectKey) -> ConditionResult:
-    """Return the Programmed condition of the members of a replacement that wait for `blocker`."""
+    """Return the Programmed condition for the items of a replacement that is blocked by the RecordSet `blocker`."""
     return condition_false(
         Reason.PROVIDER_CHANGE_DEFERRED,
         f"The existing records are kept because RecordSet {blocker} blocks their replacement. See its conditions.",

@@ -1,4 +1,4 @@
-"""The annotation with which an address record opts out of its automatic PTR record, or asks to be preferred."""
+"""The annotation that controls whether automatic PTR records point to the name of an A or AAAA RecordSet."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from typing import Final
 from controllers.api.group import GROUP
 
 PTR_ANNOTATION: Final = f"{GROUP}/ptr"
-"""The annotation of a RecordSet, or of the source that it is generated for. Its value is a PtrChoice."""
+"""The annotation that sets a `PtrChoice` on a RecordSet, or on the source that the RecordSet is generated for."""
 MAX_FORWARD_ZONES: Final = 64
 
 
 class PtrChoice(StrEnum):
-    """Whether the PTR records of a record set's addresses should point to it."""
+    """Whether the automatic PTR records for a record set's addresses should point to the record set's name."""
 
     AUTO = "auto"
     PREFER = "prefer"

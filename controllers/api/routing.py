@@ -1,8 +1,10 @@
 """The `options.routing` of a RecordSet: health checks, backup values and weights. See docs/guides/routing.md.
 
-The core controller treats it like any other option. Providers that support it include these models in their schemas.
+The core controller treats `routing` like any other provider option. A provider that supports routing includes these
+models in its schema for options.
 
-A *primary* is a value that is answered while nothing is down. A *member* is one of several alternative answers.
+A *primary* is an address or CNAME target that is served while it is healthy. A *backup* is served only while all
+primaries are unhealthy. A *member* is one of the alternative answers of a routing policy, such as one weighted answer.
 """
 
 from __future__ import annotations
@@ -21,11 +23,11 @@ from zonemodel.records import RecordBodies, RecordType, record_values
 from zonemodel.records.address import format_address
 
 ROUTING: Final = "routing"
-"""The key in `spec.options`."""
+"""The key of the routing settings in a RecordSet's `spec.options`."""
 PATH: Final = "options.routing"
 ROUTED_TYPES: Final = (RecordType.A, RecordType.AAAA, RecordType.CNAME)
 MAX_CHECKED_VALUES: Final = 32
-"""Each checked value has an entry in the status of its RecordSet and its ZoneUnit."""
+"""The limit on a RecordSet's health-checked values. Each adds an entry to the RecordSet's and the ZoneUnit's status."""
 MAX_MEMBERS: Final = 100
 MAX_MEMBER_VALUES: Final = 32
 MAX_WEIGHT: Final = 255
@@ -41,20 +43,20 @@ _STATUS_SCHEMA: Final[dict[str, Any]] = {
 
 
 def value_list(description: str, max_items: int) -> Any:
-    """Return the field for a list of addresses or CNAME targets."""
+    """Return the pydantic `Field` for a list of addresses or CNAME targets."""
     items = {"type": "string", "maxLength": MAX_VALUE_CHARS, "description": "An address or a CNAME target."}
     schema: dict[str, Any] = {"items": items, "x-kubernetes-list-type": "atomic"}
     return Field(min_length=1, max_length=max_items, description=description, json_schema_extra=schema)
 
 
 def member_list(description: str) -> Any:
-    """Return the field for the members of a routing policy."""
+    """Return the pydantic `Field` for the list of a routing policy's members, which is keyed by `id`."""
     schema: dict[str, Any] = {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["id"]}
     return Field(min_length=1, max_length=MAX_MEMBERS, description=description, json_schema_extra=schema)
 
 
 class UnlistedValueError(ValueError):
-    """A value of the record body belongs to no member of the routing policy."""
+    """The RecordSet lists an address or CNAME target that no member of its routing policy has."""
 
 
 class StrictModel(Model):
@@ -164,7 +166,7 @@ class Routing(StrictModel):
 
     @property
     def weighted_members(self) -> Sequence[WeightedMember]:
-        """The weighted members. They are empty unless a subclass has them."""
+        """The members of `weighted`. Only subclasses have that field, so the result is empty for plain `Routing`."""
         return getattr(self, "weighted", None) or ()
 
 
@@ -177,7 +179,10 @@ class WeightedRouting(Routing):
 
 
 class HealthState(StrEnum):
-    """The health of a value. An Unhealthy value is left out of answers, and an Unknown one stays in or out."""
+    """The result of the health check of one address or CNAME target.
+
+    An Unhealthy value is left out of DNS answers. A value that becomes Unknown stays served, or left out, as before.
+    """
 
     HEALTHY = "Healthy"
     UNHEALTHY = "Unhealthy"
@@ -205,7 +210,7 @@ class ValueHealth(Model):
 
 
 HEALTH: Final = "health"
-"""The key in a RecordSet's `status.provider.data`."""
+"""The key of the health check results in a RecordSet's `status.provider.data`."""
 
 
 class HealthData(Model):
@@ -266,14 +271,20 @@ def _canonical_values(record_type: RecordType, texts: Iterable[str], path: str) 
 
 
 def body_values(record_type: RecordType, bodies: RecordBodies) -> tuple[str, ...]:
-    """Return the normalized values of a routed RecordSet, which are empty for an alias. Raises ValueError."""
+    """Return the normalized addresses or CNAME target of a RecordSet with routing. An alias has no such values.
+
+    Raises ValueError if a value is invalid or repeated, or if the record type does not support routing.
+    """
     if record_type not in ROUTED_TYPES:
         raise ValueError(f"{PATH}: requires type A, AAAA or CNAME, got {record_type}")
     return _canonical_values(record_type, record_values(record_type, bodies), record_type.field)
 
 
 def member_values(record_type: RecordType, member: Member, default: tuple[str, ...], path: str) -> tuple[str, ...]:
-    """Return the normalized values of the member at `path`, or `default` if it lists none. Raises ValueError."""
+    """Return the normalized addresses or CNAME target of one member of a routing policy, or `default` if it has none.
+
+    Raises ValueError with a message that starts with `path`, the member's field path.
+    """
     if member.values is None:
         if member.value is not None:
             return (canonical_value(record_type, member.value, f"{path}.value"),)
@@ -292,10 +303,11 @@ def member_values(record_type: RecordType, member: Member, default: tuple[str, .
 def check_members(
     record_type: RecordType, body: Sequence[str], members: Sequence[tuple[str, Sequence[str]]], path: str
 ) -> None:
-    """Raise ValueError unless the members, given as IDs with their values, are unique and agree with the body.
+    """Raise ValueError unless a routing policy's members have unique IDs, and together have the values in `body`.
 
-    The body stays the truth about a name for every reader that knows nothing of routing. Only a CNAME, whose body has
-    room for one target, can have members with other values.
+    `members` has each member's ID and values. `body` has the values of the RecordSet itself, such as
+    `spec.a.addresses`. Code that knows nothing about routing reads only `body`, so a member must not have additional
+    values. A CNAME is the exception, because `spec.cname` has a single target.
     """
     ids = [member_id for member_id, _ in members]
     if len(set(ids)) < len(ids):
@@ -323,8 +335,10 @@ class Policy:
     """The validated routing of a RecordSet.
 
     Attributes:
-        primaries: In order of preference. Values that only members with a weight of 0 have are not among them.
-        variants: Empty without weights.
+        primaries: The addresses or CNAME targets to serve while they are healthy, in order of preference. A value is
+            omitted if only members with a weight of 0 have it, unless all weights are 0.
+        backups: The values to serve while all primaries are unhealthy.
+        variants: The weighted members. Empty if the RecordSet has no weights.
     """
 
     type: RecordType
@@ -335,14 +349,17 @@ class Policy:
 
     @property
     def values(self) -> tuple[str, ...]:
-        """Every value that may be answered."""
+        """Every address or CNAME target that can appear in a DNS answer."""
         return self.primaries + self.backups
 
     def select(self, unhealthy: Collection[str]) -> tuple[str, ...]:
-        """Return the remaining primaries, otherwise the remaining backups, otherwise all primaries."""
+        """Return the values to serve: the healthy primaries, or else the healthy backups, or else all primaries.
+
+        For a CNAME, only the first of those values is returned, unless they are the targets of weighted members.
+        """
         primaries = tuple(value for value in self.primaries if value not in unhealthy)
         backups = tuple(value for value in self.backups if value not in unhealthy)
-        # No answer would be worse than any.
+        # If every value is unhealthy, serve all primaries anyway, because an empty answer would fail for certain.
         selected = primaries or backups or self.primaries
         has_one_target = self.type is RecordType.CNAME
         if has_one_target and not (self.variants and selected[0] in self.primaries):
@@ -385,7 +402,8 @@ def _build_variants(
 def _primaries(body: tuple[str, ...], variants: Sequence[Variant]) -> tuple[str, ...]:
     if not variants:
         return body
-    active = [variant for variant in variants if variant.weight] or variants  # If all are 0, they count as equal.
+    # Ignore the members with a weight of 0. If all weights are 0, the members count as equally weighted instead.
+    active = [variant for variant in variants if variant.weight] or variants
     listed = dict.fromkeys(value for variant in active for value in variant.values)
     return tuple(sorted(listed, key=lambda value: value not in body))
 
@@ -418,8 +436,8 @@ HEALTH_CHECK_SYNTAX: Final = "http://[HOST][:PORT][/PATH], the same with https, 
 def parse_health_check(text: str) -> HealthCheck:
     """Parse the short form of a health check, such as `http://:8080/healthz interval=5`. Raises ValueError.
 
-    The URL's host is only the Host header. The settings after it are those in `_URL_FIELDS`, and `status` takes
-    a list such as `200,401`.
+    The host in the URL sets the `host` field for the Host header, and does not select the server to check. The URL can
+    be followed by the settings in `_URL_FIELDS`. The setting `status` takes a list, such as `200,401`.
     """
     url, *settings = text.split() or [""]
     scheme, separator, rest = url.partition("://")
@@ -446,7 +464,7 @@ def parse_health_check(text: str) -> HealthCheck:
 
 
 def format_health_check(check: HealthCheck) -> str:
-    """Return the form that `parse_health_check` reads."""
+    """Format a health check in the short form that `parse_health_check` reads, such as `tcp://:5432 interval=5`."""
     fields = dump_compact(check)
     if check.expected_statuses is not None:
         fields[_EXPECTED_STATUSES] = ",".join(map(str, check.expected_statuses))

@@ -49,7 +49,7 @@ def structural_schema(model: type[Model], *, strict: bool) -> dict[str, Any]:
 
 @cache
 def _json_schema(model: type[Model]) -> str:
-    """Generate the JSON Schema once. It is cached as text because callers modify their copy."""
+    """Return a model's JSON Schema as text. Caching text lets each caller parse and modify its own copy."""
     return json.dumps(model.model_json_schema(by_alias=True))
 
 
@@ -86,7 +86,11 @@ def _resolve(node: Mapping[str, Any], defs: Mapping[str, Any]) -> dict[str, Any]
 
 
 def _has_empty_default(node: Mapping[str, Any]) -> bool:
-    """Return whether the default only means "omitted", in which case the API server must not apply it."""
+    """Return whether a field's default is null, an empty list or string, or an object.
+
+    Such a default only tells pydantic what an omitted field means. It is left out of the CRD, because the API server
+    would write the default into every object.
+    """
     return "default" in node and (isinstance(node["default"], dict) or node["default"] in (None, [], ""))
 
 

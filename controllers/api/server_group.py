@@ -1,4 +1,7 @@
-"""The server group of a hosted zone. Each group has its own name servers, so a domain can have one Zone in each."""
+"""Read a zone's server group from its ZoneClass or its status.
+
+Each server group has its own name servers, so a domain can have one Zone in each group.
+"""
 
 from __future__ import annotations
 
@@ -10,28 +13,29 @@ from controllers.api.zone_class import ZoneClass
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 SERVER_GROUP_FIELD: Final = "serverGroup"
-"""The name of the group in a ZoneClass's parameters and in a Zone's provider data."""
+"""The field that names the server group, in a ZoneClass's parameters and in a Zone's provider data."""
 ZONE_TYPE_FIELD: Final = "zoneType"
 PRIVATE_GROUP: Final = "Private"
-"""The group of the cloud zones that have this `zoneType`. No group of hosted zones can have a capital letter.
+"""The server group of all private cloud zones, which have `zoneType: Private`.
 
-They are a view like any other group, but have no name servers that could be queried or delegated to.
+Private zones count as a view, like a group of hosted zones. But they have no name servers that dns-api could query or
+delegate to. The name cannot collide with a group of hosted zones, because those names are lowercase.
 """
 
 
 def group_of_class(zone_class: ZoneClass | None) -> str:
-    """Return the group that a ZoneClass names, even if its other parameters are invalid."""
+    """Return the server group that a ZoneClass names, even if its other parameters are invalid."""
     return group_in(zone_class.spec.parameters if zone_class is not None else None)
 
 
 def group_of_zone(zone: Zone) -> str:
-    """Return the group in a Zone's status. It is the default group until the provider has reported another."""
+    """Return the server group in a Zone's status, or the default group if the provider has not reported a group."""
     provider = zone.status.provider
     return group_in(provider.data if provider is not None else None)
 
 
 def group_in(fields: Mapping[str, Any] | None) -> str:
-    """Return the group in the parameters of a ZoneClass or the provider data of a Zone."""
+    """Return the server group that a ZoneClass's parameters or a Zone's provider data name, or the default group."""
     if (fields or {}).get(ZONE_TYPE_FIELD) == PRIVATE_GROUP:
         return PRIVATE_GROUP
     return str((fields or {}).get(SERVER_GROUP_FIELD) or DEFAULT_SERVER_GROUP)

@@ -1,7 +1,12 @@
-"""The stored state that tells an edit of a Zone's source settings from a change of a source.
+"""Record the source settings that selected each generated RecordSet, to protect names from edits of a Zone.
 
-A generated RecordSet has the digest of the settings that last selected it, and its Zone's status has those settings.
-If they would still select the source, only an edit of a Zone has left the name out, and its removal needs a confirmation.
+Suppose that example.com selects the Ingress class `public`, and then stops selecting the Ingress for `www`. If the
+Ingress has switched to another class, `www` must be deleted at once. If the Zone was edited to select the misspelled
+class `pulbic`, `www` must stay frozen until the Zone's owner confirms the deletion.
+
+To distinguish the two cases, each generated RecordSet has the digest of the settings that last selected its source, and
+the Zone's `status.sourceHistory` stores those settings. If the stored settings still select the Ingress, the edit of
+the Zone is the cause. See ADR 0031.
 """
 
 from __future__ import annotations
@@ -24,16 +29,24 @@ from controllers.api.zone_sources import (
 )
 
 MAX_STORED_SETTINGS: Final = 8
-"""Bounds the size of a Zone's status. A name whose settings are no longer stored stays frozen, whatever its source does."""
+"""The maximum number of source settings in `status.sourceHistory`, which bounds the size of a Zone's status.
+
+If the settings that last selected a frozen name are dropped, the name stays frozen even if its source changes.
+"""
 NO_SETTINGS: Final = SourceSettings()
-"""The settings of a Zone that publishes every source. They are never stored, and a RecordSet has no annotation for them."""
+"""The source settings of a Zone that publishes every source.
+
+They are not stored in the Zone's status. A RecordSet without `SELECTED_BY_ANNOTATION` was selected by these settings.
+"""
 _NO_HISTORY: Final = SourceHistory()
 
 
 def current_settings(zone: Zone, zones_of_domain: Iterable[Zone], children: Iterable[Zone] = ()) -> SourceSettings:
-    """Return the settings that decide which sources a Zone publishes now.
+    """Return the settings that currently decide which sources a Zone publishes.
 
-    `children` are the child Zones in other views. Without them, the result is only good for its `selecting` part.
+    Besides the Zone's own `spec.sources`, other Zones matter. A Zone without selectors loses the sources that one of
+    the `zones_of_domain` selects. A Zone also loses the names in `children`, its child Zones in other views. A caller
+    that omits `children` may use only the `selecting` property of the result.
     """
     sources = zone.spec.sources or ALL_SOURCES
     selected_elsewhere: list[SourceSelector] = []
@@ -49,7 +62,11 @@ def current_settings(zone: Zone, zones_of_domain: Iterable[Zone], children: Iter
 
 
 def specific_selectors(zone: Zone) -> Iterator[SourceSelector]:
-    """Yield the selectors by which a Zone takes sources from the others, in a form that needs no default namespace."""
+    """Yield the entries of `spec.sources.select` that take sources away from the domain's Zones without selectors.
+
+    An empty selector matches every source but takes none away, so it is skipped. Gateway references get an explicit
+    namespace, so that the selectors mean the same in the settings of a Zone in another namespace.
+    """
     for selector in (zone.spec.sources or ALL_SOURCES).select or ():
         if selector.gateways:
             namespace = zone.meta.namespace
@@ -64,27 +81,31 @@ def stored_settings(zone: Zone) -> tuple[SourceSettings, ...]:
 
 
 def selected_by(record_set: RecordSet) -> str:
-    """Return the digest of the settings that last selected a generated RecordSet."""
+    """Return the digest of the Zone's source settings under which a generated RecordSet's source was last selected."""
     return record_set.meta.annotations.get(SELECTED_BY_ANNOTATION, NO_SETTINGS.digest)
 
 
 def find_settings(zone: Zone, digest: str) -> SourceSettings | None:
-    """Return a Zone's settings with this digest, or None if they are unknown, for example after a restore."""
+    """Return the source settings with this digest in a Zone's status, or None if missing, as after a restore."""
     return next((each for each in (NO_SETTINGS, *stored_settings(zone)) if each.digest == digest), None)
 
 
 def removal_hash(zone: Zone, current: SourceSettings) -> str:
-    """Return the value of the annotation that confirms the removal of every name that the `current` settings leave out.
+    """Return the `confirm-change` value for deleting all names that the `current` source settings leave out.
 
-    It is known before the edit, so that both can be in one commit. It does not depend on the names, so no source can
-    invalidate it. It changes once it is used, so an annotation that stays behind does not confirm a repetition of the edit.
+    The hash depends on the settings and not on the names. So the Zone's owner can commit the hash together with the
+    edit of the Zone, and a change to a source cannot invalidate the hash. The hash also depends on the number of
+    earlier confirmations, so that a forgotten annotation does not confirm the same edit a second time.
     """
     used = (zone.status.source_history or _NO_HISTORY).confirmations or 0
     return hashlib.sha256(f"{zone.meta.uid} {current.digest} {used}".encode()).hexdigest()[:DIGEST_CHARS]
 
 
 def is_removal_confirmed(zone: Zone, current: SourceSettings) -> bool:
-    """Return whether the names that a Zone's `current` settings leave out may be deleted."""
+    """Return whether the deletion of the names that a Zone's `current` source settings leave out is confirmed.
+
+    The confirmation is either in the Zone's `confirm-change` annotation, or already recorded in the Zone's status.
+    """
     if (zone.status.source_history or _NO_HISTORY).confirmed == current.digest:
         return True
     hashes = {each.strip() for each in zone.meta.annotations.get(CONFIRM_CHANGE, "").split(",")}
@@ -92,7 +113,11 @@ def is_removal_confirmed(zone: Zone, current: SourceSettings) -> bool:
 
 
 def next_history(zone: Zone, current: SourceSettings, is_in_use: Callable[[str], bool]) -> SourceHistory | None:
-    """Return a Zone's `status.sourceHistory`. `is_in_use` returns whether any of its RecordSets has a digest."""
+    """Return the next value of a Zone's `status.sourceHistory`, or None if there is nothing to store.
+
+    The history has the `current` source settings, any confirmation of them, and the earlier settings that are still
+    needed. `is_in_use` returns whether one of the Zone's RecordSets refers to the settings with a given digest.
+    """
     stored = zone.status.source_history or _NO_HISTORY
     selecting = current.selecting
     settings = [] if selecting == NO_SETTINGS else [selecting]

@@ -1,4 +1,4 @@
-"""Features that an operator can switch off, and how to say which setting turns each on."""
+"""The features that an operator can turn off, and the Helm value or `dns-api up` option that turns each on."""
 
 from __future__ import annotations
 
@@ -8,13 +8,18 @@ from typing import Final
 from controllers.api.group import GROUP
 
 UP_SETTINGS_ANNOTATION: Final = f"{GROUP}/up-settings"
-"""On the system namespace of `dns-api up`: JSON with `configFile`, in `off` the keys of the features that are off,
-and in `values` the options that commands use too.
+"""The annotation in which `dns-api up` publishes its settings for other commands, on its system namespace.
+
+The value is a JSON object. `configFile` is the configuration file, `off` lists the keys of the features that are turned
+off, and `values` has the options that other commands need too.
 """
 UPDATE_URL_ANNOTATION: Final = f"{GROUP}/update-url"
-"""On that namespace, or on the gateway's Deployment: the URL of the listener for dyndns2 and the PowerDNS API."""
+"""The annotation with the URL at which the update gateway accepts dyndns2 and PowerDNS API requests.
+
+It is set on the gateway's Deployment, or on the system namespace of `dns-api up`.
+"""
 DISABLED_ANNOTATION: Final = f"{GROUP}/disabled"
-"""On a Provider whose controller `dns-api up` does not run: how to turn it on."""
+"""The annotation that `dns-api up` sets on a Provider that is turned off. The value says how to turn it on."""
 _CHART_SOURCE_NAMES: Final = {
     "externalname": "externalName",
     "clusterip": "clusterIP",
@@ -32,12 +37,13 @@ _CHART_SOURCE_NAMES: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Switch:
-    """A feature and its setting.
+    """A feature that can be turned off, and the setting that turns it on.
 
     Attributes:
-        key: The option of `dns-api up`, without dashes.
-        chart_value: The path of the chart's value.
-        value: What to set either of them to.
+        title: The name of the feature in messages.
+        key: The option of `dns-api up`, without the leading dashes.
+        chart_value: The path of the equivalent value in the Helm chart.
+        value: What to set the option or the Helm value to.
     """
 
     title: str
@@ -45,10 +51,13 @@ class Switch:
     chart_value: str
     value: str = "true"
     up_value: str = ""
-    """Replaces `value` for `dns-api up`."""
+    """What to set the option of `dns-api up` to, if that differs from `value`."""
 
     def advice(self, config_file: str | None) -> str:
-        """Say how to turn the feature on. `config_file` is that of `dns-api up`, or None for the chart."""
+        """Return instructions for turning the feature on.
+
+        `config_file` is the configuration file of `dns-api up`, or None if dns-api was installed with the Helm chart.
+        """
         if config_file is None:
             return f"set the chart value {self.chart_value} to {self.value}"
         return f"in {config_file}, set {self.key} to {self.up_value or self.value}, and reload `dns-api up` with SIGHUP"
@@ -61,7 +70,7 @@ HEALTH_CHECK_LIMIT: Final = Switch("the health check limit", "health-check-limit
 AUDIT_RESOLVER: Final = Switch("the audit of outside names", "audit-resolver", "audit.resolver", "a resolver's address")
 AUDIT_LOOKUP_LIMIT: Final = "audit-lookup-limit"
 SUGGESTED_HTTP_ADDRESS: Final = "127.0.0.1:8081"
-"""The address that the advice for `DYNDNS` names."""
+"""The listen address that messages suggest for turning on `DYNDNS` in `dns-api up`."""
 DYNDNS: Final = Switch(
     "the listener for dyndns2 and the PowerDNS API",
     "dyndns",
@@ -69,11 +78,11 @@ DYNDNS: Final = Switch(
     up_value=f'"{SUGGESTED_HTTP_ADDRESS}" (other machines need another address, dyndns-certificate and dyndns-key)',
 )
 DYNAMIC_UPDATES: Final = Switch("the gateway for dynamic updates", "update-gateway", "updateGateway.enabled")
-"""Only the chart can switch this off."""
+"""The update gateway. It can be turned off in the Helm chart, but not in `dns-api up`."""
 
 
 def provider_switch(provider_name: str) -> Switch:
-    """Return the switch of a built-in provider, given its short name or that of its Provider object."""
+    """Return the setting that turns on a built-in provider, named like `route53` or `route53.dns.appthrust.io`."""
     name = provider_name.removesuffix(f".{GROUP}")
     return Switch(f"the {name} provider", name, f"providers.{name}.enabled")
 

@@ -1,7 +1,7 @@
-"""What each provider does, for the code outside `controllers/providers/` that must treat providers differently.
+"""The differences between providers, for code outside `controllers/providers/`.
 
-Ask `traits_of(name)` instead of comparing a provider's name. A new provider then adds one row to `TRAITS`, and no
-caller changes. Commands read this module, so it imports neither a provider nor a provider's SDK.
+Call `traits_of(name)` instead of comparing a provider's name. A new provider then needs one entry in `TRAITS`, and no
+caller changes. CLI commands import this module, so it must import neither a provider nor a provider's SDK.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from zonemodel.hosted_zone import GROUP as HOSTED
 
 
 class SettingScope(StrEnum):
-    """The providers at which a setting of a source steers traffic, by their name or by a feature that they have."""
+    """The providers that act on an annotation of a source: one named provider, or all that have a certain feature."""
 
     ROUTE53 = "Route53"
     CLOUDFLARE = "Cloudflare"
@@ -28,14 +28,14 @@ class SettingScope(StrEnum):
 
 
 class Aliases(Enum):
-    """The form of `options.alias` that a provider's RecordSets have."""
+    """Whether a provider supports `options.alias` in RecordSets, and how such an alias identifies its target."""
 
     UNKNOWN = auto()
     NONE = auto()
     BY_NAME = auto()
     """The alias needs only `dnsName`, so the alias of another provider can be translated into it."""
     BY_RESOURCE = auto()
-    """The alias has `dnsName`, and also identifies its target at the provider, as by a hosted zone ID."""
+    """Besides `dnsName`, the alias needs an identifier from the provider, such as a Route 53 hosted zone ID."""
 
 
 _ALL_FEATURES: Final = frozenset({SettingScope.ALIASES, SettingScope.WEIGHTS, SettingScope.ROUTING_POLICIES})
@@ -43,27 +43,29 @@ _ALL_FEATURES: Final = frozenset({SettingScope.ALIASES, SettingScope.WEIGHTS, Se
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProviderTraits:
-    """The behavior of one provider. The defaults are what we assume of a provider that we do not know.
+    """The behavior of one provider. The defaults are the assumptions about an unknown, third-party provider.
 
     Attributes:
         creates_zones: Whether the provider can create a zone, or None if that is unknown.
         keeps_zone_after_deletion: Whether the name servers can go on serving a zone after its ZoneUnits are deleted.
         has_server_groups: Whether a ZoneClass selects a server group, which serves all zones of that group.
         is_public: Whether anyone can query a zone, unless its ZoneClass is private.
-        may_shadow_delegation: Whether a server that has a parent zone can also have a child zone that the provider
-            cannot remove. That server answers from the child, wherever the parent delegates it.
-        serves_transfers: Whether secondaries may transfer the zones, so that record sets must keep to their limits.
-        manages_dnssec_keys: Whether dns-api has the keys of a signed zone. A zone that reports no keys is unsigned.
-        has_only_declared_records: Whether a primary zone has no records beside those that its objects declare.
+        may_shadow_delegation: Whether the server of a parent zone can also have a child zone that the provider cannot
+            remove. The server then answers from that child zone, even if the parent delegates the child elsewhere.
+        serves_transfers: Whether secondary name servers may transfer the zones. Record sets must then stay within the
+            limits in `controllers.api.transfer_limit`.
+        manages_dnssec_keys: Whether dns-api has the keys of a signed zone. If so, a zone that reports no keys is
+            unsigned.
+        has_only_declared_records: Whether a primary zone has no records except those that dns-api objects declare.
         is_written_by_hand: Whether the provider only observes a zone, and an operator makes each change.
-        reports_owned_records: Whether a RecordSet's result shows that the provider has records for that RecordSet.
+        reports_owned_records: Whether an item's status shows if the provider has records for that item.
         confirms_serving: Whether the Programmed condition says when the name servers serve a change.
         has_automatic_ttl: Whether `options.ttl: Auto` lets the provider choose the TTL.
         has_proxy: Whether `options.proxied` puts a proxy in front of a name, or None if that is unknown.
         joins_txt_strings: Whether the provider joins the strings of a TXT record, and splits the text every 255 octets.
-        aliases: The form of the provider's aliases.
-        accepts_translated_weights: Whether the weighted routing of another provider's RecordSet means the same here.
-        setting_scopes: The annotations of sources that the provider acts on.
+        aliases: Whether the provider has aliases, and how they identify their target.
+        accepts_translated_weights: Whether weighted routing that was written for another provider means the same here.
+        setting_scopes: The groups of source annotations that the provider acts on.
     """
 
     creates_zones: bool | None = None
@@ -141,15 +143,18 @@ TRAITS: Final[Mapping[str, ProviderTraits]] = MappingProxyType(
         ),
     }
 )
-"""The built-in providers, by the name of their Provider."""
+"""The traits of each built-in provider, by the name of its Provider object."""
 
 _THIRD_PARTY: Final = ProviderTraits()
 _UNLISTED_BUILT_IN: Final = ProviderTraits(has_proxy=False, aliases=Aliases.NONE)
-"""A provider in this project's API group has a proxy or aliases only if its row in `TRAITS` says so."""
+"""The traits of a Provider whose name ends in this project's API group, but that is missing from `TRAITS`."""
 
 
 def traits_of(provider: str) -> ProviderTraits:
-    """Return the traits of the Provider with this full name, such as `hosted.dns.appthrust.io`. Any name is allowed."""
+    """Return the traits of the Provider with this full name, such as `hosted.dns.appthrust.io`.
+
+    A provider that is not built in gets default traits.
+    """
     if provider in TRAITS:
         return TRAITS[provider]
     is_in_our_group = provider.partition(".")[2] == GROUP

@@ -1,4 +1,8 @@
-"""Translation of a RecordSet's spec from one provider to another, for views and moves."""
+"""Translate a RecordSet's spec from one provider to another.
+
+That is needed when a view includes a Zone of another provider, and when a zone moves. For example, a Route 53 alias
+becomes a hosted alias with the same `dnsName`. It cannot be translated for Cloudflare, which has no aliases.
+"""
 
 from __future__ import annotations
 
@@ -14,15 +18,15 @@ from zonemodel.name import APEX
 from zonemodel.records import RecordType
 
 _PORTABLE_OPTIONS: Final = frozenset({"proxied", "ttl", "comment", "tags"})
-"""Options of one provider without which the records mean the same at another, apart from the provider's proxy."""
+"""The provider options that a translation may drop. Except for `proxied`, dropping them changes no record values."""
 PORTABLE_TTLS_S: Final = range(60, 86400 + 1)
 """The TTLs that every built-in provider accepts."""
 
 
 def translate_spec(spec: RecordSetSpec, provider: ProviderRef) -> RecordSetSpec | None:
-    """Return the same records in the terms of `provider`, or None if it cannot express them.
+    """Return a spec that declares the same records for `provider`, or None if that provider cannot express them.
 
-    An adoption is about the records at one provider, so it is not translated.
+    A translation drops `spec.adoption`, because that field refers to existing records at the original provider.
     """
     if spec.provider == provider:
         return spec
@@ -44,22 +48,28 @@ def translate_spec(spec: RecordSetSpec, provider: ProviderRef) -> RecordSetSpec 
 
 
 def translate_exactly(spec: RecordSetSpec, provider: ProviderRef) -> RecordSetSpec | None:
-    """Like `translate_spec`, but refuse to drop a proxy. In public, that would disclose the addresses behind it."""
+    """Like `translate_spec`, but return None if the translation would drop `options.proxied`.
+
+    Without the proxy, a public zone would disclose the addresses of the servers behind the proxy.
+    """
     loses_proxy = spec.provider != provider and (spec.options or {}).get("proxied")
     return None if loses_proxy else translate_spec(spec, provider)
 
 
 def restate(desired: RecordSetSpec, existing: RecordSetSpec) -> RecordSetSpec | None:
-    """Return `desired` as an edit of a RecordSet that may name another of its zone's providers, which is immutable.
+    """Return the spec with which an `existing` RecordSet declares the `desired` records without changing its provider.
 
-    Return None if that provider cannot express it, so that the RecordSet must be replaced.
+    `spec.provider` is immutable. After a zone has moved, an existing RecordSet can still name the old provider, while
+    `desired` names the new one. Return None if the provider of `existing` cannot express the desired records. The
+    RecordSet must then be replaced instead of edited.
     """
     if desired.provider == existing.provider:
         return desired
     records = desired.model_copy(update={"adoption": None})
     if translate_exactly(existing, desired.provider) == records:
         return existing
-    # Admission applies the rules of the provider that the RecordSet names.
+    # Admission validates the edit by the rules of the provider that `existing` names. So a new TTL is safe only if
+    # every built-in provider accepts it.
     if desired.ttl != existing.ttl and (desired.ttl or 0) not in PORTABLE_TTLS_S:
         return None
     restated = translate_exactly(desired, existing.provider)
@@ -69,12 +79,18 @@ def restate(desired: RecordSetSpec, existing: RecordSetSpec) -> RecordSetSpec | 
 
 
 def depends_on_provider(options: Mapping[str, Any] | None) -> bool:
-    """Return whether generated records have a setting that only their author may drop, because it can hide addresses."""
+    """Return whether the options of generated records set `proxied` or `providerSpecific`.
+
+    Such an option can hide the real addresses. A zone move must not drop it, so only the source's author can remove it.
+    """
     return options is not None and bool(options.get("proxied") or options.get("providerSpecific"))
 
 
 def _supports_routing(provider: ProviderRef, routing: Mapping[str, Any]) -> bool:
-    """Return whether another provider's routing means the same here: health checks do, and weights may."""
+    """Return whether an `options.routing` that was written for another provider means the same at `provider`.
+
+    Health checks and backups always do. Weights do only if the provider has the trait `accepts_translated_weights`.
+    """
     try:
         parse_routing(WeightedRouting if traits_of(provider.name).accepts_translated_weights else Routing, routing)
     except ValueError:

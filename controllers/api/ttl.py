@@ -1,4 +1,7 @@
-"""The TTL that a record gets, which its ZoneClass and its provider can both change. See docs/concepts/resources.md."""
+"""The default and minimum TTL of a ZoneClass, and a provider's report that it has published a different TTL.
+
+See docs/concepts/resources.md.
+"""
 
 from __future__ import annotations
 
@@ -13,27 +16,27 @@ from zonemodel.records import MAX_TTL_S
 
 DEFAULT_TTL_S: Final = 300
 AUTOMATIC_TTL: Final = 1
-"""The TTL with which a source asks for Cloudflare's automatic one."""
+"""The special TTL value with which a source requests Cloudflare's automatic TTL."""
 TTL_ADJUSTMENT: Final = "ttlAdjustment"
-"""The key in a RecordSet's `status.provider.data`."""
+"""The key of the `TtlAdjustment` in a RecordSet's `status.provider.data`."""
 
 
 def minimum_ttl_s(zone_class: ZoneClass | None) -> int:
-    """Return the lowest TTL that a class publishes, or 0."""
+    """Return a ZoneClass's `spec.ttl.minimum`, or 0 if there is no minimum."""
     if zone_class is None or zone_class.spec.ttl is None:
         return 0
     return zone_class.spec.ttl.minimum or 0
 
 
 def default_ttl_s(zone_class: ZoneClass | None) -> int:
-    """Return the TTL for a new record whose author has named none."""
+    """Return the TTL for a record that sets none: the ZoneClass's default or 300 s, but at least its minimum."""
     if zone_class is None or zone_class.spec.ttl is None:
         return DEFAULT_TTL_S
     return max(zone_class.spec.ttl.default or DEFAULT_TTL_S, minimum_ttl_s(zone_class))
 
 
 class TtlAdjustment(Model):
-    """A TTL that the provider's service has changed."""
+    """A report that the DNS service publishes a record set with a different TTL than the requested one."""
 
     requested: Annotated[int, Field(ge=1, le=MAX_TTL_S, description="TTL in seconds that was asked for.")]
     published: Annotated[int, Field(ge=0, le=MAX_TTL_S, description="TTL in seconds that the service uses instead.")]
@@ -49,7 +52,10 @@ class TtlData(Model):
 
 
 def read_ttl_adjustment(data: Mapping[str, Any] | None, requested_s: int | None) -> TtlAdjustment | None:
-    """Return the adjustment in `status.provider.data`, unless it is malformed or is about another TTL."""
+    """Return the provider's report, in `status.provider.data`, that it has published another TTL than `requested_s`.
+
+    Return None if the report is missing or malformed, or if it was made for a different requested TTL.
+    """
     if not data or TTL_ADJUSTMENT not in data:
         return None
     try:

@@ -1,4 +1,4 @@
-"""The UpdateKey kind, which authorizes dynamic updates (RFC 2136), and the metadata of the RecordSets that they create."""
+"""The UpdateKey kind, which authorizes dynamic updates (RFC 2136), and the metadata of the resulting RecordSets."""
 
 from __future__ import annotations
 
@@ -19,23 +19,30 @@ from zonemodel.records import MAX_LISTED_TYPES, MAX_TTL_S, RecordType
 UPDATE_KEYS: Final = ResourceRef(GROUP, VERSION, "updatekeys", "UpdateKey")
 
 MAX_KEY_ZONES: Final = 256
-"""The number of UpdateKeys that one credential can cover, including the one that it names."""
+"""The maximum number of UpdateKeys that one credential covers: the main key, and the keys whose `partOf` names it."""
 
 DYNDNS_PATH: Final = "/nic/update"
 """The URL path that dyndns2 clients request."""
 
 DYNAMIC_LABEL: Final = f"{GROUP}/dynamic-update"
-"""Marks the RecordSets that the update gateway manages."""
+"""The label of the RecordSets that the update gateway manages."""
 ADOPTED_ANNOTATION: Final = f"{GROUP}/update-adopted"
-"""Marks a RecordSet that an update took over. The value is the object's name, so the mark does not apply to a copy."""
+"""The annotation of an existing RecordSet that a dynamic update has taken over.
+
+The value must be the RecordSet's object name, so the annotation has no effect on a copy under another name.
+"""
 KEY_ANNOTATION: Final = f"{GROUP}/update-key"
-"""The UpdateKey that last changed the RecordSet."""
+"""The annotation of a RecordSet that names the UpdateKey that last changed it."""
 VALUES_ANNOTATION: Final = f"{GROUP}/update-values"
-"""The UpdateKey and expiry time of each record."""
+"""The annotation of a RecordSet that stores, for each record, the UpdateKey that added it and its expiry time."""
 NOTES_ANNOTATION: Final = f"{GROUP}/update-notes"
-"""The comments and spellings that a client of the PowerDNS API expects to read back."""
+"""The annotation of a RecordSet with the comments and original spellings that a PowerDNS API client expects back."""
 UNDO_ANNOTATION: Final = f"{GROUP}/update-undo"
-"""The undo log of an unfinished update. While it exists, changes to the namespace's dynamic RecordSets are not published."""
+"""The annotation of a RecordSet that stores how to roll back a dynamic update that is not completely written.
+
+While the annotation exists, the core controller publishes no changes to the RecordSets that the update gateway manages
+for that namespace and zone.
+"""
 
 
 class KeySecretRef(Model):
@@ -134,7 +141,7 @@ class UpdateKeySpec(Model):
     ] = None
 
     def allows(self, name: str, record_type: str | None = None) -> bool:
-        """Return whether the key covers a relative name and, if it is given, a type."""
+        """Return whether `spec.names` allows a relative name and, if a record type is given, `spec.types` allows it."""
         has_type = record_type is None or "*" in self.types or record_type in self.types
         return has_type and any(fnmatchcase(name, pattern) for pattern in self.names)
 
@@ -165,15 +172,16 @@ parse_update_key = make_parser(UpdateKeySpec, UpdateKeyStatus)
 
 
 def is_part_of(part: UpdateKey, key: UpdateKey) -> bool:
-    """Return whether the credential of `key` also covers another key of its namespace.
+    """Return whether a client that signs with `key` may also use the permissions of the UpdateKey `part`.
 
-    This grants nothing new: whoever has the shared Secret could use the other key's name instead.
+    That requires `part` to name `key` in `spec.partOf`, and both to refer to the same Secret. The client gains no new
+    permission, because with that Secret it could sign under the name of `part` anyway.
     """
     return part.spec.part_of == key.meta.name != part.meta.name and part.spec.secret_ref == key.spec.secret_ref
 
 
 def uses_http(spec: Mapping[str, Any]) -> bool:
-    """Return whether the spec of an UpdateKey needs the gateway's HTTP listener."""
+    """Return whether an UpdateKey enables dyndns2 or the PowerDNS API, which need the gateway's HTTP listener."""
     return spec.get("dyndns") is not None or spec.get("powerdns") is not None
 
 

@@ -1,12 +1,14 @@
-"""The advice for a Zone whose sources another view has taken, with a selector or with a child Zone.
+"""Explain to a Zone's owner why another view has frozen some of the Zone's names, and how to keep the names.
 
-Suppose that a private view selects the classes `internal` and `nginx`, and that Helm keeps it after a rollback. The
-public Zone then has no edit left to undo. Deleting the private Zone, or selecting everything, would publish the
-internal names. So the advice is a narrow selector for the public Zone.
+Suppose that the public Zone for example.com has no selector, and a new private view selects the Ingress classes
+`internal` and `nginx`. The public Zone loses the Ingresses of class `nginx`, so their names are frozen. If Helm keeps
+the private Zone after a rollback, there is no edit left to undo. Deleting the private Zone, or selecting every source
+in the public Zone, would publish the internal names. So the advice is to give the public Zone a narrow selector.
 
-Only the Zone's owner knows which classes are public. A selector is therefore never derived from the sources, which
-tenants control, and among which an internal one may have been public before its view was added. Nor is an earlier
-selector offered: it may have been rolled back because it listed an internal class.
+The advice has only a placeholder for that selector, because only the Zone's owner knows which classes are public. A
+selector is not derived from the frozen sources: tenants control the sources, and an internal source may have been
+public before the private view existed. An earlier selector is not suggested either, because it may have been rolled
+back for listing an internal class.
 """
 
 from __future__ import annotations
@@ -28,11 +30,13 @@ _EXAMPLE: Final = "[{ingressClasses: [PUBLIC_CLASS]}]"
 
 
 def advise_selector(zone: Zone, views: Iterable[Zone], selected_by: Collection[str]) -> str | None:
-    """Return sentences with the cause of frozen names and the fix, or None if no other view can be the cause.
+    """Return advice for a Zone whose names are frozen because another Zone of the domain now selects their sources.
+
+    Return None if that cannot be the cause: `zone` has selectors of its own, or no view has gained a selector.
 
     Args:
         views: The other Zones of the domain.
-        selected_by: The digests of the settings that last selected the frozen RecordSets.
+        selected_by: The digests of the source settings that last selected the frozen RecordSets.
     """
     sources = zone.spec.sources or ALL_SOURCES
     if sources.has_selectors:
@@ -54,11 +58,11 @@ def advise_selector(zone: Zone, views: Iterable[Zone], selected_by: Collection[s
 
 
 def advise_on_children(zone: Zone, children: Sequence[Zone]) -> str:
-    """Return sentences with the cause and the fix for the names that child Zones in other views have frozen."""
+    """Return advice for a Zone whose names are frozen because they now belong to child Zones in other views."""
     names = format_list([f"Zone {each.key}" for each in children], MAX_LISTED_ZONES)
     cause = f"These names now belong to {names} in another view, which the clients of Zone {zone.key} cannot reach."
     if any(each.meta.namespace != zone.meta.namespace for each in children):
-        # `coverChildZones` has no effect on another tenant's Zone.
+        # Do not suggest `coverChildZones`, because that field has no effect on a child Zone in another namespace.
         return f"{cause} To keep the names, add a Zone for that domain to this view. Otherwise, confirm their deletion."
     return (
         f"{cause} To keep the names, set spec.sources.coverChildZones in Zone {zone.key}, which then also publishes "
@@ -67,7 +71,7 @@ def advise_on_children(zone: Zone, children: Sequence[Zone]) -> str:
 
 
 def _has_taken_sources(view: Zone, earlier: SourceSettings) -> bool:
-    """Return whether a view has a selector that took nothing from the Zone under its `earlier` settings."""
+    """Return whether `view` has gained a selector since another Zone's `earlier` source settings were recorded."""
     return any(each not in (earlier.selected_elsewhere or ()) for each in specific_selectors(view))
 
 

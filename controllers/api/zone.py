@@ -59,7 +59,8 @@ class GrantNamespaces(Model):
         """Return whether the grant applies to a namespace with these labels."""
         if self.selector is None:
             return self.from_ is GrantFrom.ALL
-        # An empty selector is more often a template that rendered nothing than the wish to allow everyone.
+        # An empty selector matches no namespace here. It more likely comes from a template that rendered nothing than
+        # from the intent to allow every namespace.
         is_empty = not self.selector.match_labels and not self.selector.match_expressions
         return not is_empty and selector_matches(self.selector, labels)
 
@@ -82,10 +83,16 @@ class RecordGrant(Model):
 
 
 HOSTNAMES: Final = RecordGrant(name=NamePattern(pattern="[a-z0-9][a-z0-9.-]*"), types=("A", "AAAA", "CNAME"))
-"""What applications need. The apex, wildcards and names with an underscore would give one of them power over others."""
+"""The names and types that a grant for all namespaces allows if it omits `records`.
+
+The apex, wildcards and names with an underscore are excluded, because their records could affect other tenants.
+"""
 ANY_NAME: Final = ".*"
 DELEGATING_TYPES: Final = frozenset({"NS", "DS", "DNAME"})
-"""These hand over all names below their own, and a grant of NS is also the consent to a child Zone."""
+"""The record types that control all names below the record's name, which an open grant therefore cannot allow.
+
+A grant of NS also allows the tenant to create a child Zone at that name.
+"""
 
 
 class AllowedRecordSets(Model):
@@ -118,15 +125,18 @@ class AllowedRecordSets(Model):
 
     @property
     def granted(self) -> tuple[RecordGrant, ...]:
-        """The entries of `records`, or their default."""
+        """The names and types that this grant allows: `records`, or the default `HOSTNAMES` if `from` is All."""
         if self.records is None:
             return (HOSTNAMES,) if self.namespaces.from_ is GrantFrom.ALL else ()
-        # An installation may have no admission to reject these types.
+        # Admission rejects NS, DS and DNAME in an open grant. Remove them here too, because admission may be disabled.
         return tuple(map(_without_delegations, self.records)) if self.open else self.records
 
     @property
     def listed(self) -> tuple[RecordGrant, ...]:
-        """The entries that *list* their names, which gives rights to records that others have there."""
+        """The entries of `records`, or none if the grant is open.
+
+        Only these entries let a tenant adopt existing records, or share a name with another namespace.
+        """
         return () if self.open else self.records or ()
 
 
@@ -152,15 +162,17 @@ class Eviction(Model):
     ] = None
 
     def covers(self, name: str, record_type: str) -> bool:
-        """Return whether the entry applies to the namespace's record set with this relative name and type."""
+        """Return whether this eviction covers the evicted namespace's record set with this relative name and type."""
         if self.type is not None:
             return self.type == record_type and self.name in (None, name)
-        # A challenge that stayed behind would keep the hostname from its rightful owner.
+        # Evicting `www` also evicts records such as `_acme-challenge.www`. If such a record stayed, the evicted
+        # namespace would remain the holder of `www`, and no other namespace could use the hostname.
         return self.name in (None, name, *hostnames_of(name, record_type))
 
 
 MAX_TAKEOVERS: Final = 5000
-"""So many entries leave most of a ZoneUnit's first part to its other content."""
+"""The limit on `spec.takeovers`. The list is copied to part 0 of the ZoneUnit, and must leave room for other content.
+"""
 
 
 class Takeover(Model):
@@ -183,7 +195,7 @@ class TsigSecretRef(Model):
 
 
 class Secondary(Model):
-    """The source of a secondary zone."""
+    """The primary name servers from which a secondary zone is transferred, and the settings of the transfer."""
 
     primaries: Annotated[
         tuple[str, ...],
@@ -339,11 +351,14 @@ class ZoneSpec(Model):
 
     @property
     def declared(self) -> ZoneSpec:
-        """The spec as it is stored, with the zone's first place."""
+        """The spec as it is stored in the API server, with the ZoneClass and provider from before any move."""
         return self
 
     def is_takeover(self, namespace: str, name: str, record_type: str) -> bool:
-        """Return whether `takeovers` gives a namespace the records that a request for this name and type replaces."""
+        """Return whether `spec.takeovers` lets `namespace` replace the provider's existing records at a relative name.
+
+        `record_type` is the type of the namespace's new record set. Takeovers apply only to A, AAAA and CNAME.
+        """
         if record_type not in HOSTNAMES.types:
             return False
         return any((each.name, each.namespace) == (name, namespace) for each in self.takeovers or ())
@@ -357,15 +372,15 @@ class ZoneSpec(Model):
 
     @property
     def finished_moves(self) -> int:
-        """The number of moves that the owner wants to be finished. Admission lets only the last have another step."""
+        """The number of moves whose step is Finish. Admission allows a different step only in the last move."""
         return sum(each.step is MoveStep.FINISH for each in self.moves or ())
 
     def accepts_provider(self, provider: ProviderRef) -> bool:
-        """Return whether the zone's RecordSets can name a provider."""
+        """Return whether the zone's RecordSets may name `provider`, because it belongs to one of the zone's places."""
         return provider == self.provider or any(each.provider == provider for each in self.places)
 
     def at(self, place: Place) -> ZoneSpec:
-        """Return the spec with the class, provider and adoption of a place."""
+        """Return a copy of the spec whose `zoneClassRef`, `provider` and `adoption` are taken from `place`."""
         fields = dict(self) | {name: getattr(place, name) for name in Place.model_fields}
         placed = _PlacedSpec.model_construct(**fields)
         placed._declared = self.declared
@@ -373,12 +388,12 @@ class ZoneSpec(Model):
 
     @property
     def read_only_reason(self) -> str | None:
-        """Why the zone does not publish RecordSets, or None if it does."""
+        """A message for a secondary or catalog zone, which does not publish RecordSets, or None for any other zone."""
         return describe_read_only(self.domain_name, self.secondary, is_catalog=bool(self.catalog))
 
 
 class _PlacedSpec(ZoneSpec):
-    """A spec whose place is not the stored one."""
+    """A Zone's spec with the ZoneClass, provider and adoption of one place. `declared` returns the stored spec."""
 
     model_config = ConfigDict(defer_build=True)
 
@@ -390,12 +405,12 @@ class _PlacedSpec(ZoneSpec):
 
 
 def is_following(secondary: Secondary | None) -> bool:
-    """Return whether a zone is transferred from a primary, as opposed to being converted or primary itself."""
+    """Return whether a zone is transferred from a primary: `spec.secondary` is set, and `forceConversion` is not."""
     return secondary is not None and not secondary.force_conversion
 
 
 def describe_read_only(domain: str, secondary: Secondary | None, *, is_catalog: bool) -> str | None:
-    """Explain why a zone does not publish RecordSets and what to do instead, or return None if it does."""
+    """Return a message that explains why a catalog or secondary zone does not publish RecordSets, or else None."""
     if is_catalog:
         return f"{domain} is a catalog zone, whose records are generated from the zones of its server group"
     if secondary is None or not is_following(secondary):
@@ -407,7 +422,7 @@ def describe_read_only(domain: str, secondary: Secondary | None, *, is_catalog: 
 
 
 class BlockCause(StrEnum):
-    """The safeguard that holds back a change."""
+    """The safeguard that blocks the change in a Zone's `status.blockedChange`."""
 
     CHANGE_GUARD = "ChangeGuard"
     DELETION_PROTECTION = "DeletionProtection"
@@ -429,7 +444,11 @@ class BlockedChange(Model):
 
     @property
     def needs_person(self) -> bool:
-        """Whether someone must confirm or undo the change. Hidden names clear when the child's RecordSets arrive."""
+        """Whether the change stays blocked until a user confirms or undoes it.
+
+        The exception is a new child Zone that would hide records of its parent. That block ends by itself once the
+        child has RecordSets for those records.
+        """
         return self.cause is not BlockCause.HIDDEN_NAMES
 
     def with_instructions(self) -> str:
@@ -438,7 +457,7 @@ class BlockedChange(Model):
 
 
 class ServedBy(Model):
-    """The place that a Zone's name servers, provider data and ownership come from."""
+    """The place that the name servers, provider data and ownership in a Zone's status were reported by."""
 
     provider: Annotated[str, Field(description="Name of the Provider. After a move, it can differ from spec.provider.")]
     switched: Annotated[int, Field(ge=0, description="Number of entries of spec.moves that led there.")] = 0
@@ -491,36 +510,42 @@ _parse_declared = make_parser(ZoneSpec, ZoneStatus)
 
 
 def parse_zone(obj: Mapping[str, Any]) -> Zone:
-    """Parse a Zone, with the class, provider and adoption of its active place. Raises ValueError if it is malformed.
+    """Parse a Zone from API JSON. Raises ValueError if it is malformed.
 
-    A switch changes these without a new generation. To write a spec back, use `spec.declared`.
+    If the zone has moved, `zoneClassRef`, `provider` and `adoption` in the returned spec are those of the active place,
+    not the stored values. These fields can therefore change while `metadata.generation` stays the same. To write a spec
+    back to the API server, use `spec.declared`.
     """
     zone = _parse_declared(obj)
     return replace(zone, spec=active_spec(zone.spec, zone.status)) if zone.spec.moves else zone
 
 
 def active_spec(spec: ZoneSpec, status: ZoneStatus) -> ZoneSpec:
-    """Return a stored spec at the zone's active place."""
+    """Return a Zone's stored spec with the ZoneClass, provider and adoption of the place that is now active."""
     switched = count_switched(spec, status)
     return spec.at(spec.places[switched]) if switched else spec
 
 
 def count_switched(spec: ZoneSpec, status: ZoneStatus) -> int:
-    """Return the number of moves that have taken effect, which is the index of the active one in `spec.places`."""
+    """Return the number of moves that have taken effect, which is the index of the active place in `spec.places`."""
     if status.move is not None:
         return min(status.move.switched, len(spec.moves or ()))
-    # A new object, for example in a rebuilt cluster, starts where its manifest says that the zone has arrived.
+    # A Zone that has no status yet, for example in a rebuilt cluster, starts at the destination of its last finished
+    # move. A Zone that has a status, but no `status.move`, has not moved yet.
     return 0 if status.observed_generation else spec.finished_moves
 
 
 def pending_move(zone: Zone) -> Move | None:
-    """Return the move that has not taken effect yet, even if it is cancelled."""
+    """Return the first entry of `spec.moves` that has not taken effect, even if its step is Cancel, or None."""
     remaining = (zone.spec.moves or ())[count_switched(zone.spec, zone.status) :]
     return remaining[0] if remaining else None
 
 
 def other_place(zone: Zone) -> Place | None:
-    """Return the place that has a copy of a moving zone, or is about to get one."""
+    """Return the place of a moving zone that is not active, or None if the zone is not moving.
+
+    Before the switch, that is the destination, even if nothing was copied yet. After the switch, it is the old place.
+    """
     status, pending = zone.status.move, pending_move(zone)
     if status is None or status.standby is None:
         return pending if pending is not None and pending.step is not MoveStep.CANCEL else None
@@ -529,12 +554,16 @@ def other_place(zone: Zone) -> Place | None:
 
 
 def is_removal_requested(zone: Zone, removal: Removal) -> bool:
-    # A backup tool can restore the status of a terminating Zone onto a new object.
+    # Ignore `status.removals` unless the Zone is terminating. A backup tool can restore the status of a terminating
+    # Zone onto a new Zone, whose delegation or standby place must not be removed.
     return zone.deleting and removal in (zone.status.removals or ())
 
 
 def has_duplicate_owner(zone: Zone | None) -> bool:
-    """Return whether a Zone reports a second cluster with its owner ID, so that deletions leave their records."""
+    """Return whether a Zone's status reports that a second cluster uses the same owner ID in the zone.
+
+    Deleting a RecordSet then leaves its records at the provider, because the second cluster may still need them.
+    """
     ownership = zone.status.ownership if zone is not None else None
     return ownership is not None and ownership.has_duplicate_owner
 
@@ -553,12 +582,17 @@ def find_zone_rejection(zone: Zone) -> Condition | None:
 
 
 def covers_child(parent: Zone | None, child: Zone | None) -> bool:
-    """Return whether a Zone answers for the names of one below it itself, because that belongs to another view."""
+    """Return whether `parent` publishes the hostnames below `child` itself, instead of delegating to `child`.
+
+    A view requests that with `spec.sources.coverChildZones`, for the child zones that exist only in another view. The
+    setting applies only to a child in the same namespace that has a different ZoneClass.
+    """
     if parent is None or child is None or parent.spec.sources is None or not parent.spec.sources.cover_child_zones:
         return False
     namespace = parent.meta.namespace
     if child.meta.namespace != namespace:
-        return False  # The names are another tenant's.
+        # The child's names belong to another tenant, so the parent must not publish them.
+        return False
     return parent.spec.zone_class_ref.resolve_key(namespace) != child.spec.zone_class_ref.resolve_key(namespace)
 
 
@@ -569,12 +603,15 @@ def place_key_of(zone: Zone) -> ObjectKey:
 
 
 def format_provider_hint(zone: Zone) -> str:
-    """Describe the provider that a Zone's RecordSets need. Clients parse this text, so it must stay compatible."""
+    """Describe the provider that a Zone's RecordSets must name, for an admission error.
+
+    The CLI reads this text with `parse_provider_hint`, so the format must not change.
+    """
     provider = zone.spec.provider
     return f"the zone {zone.spec.domain_name} uses {{name: {provider.name}, version: {provider.version}}}"
 
 
 def parse_provider_hint(message: str) -> dict[str, Any] | None:
-    """Return the fields of a Zone's spec from a message that contains a provider hint."""
+    """Return a Zone's `domainName` and `provider` from an error message that contains a `format_provider_hint` text."""
     found = re.search(r"the zone (\S+) uses \{name: (\S+), version: (\S+)\}", message)
     return {"domainName": found[1], "provider": {"name": found[2], "version": found[3]}} if found else None

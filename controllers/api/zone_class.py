@@ -96,11 +96,11 @@ class ChangeGuard(Model):
 
 
 MAX_CLASS_TTL_S: Final = 86_400
-"""The longest TTL that every provider accepts."""
+"""The limit on a ZoneClass's default and minimum TTL. It is the longest TTL that every provider accepts."""
 
 
 class ClassTtl(Model):
-    """The TTLs of the records in a class's zones."""
+    """The default and minimum TTL of the records in the Zones that use a ZoneClass."""
 
     default: Annotated[
         int | None,

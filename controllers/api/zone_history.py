@@ -1,7 +1,7 @@
 """The ZoneHistory kind, a bounded log of the changes to a zone's records.
 
-The ZoneHistory with the Zone's name holds the latest revisions. When it outgrows MAX_RECENT_BYTES, they move to a second
-ZoneHistory, the *archive*, so that an ordinary edit rewrites only a few kilobytes.
+The ZoneHistory with the Zone's name stores the latest revisions. When its log outgrows `MAX_RECENT_BYTES`, the
+revisions move to a second ZoneHistory, the *archive*. An ordinary edit therefore rewrites only a few kilobytes.
 """
 
 from __future__ import annotations
@@ -30,21 +30,25 @@ MAX_REVISIONS: Final = 1000
 MAX_STORED_BYTES: Final = 512 * 1024
 MAX_LOG_BYTES: Final = 8 * 1024 * 1024
 MAX_RECENT_BYTES: Final = 3 * 1024
-"""The size of `spec.log` above which revisions move to the archive. It holds about 50 ordinary edits."""
+"""The size of `spec.log`, about 50 ordinary edits, above which revisions move to a second ZoneHistory, the archive."""
 _FILL: Final = 0.9
-"""How full a log is after it was trimmed to a size limit. The rest spares the next changes from trimming."""
+"""The fraction of a size limit to which a log is trimmed. The free space lets the next changes fit without trimming."""
 CONTENT_FIELDS: Final = {"name", "type", "ttl", "options", *BODY_FIELDS}
 
 Content = dict[str, Any]
-"""The CONTENT_FIELDS of a RecordSet's spec."""
+"""The fields of a RecordSet's spec that the history stores, which are listed in `CONTENT_FIELDS`."""
 
 
 class RecordChange(Model):
-    """A change to one RecordSet. `author` is empty if it is unknown, and `source` names what generates the RecordSet.
+    """A change to one RecordSet, as stored in a revision.
 
-    `tenant` is the namespace whose record it is, if that is not the RecordSet's. The change counts against its share.
-    `user` is who the API server has authenticated, if it records that. `author` is what the client calls itself.
-    `disabled` marks a deletion of records whose RecordSet was kept.
+    Attributes:
+        author: The name that the client gave itself, or an empty string if that is unknown.
+        user: The user that the API server has authenticated, if the API server records that.
+        source: What generates the RecordSet, if it is generated.
+        tenant: The namespace that the record belongs to, if that is not the RecordSet's namespace. The change counts
+            against the tenant's share of the log.
+        disabled: Whether the records were deleted because the RecordSet was disabled, while the object was kept.
     """
 
     namespace: str
@@ -79,7 +83,10 @@ class RecordChange(Model):
 
 
 class Revision(Model):
-    """Changes that were accepted together. An `incomplete` revision lacks some of them and cannot be undone."""
+    """Changes to a zone that were accepted together.
+
+    `incomplete` means that some of the changes were not recorded. A rollback cannot undo such a revision.
+    """
 
     number: int
     time: str
@@ -118,7 +125,10 @@ class ZoneHistorySpec(Model):
         return [Revision.model_validate_json(line) for line in self._lines()]
 
     def extend(self, revisions: Sequence[Revision], checksum: int) -> ZoneHistorySpec:
-        """Append revisions. Over a limit, drop the oldest changes of the largest namespaces. Raises ValueError."""
+        """Return this history with `revisions` appended. Raises ValueError if the stored log is corrupt.
+
+        If the log then exceeds a limit, the namespaces that use most of the log lose their oldest changes.
+        """
         log = _Log(self._lines() + _encode(revisions), self.dropped or {})
         text = log.fit()
         latest = revisions[-1] if revisions else Revision(number=self.revision, time=self.time, changes=())
@@ -127,7 +137,11 @@ class ZoneHistorySpec(Model):
         )
 
     def extend_recent(self, revisions: Sequence[Revision], checksum: int) -> ZoneHistorySpec | None:
-        """Append at least one revision without trimming. Return None if that needs the archive. Raises ValueError."""
+        """Return this history with one or more `revisions` appended, or None if the log would become too large.
+
+        Nothing is trimmed. If the result is None, the caller must move the revisions to the archive, the Zone's second
+        ZoneHistory. Raises ValueError if the stored log is corrupt.
+        """
         lines = self._lines() + _encode(revisions)
         if len(lines) > MAX_REVISIONS or sum(map(len, lines)) > MAX_LOG_BYTES:
             return None
@@ -139,23 +153,33 @@ class ZoneHistorySpec(Model):
         return self.model_copy(update=update)
 
     def with_archive(self, archive: ZoneHistorySpec | None) -> ZoneHistorySpec:
-        """Return the whole history. If the archive is missing, outdated or corrupt, it starts after the archived part."""
+        """Return the complete history: the older revisions in `archive`, followed by the recent revisions in this one.
+
+        If the archive is missing, outdated or corrupt, return only the recent revisions.
+        """
         if self.archived is None:
             return self
         if archive is not None and archive.revision >= self.archived:
             with suppress(ValueError):
-                # The archive is written first, so it can already hold these revisions and later ones.
+                # The history controller writes the archive before it empties the recent log. So the archive may already
+                # contain the recent revisions, and even newer ones. Append only the revisions that the archive lacks.
                 later = [each for each in self.decode() if each.number > archive.revision]
                 return archive.extend(later, self.checksum if later else archive.checksum)
         return self.model_copy(update={"archived": None})
 
     def without_log(self) -> ZoneHistorySpec:
-        """Return the empty history that continues this one after it was stored as the archive."""
+        """Return the spec for the Zone's main ZoneHistory after all of its revisions have moved to the archive.
+
+        The log is empty, but the revision number and the checksum are kept, so that the next revision continues them.
+        """
         return ZoneHistorySpec(revision=self.revision, time=self.time, checksum=self.checksum, archived=self.revision)
 
 
 def archive_name(zone: str) -> str:
-    """Return the name of a Zone's archive. No Zone can have this name."""
+    """Return the name of the second ZoneHistory, which stores a Zone's older revisions.
+
+    Admission rejects Zones with such a name, so the name cannot collide with the ZoneHistory of another Zone.
+    """
     return part_name(zone, 1)
 
 
@@ -172,9 +196,10 @@ class _Entry:
 
 
 class _Log:
-    """The lines of a ZoneHistory while they are trimmed to its limits.
+    """The revisions of a ZoneHistory, one JSON line each, while they are trimmed to the limits on count and size.
 
-    A namespace loses changes only while no other uses more of the exceeded limit, so it always keeps an equal share.
+    The namespace that uses most of the exceeded limit loses its oldest changes first. So if `shop` floods the log,
+    `blog` still keeps its changes, up to an equal share of the log.
     """
 
     def __init__(self, lines: list[bytes], dropped: Mapping[str, int]) -> None:
@@ -186,7 +211,9 @@ class _Log:
         effort = 1
         while len(self._lines) > MAX_REVISIONS:
             self._trim(effort * (1 - MAX_REVISIONS / len(self._lines)), lambda entries: [1] * len(entries))
-            effort *= 2  # A revision that several namespaces share stays until all of them have lost their changes.
+            # Trim more in the next round. A revision with changes from several namespaces disappears only when all of
+            # those changes are dropped, so one round may remove few lines.
+            effort *= 2
         while (size := sum(map(len, self._lines))) > MAX_LOG_BYTES:
             self._trim(1 - _FILL * MAX_LOG_BYTES / size, lambda entries: [len(each.text) for each in entries])
         while len(text := _compress(self._lines)) > MAX_STORED_BYTES:
@@ -194,7 +221,11 @@ class _Log:
         return text
 
     def _trim(self, fraction: float, measure: Callable[[Sequence[_Entry]], Sequence[float]]) -> None:
-        """Drop up to `fraction` of the log, and at least one entry. `measure` returns the costs of a namespace's entries."""
+        """Drop about `fraction` of the log, and at least one entry, starting with the namespace that uses the most.
+
+        An entry is one namespace's changes in one revision. `measure` returns how much of the limit each of a
+        namespace's entries uses.
+        """
         revisions = [json.loads(line) for line in self._lines]
         entries = _entries_by_namespace(revisions)
         costs = {namespace: deque(measure(own)) for namespace, own in entries.items()}
@@ -203,18 +234,20 @@ class _Log:
         while usage and (not freed or freed < excess):
             largest = max(usage, key=usage.__getitem__)
             if freed and len(entries[largest]) == 1:
-                break  # Measure again before a namespace loses its latest change. It may fit already.
+                # Stop before a namespace loses its latest change, so that `fit` measures the log again. The entries
+                # that were dropped so far may be enough.
+                break
             self.dropped[largest] = entries[largest].popleft().number
             cost = costs[largest].popleft()
             freed += cost
             usage[largest] -= cost
             if not entries[largest]:
                 del usage[largest]
-        # Without entries, only the markers of incomplete revisions are left.
+        # If nothing was dropped, the log has only incomplete revisions without changes. Drop the oldest revision then.
         self._rebuild(revisions if freed else revisions[1:])
 
     def _rebuild(self, revisions: Sequence[dict[str, Any]]) -> None:
-        """Replace the lines with `revisions`, without the dropped changes."""
+        """Replace the log's lines with `revisions`, omitting each namespace's changes up to its number in `dropped`."""
         kept: list[dict[str, Any]] = []
         for revision in revisions:
             number = revision["number"]
@@ -223,7 +256,8 @@ class _Log:
             if changes or stops_rollbacks:
                 kept.append(revision | {"changes": changes})
         self._lines = [encode_canonical(revision) + b"\n" for revision in kept]
-        # No rollback reaches past the start of the log, so it does not matter what was dropped before it.
+        # Forget the drops that are older than the first kept revision. A rollback cannot go back further than that
+        # revision, so those drops no longer matter.
         self.dropped = {name: number for name, number in self.dropped.items() if kept and number >= kept[0]["number"]}
 
 
@@ -232,7 +266,10 @@ def _tenant_of(change: Mapping[str, Any]) -> str:
 
 
 def _entries_by_namespace(revisions: Sequence[Mapping[str, Any]]) -> dict[str, deque[_Entry]]:
-    """Split revisions by namespace. The entries, and the namespaces by their first entry, are oldest first."""
+    """Group the changes of each revision by tenant namespace.
+
+    Each namespace's entries are sorted oldest first. The namespaces are sorted by their oldest entry.
+    """
     entries: dict[str, deque[_Entry]] = defaultdict(deque)
     for revision in revisions:
         changes = defaultdict(list)
@@ -244,7 +281,10 @@ def _entries_by_namespace(revisions: Sequence[Mapping[str, Any]]) -> dict[str, d
 
 
 def _compressed_sizes(entries: Sequence[_Entry]) -> list[float]:
-    """Estimate stored sizes. Random data takes many times the space of ordinary records of the same length."""
+    """Estimate the compressed size of each entry of one namespace.
+
+    The uncompressed length is a poor measure, because random data compresses far worse than ordinary records do.
+    """
     texts = [each.text for each in entries]
     ratio = len(_compress(texts)) / sum(map(len, texts))
     return [ratio * len(text) for text in texts]
@@ -268,5 +308,9 @@ def content_of(item: UnitRecordSet | None) -> Content | None:
 
 
 def record_checksum(key: ObjectKey, content: Content | None) -> int:
-    """Hash one record set. A zone's checksum is the XOR of these, which is small enough for any JSON parser."""
+    """Return the checksum of one record set, or 0 if it has no content.
+
+    A zone's checksum is the XOR of the checksums of its record sets. It has 48 bits, so that a JSON parser that uses
+    floating-point numbers reads it exactly.
+    """
     return int.from_bytes(hashlib.sha256(encode_canonical([*key, content])).digest()[:6]) if content else 0

@@ -22,7 +22,7 @@ MAX_SELECTORS: Final = 16
 MAX_LIST_ITEMS: Final = 64
 DIGEST_CHARS: Final = 16
 ANY: Final = "*"
-"""Matches every namespace or name of a Gateway."""
+"""The wildcard that matches every namespace or every name in a selector's `gateways`."""
 PRIVATE: Final = "private"
 """The entry of `excludeNetworks` that stands for PRIVATE_NETWORKS."""
 PRIVATE_NETWORKS: Final = tuple(
@@ -150,7 +150,7 @@ class HostnameFilter(Model):
 
 
 class SourceDefaults(Model):
-    """Settings for the sources that have no annotation for them."""
+    """A Zone's default settings for generated records. A source can override a setting with an annotation."""
 
     proxied: Annotated[
         bool | None,
@@ -253,7 +253,11 @@ ALL_SOURCES: Final = ZoneSources()
 
 
 class SourceSettings(Model):
-    """Everything in the Zones at and below a domain that decides what one of them publishes for a source."""
+    """All settings that decide what one Zone publishes for a source.
+
+    Besides the Zone's own `spec.sources`, these are the selectors of the domain's other Zones, and the domains of child
+    Zones in other views.
+    """
 
     sources: Annotated[ZoneSources | None, Field(description="The Zone's spec.sources.")] = None
     selected_elsewhere: Annotated[
@@ -271,15 +275,20 @@ class SourceSettings(Model):
 
     @cached_property
     def digest(self) -> str:
-        """The value by which RecordSets refer to these settings. A new field must default to None to keep it stable."""
+        """The hash by which the annotations of generated RecordSets refer to these settings.
+
+        A new field of the settings must default to None. Otherwise, the digests that are already stored would no longer
+        match.
+        """
         return hashlib.sha256(encode_canonical(self.dump())).hexdigest()[:DIGEST_CHARS]
 
     @property
     def selecting(self) -> SourceSettings:
-        """The settings without `child_zones`, which is the form that RecordSets and the Zone's history refer to.
+        """These settings without `child_zones`. RecordSets and the Zone's `status.sourceHistory` refer to this form.
 
-        A child Zone only ever takes names away. Recording it would rewrite every generated RecordSet of the parent
-        whenever a tenant creates or deletes such a Zone.
+        A child Zone can only take names away from the parent, and never selects a source for it. If the digest on
+        RecordSets covered child Zones, every generated RecordSet of the parent would be rewritten whenever a tenant
+        creates or deletes a child Zone in another view.
         """
         if self.child_zones is None:
             return self
@@ -291,10 +300,11 @@ class SourceSettings(Model):
 
 
 class SourceHistory(Model):
-    """The settings that have selected the sources of a Zone's records."""
+    """The current and earlier source settings of a Zone. See `controllers.api.source_history`."""
 
     settings: Annotated[
-        # Only the manager writes these, so the CRD need not repeat the schema of spec.sources.
+        # Only the manager writes these settings, so the CRD accepts any object here instead of repeating the large
+        # schema of `spec.sources`.
         tuple[Annotated[SourceSettings, WithJsonSchema({"type": "object", "additionalProperties": True})], ...] | None,
         Field(
             description="The current settings, and earlier ones that were the last to select a published name.",
@@ -312,7 +322,8 @@ class SourceHistory(Model):
 
 @lru_cache(maxsize=1024)
 def _compile(text: str) -> Pattern:
-    from controllers.api.pattern import Pattern  # RE2 is in the manager extra, which reading a Zone must not need.
+    # Import RE2 only when needed. It is installed with the `manager` extra, and commands must read Zones without it.
+    from controllers.api.pattern import Pattern
 
     return Pattern(text)
 
@@ -327,7 +338,10 @@ def allows_hostname(patterns: HostnameFilter | None, hostname: str) -> bool:
 
 
 def unsupported_defaults(provider: str) -> list[str]:
-    """Return the defaults that a built-in provider cannot turn on. Those of other providers are unknown."""
+    """Return the fields of `spec.sources.defaults` that a provider does not support, among `proxied` and `alias`.
+
+    The result is empty for a third-party provider, whose features are unknown.
+    """
     traits = traits_of(provider)
     is_unsupported = {"proxied": traits.has_proxy is False, "alias": traits.aliases is Aliases.NONE}
     return [field for field in is_unsupported if is_unsupported[field]]
@@ -339,7 +353,7 @@ def parse_networks(text: str) -> tuple[Network, ...]:
 
 
 def is_in_networks(address: str, networks: tuple[Network, ...]) -> bool:
-    """Return whether one of the networks contains an IP address, or the IPv4 address that it maps."""
+    """Return whether one of the networks contains an IP address. `::ffff:10.0.0.1` also counts as `10.0.0.1`."""
     if not networks:
         return False
     parsed = ip_address(address)

@@ -1,8 +1,9 @@
-"""How Zones relate: who serves a Zone, which Zones enclose it, and what those may do for it. This module does no I/O.
+"""Decide how Zones relate: which servers serve a Zone, which Zones are its parents, and which may delegate to it.
 
-Each server group has a tree of its own. Suppose that there are Zones for example.com and lab.example.com:
+A domain can have several Zones, one for each view, so each server group has its own tree of Zones. Suppose that there
+are Zones for example.com and lab.example.com. The table shows how the clients of the parent reach the child:
 
-    example.com is served by   lab.example.com is served by   link
+    example.com is served by   lab.example.com is served by   result of `find_link`
     hosted, default group      hosted, default group          SAME_SERVERS
     hosted, group `lan`        hosted, group `lan`            SAME_SERVERS
     Route 53                   hosted, default group          DELEGABLE
@@ -13,7 +14,8 @@ Each server group has a tree of its own. Suppose that there are Zones for exampl
 In the fourth row, clients on the LAN can follow a delegation to public name servers. In the fifth row, a delegation
 would publish the name servers of the LAN, and lead to servers that other clients cannot reach.
 
-Callers look the Zones up themselves, because the core reads ZoneUnits and a command reads what its user may read.
+This module does no I/O. Callers look the Zones up themselves, because the core controller reads ZoneUnits, while a
+command reads only the objects that its user may read.
 """
 
 from __future__ import annotations
@@ -40,12 +42,14 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class Servers:
-    """The name servers of a zone. Zones with equal values have the same clients, unless the group is unknown.
+    """Identifies the name servers of a zone.
+
+    Two Zones with equal values are queried by the same clients, unless their server group is unknown.
 
     Attributes:
         group: The server group, or None if it is unknown, for example because the ZoneClass is missing.
-        zone_class: None for a hosted zone, whose servers depend only on the group. At another provider, two classes
-            can lead to different servers, or to different views of one server.
+        zone_class: The key of the ZoneClass, or None for a hosted zone, whose servers depend only on the group. At
+            other providers, two ZoneClasses can lead to different servers, or to different views of one server.
     """
 
     provider: str
@@ -62,7 +66,7 @@ class Servers:
 
     @classmethod
     def of_unit(cls, spec: ZoneUnitSpec) -> Servers:
-        """Return the servers that a ZoneUnit records. They are known even while the ZoneClass is missing."""
+        """Return the name servers that a ZoneUnit's spec records. This works even while the ZoneClass is missing."""
         group = None if spec.has_unknown_group else spec.zone.group
         return cls.build(spec.provider.name, group, spec.zone.zone_class_ref.key)
 
@@ -77,15 +81,22 @@ class Servers:
 
     @property
     def is_private(self) -> bool:
-        """Whether this is a private cloud zone. The resolver of a VPC picks the closest one without any delegation."""
+        """Whether the zone is a private cloud zone. A VPC's resolver finds such a zone without any delegation."""
         return self.group == PRIVATE_GROUP
 
     def are_shared_with(self, other: Servers) -> bool:
-        """Return whether one name server certainly has both zones, and so answers from the closer one."""
+        """Return whether both zones are known to be hosted zones in the same server group.
+
+        Such servers answer a query from the most specific zone that they have, even without a delegation.
+        """
         return self.is_hosted and self.group is not None and self == other
 
     def view(self, requested: str | None) -> str | None:
-        """Return the group of the parents that should delegate. `requested` is `spec.delegation.serverGroup`."""
+        """Return the server group whose parent Zones should delegate to this zone.
+
+        That is `requested`, the Zone's `spec.delegation.serverGroup`, or else the zone's own group. A private cloud
+        zone ignores `requested`.
+        """
         return self.group if requested is None or self.is_private else requested
 
 
@@ -97,33 +108,50 @@ class Link(Enum):
     DELEGABLE = auto()
     """The parent answers for the child's names until the parent has NS records for the child."""
     NONE = auto()
-    """The child is in another view, or may be, so the parent does not delegate to the child."""
+    """The child is in another view, or its server group is unknown, so the parent does not delegate to the child."""
 
 
 def find_link(parent: Servers, child: Servers, child_view: str | None = None) -> Link:
-    """Return how a parent leads to a child. `child_view` is the child's `spec.delegation.serverGroup`."""
+    """Return how the clients of a parent zone reach a child zone.
+
+    `child_view` is the child's `spec.delegation.serverGroup`.
+    """
     if parent.are_shared_with(child):
         return Link.SAME_SERVERS
     return Link.DELEGABLE if can_delegate(parent, child, child_view) else Link.NONE
 
 
 def can_delegate(parent: Servers, child: Servers, child_view: str | None = None) -> bool:
-    """Return whether a parent may publish the child's name servers. Those of an internal view stay in that view."""
+    """Return whether a parent zone may publish NS records for a child zone.
+
+    A child in the default server group can be delegated from any group, and any other child only from its own group. If
+    the child sets `spec.delegation.serverGroup`, that `child_view` counts as its group. A private cloud zone never
+    delegates.
+    """
     return not parent.is_private and is_visible(child.view(child_view), parent.group)
 
 
 def is_visible(group: str | None, client_group: str | None) -> bool:
-    """Return whether the clients of one group can reach the zones of `group`. All clients reach the default group."""
+    """Return whether the clients of the server group `client_group` can reach the zones in the server group `group`.
+
+    Clients reach the zones of their own group and of the default group. An unknown group counts as unreachable.
+    """
     return group is not None and group in (client_group, DEFAULT_SERVER_GROUP)
 
 
 def may_refer_to(
     parent_group: str | None, view: str | None, *, views: Collection[str | None], parent_groups: Collection[str | None]
 ) -> bool:
-    """Return whether a parent's NS records, generated or written by hand, can be meant for the child in `view`.
+    """Return whether a parent Zone's NS records for a child domain can be meant for the child Zone in the group `view`.
 
-    If shop.example.com has a public and an internal Zone, the internal example.com refers only to the internal one.
-    `views` has the view of each Zone for the child's domain, and `parent_groups` has the group of each parent.
+    The NS records may be generated or written by hand. Suppose that lab.example.com has a public and an internal Zone.
+    The NS records in the internal example.com then refer only to the internal child. If lab.example.com has only the
+    public Zone, they refer to that one.
+
+    Args:
+        parent_group: The server group of the parent Zone.
+        views: The server group of each Zone for the child's domain.
+        parent_groups: The server group of each of the child's parent Zones.
     """
     if parent_group == view:
         return True
@@ -133,9 +161,10 @@ def may_refer_to(
 
 
 def is_in_other_view(parent: Servers, child: Servers, child_view: str | None = None) -> bool:
-    """Return whether the clients of a parent certainly cannot get to a child. `child_view` is as for `find_link`.
+    """Return whether the clients of a parent zone certainly cannot reach a child zone, because it is in another view.
 
-    Two private cloud zones may be in the same VPCs, so they count as one view although neither delegates.
+    The result is false if either server group is unknown. It is also false for two private cloud zones, which may be
+    attached to the same VPCs although neither delegates. `child_view` is the child's `spec.delegation.serverGroup`.
     """
     if parent.group is None or child.group is None or parent.group == child.group:
         return False
@@ -152,17 +181,18 @@ def is_cut_off(parent: Servers, children: Iterable[tuple[Zone, Servers]]) -> boo
 
 
 def view_of_delegation(child: Zone) -> str | None:
-    """Return the `child_view` of a Zone for `find_link`."""
+    """Return a Zone's `spec.delegation.serverGroup`, if it is set. `find_link` takes this value as `child_view`."""
     return child.spec.delegation.server_group if child.spec.delegation is not None else None
 
 
 def nearest_above(
     domain: str, zones_at: Callable[[str], Iterable[T]], group_of: Callable[[T], str | None]
 ) -> Iterator[T]:
-    """Yield the nearest Zones above a domain in each server group, nearest first. Private cloud zones are no parents.
+    """Yield the parent Zones of a domain, nearest first.
 
-    `zones_at` returns the Zones of one domain, in any form that `group_of` accepts. A Zone whose group is unknown
-    hides no Zone of a known group.
+    In each server group, the parents are the Zones of the closest enclosing domain. Private cloud zones are skipped. A
+    Zone whose group is unknown does not hide a more distant Zone of a known group. `zones_at` returns the Zones of one
+    domain, in any form that `group_of` accepts.
     """
     nearer_groups: set[str | None] = {PRIVATE_GROUP}
     for ancestor in ancestors(domain):
@@ -174,7 +204,11 @@ def nearest_above(
 def select_delegating(
     parents: Collection[T], servers_of: Callable[[T], Servers], child: Servers, views: Collection[str | None]
 ) -> list[T]:
-    """Return the `parents` that delegate to a child if it asks for that. See `may_refer_to` for `views`."""
+    """Return the `parents` that would get NS records for a child Zone if the child sets `spec.delegation`.
+
+    `views` has the server group of each Zone for the child's domain. If there are several, a parent may have to refer
+    to one of the other Zones instead. See `may_refer_to`.
+    """
     groups = {servers_of(each).group for each in parents}
     in_view = (each for each in parents if can_delegate(servers_of(each), child))
     return [
@@ -185,10 +219,11 @@ def select_delegating(
 def select_on_path(
     parents: Collection[T], group_of: Callable[[T], str | None], group: str | None, views: Collection[str | None]
 ) -> list[T]:
-    """Return the `parents` through which the child's own clients resolve it. `group` is the child's server group.
+    """Return the `parents` through which the clients of a child Zone's server group, `group`, resolve the child.
 
-    A parent in the child's group answers those clients itself. Without such a parent, the clients depend on the
-    parents of other groups, where the delegation may be written by hand. See `may_refer_to` for `views`.
+    If there is a parent in that group, the clients query that parent. Otherwise, the clients depend on the parents in
+    other groups, where the delegation may be written by hand. `views` has the server group of each Zone for the child's
+    domain. See `may_refer_to`.
     """
     if group is not None and (own := [each for each in parents if group_of(each) == group]):
         return own
@@ -197,11 +232,12 @@ def select_on_path(
 
 
 def trusts(child_namespace: str, recorded_parents: Iterable[FullRef] | None, parent_namespace: str) -> bool:
-    """Return whether the enclosing Zones in a namespace may speak for a child Zone.
+    """Return whether the parent Zones in `parent_namespace` may affect a child Zone and the holders of its names.
 
     Suppose that `shop` runs shop.example.com, and `blog` later creates a Zone for example.com. The records of `blog`
-    must have no effect on the child. So a child trusts only its own namespace, and the namespaces of
-    `recorded_parents`, which is `spec.zone.parentRefs` of the child's ZoneUnit.
+    must have no effect on the child. So only two kinds of namespaces count: the child's own, and those of the Zones
+    that enclosed the child when it was first accepted. `recorded_parents` lists those Zones, and comes from
+    `spec.zone.parentRefs` in the child's ZoneUnit.
     """
     if parent_namespace == child_namespace:
         return True

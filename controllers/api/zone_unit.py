@@ -45,7 +45,7 @@ from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
 
 PART_NAME: Final = re.compile(r".+\.(part|place)-[0-9]+\Z")
-"""The names that only ZoneUnits can have."""
+"""Matches the names of a zone's additional parts and places, such as `example.part-1`. No Zone may have such a name."""
 ITEM_KEYS: Final = ["recordSetNamespace", "recordSetName"]
 
 
@@ -55,7 +55,10 @@ def part_name(zone: str, part: int) -> str:
 
 
 class Awaited(StrEnum):
-    """What a new hosted zone needs before the name servers of its parent may answer from it."""
+    """What a new hosted child zone still lacks before the name servers that it shares with its parent may serve it.
+
+    `Names` are records of the parent that the child would hide. `Delegation` is the delegation in a signed parent.
+    """
 
     NAMES = "Names"
     DELEGATION = "Delegation"
@@ -154,12 +157,15 @@ class UnitZone(Model):
 
     @property
     def place_key(self) -> ObjectKey:
-        """The key of part 0, which identifies the zone at its provider. It is the Zone's key until that moves."""
+        """The key of this place's first ZoneUnit, by which a provider identifies the zone.
+
+        At the Zone's original place, this equals the key of the Zone.
+        """
         return ObjectKey(self.ref.namespace, place_name(self.ref.name, self.place)) if self.place else self.ref.key
 
     @property
     def taken_over(self) -> dict[str, str]:
-        """The namespace of each entry of `takeovers`, by absolute name."""
+        """Maps the absolute name of each entry in `takeovers` to the namespace that may replace the records there."""
         domain = Fqdn(self.domain_name)
         return {owner_fqdn(OwnerName(each.name), domain): each.namespace for each in self.takeovers or ()}
 
@@ -172,8 +178,13 @@ class UnitZone(Model):
         return self.server_group == PRIVATE_GROUP
 
     def find_class_mismatch(self, zone_class: ZoneClass) -> str | None:
-        """Return the immutable setting that a re-created ZoneClass lacks, or None if it is the zone's class."""
-        if self.controller_name is None:  # The Go dns-api wrote the ZoneUnit.
+        """Return the setting that the zone was created with and `zone_class` does not have, or None if all match.
+
+        A ZoneClass can be deleted and re-created under the same name with another controller, zone type or server
+        group. The existing zone cannot follow such a change. The result is a phrase for a message.
+        """
+        # The Go implementation of dns-api wrote this ZoneUnit, and recorded no settings to compare.
+        if self.controller_name is None:
             return None
         if zone_class.spec.controller_name != self.controller_name:
             return f"controllerName {self.controller_name}"
@@ -185,9 +196,10 @@ class UnitZone(Model):
 
 
 class Declared(Model):
-    """Rarely needed values of a RecordSet's spec."""
+    """Facts about a RecordSet that few ZoneUnit items need: its original TTL, and why it is being deleted."""
 
-    # They share one field of the item, because the item has as many fields as a CompactModel can have.
+    # These values are grouped in one field of `UnitRecordSet` to save memory. That class already has as many fields as
+    # a `CompactModel` can store compactly.
     ttl: Annotated[
         int | None,
         Field(
@@ -263,18 +275,23 @@ class UnitRecordSet(RecordBodies):
 
     @property
     def tenant(self) -> str:
-        """The namespace whose record this is, according to `controllers.api.derived.tenant_of`."""
+        """The namespace that the records belong to, as the core controller has computed with `derived.tenant_of`."""
         return self.tenant_namespace or self.record_set_namespace
 
     def may_adopt_in(self, zone_namespace: str) -> bool:
-        """Return whether the tenant may take over existing records of this name, or add its own beside them."""
+        """Return whether the tenant may adopt existing records at this name, or add its own records beside them.
+
+        That needs a grant that lists the name, unless the tenant is the Zone's namespace.
+        """
         return bool(self.may_adopt) or self.tenant == zone_namespace
 
     def proven_tenant(self, zone_namespace: str, class_namespace: str | None = None) -> str:
-        """Return the tenant for a privilege or budget that is not the Zone's to give.
+        """Return the namespace whose permissions and quotas outside the zone apply to this item, as for health checks.
 
-        A Zone's namespace can put any tenant label on its own RecordSets, so it answers for them itself. The exception
-        is `class_namespace`, that of the ZoneClass, which is trusted.
+        Suppose that `blog` owns the Zone, and labels one of its own RecordSets as a derived record of `shop`. `blog`
+        must not gain the permissions of `shop` that way. So a RecordSet in the Zone's namespace counts for that
+        namespace, whatever its label says. The exception is a Zone in `class_namespace`, the namespace of the
+        ZoneClass, whose labels are trusted.
         """
         is_self_declared = self.record_set_namespace == zone_namespace != class_namespace
         return self.record_set_namespace if is_self_declared else self.tenant
@@ -286,7 +303,8 @@ class UnitRecordSet(RecordBodies):
 
     @property
     def key(self) -> ObjectKey:
-        # A cached_property would add one entry more to the instance's dict than a CompactModel can share.
+        # Cache the key in a slot. A `cached_property` would add an entry to the instance's dict, and exceed the number
+        # of entries that a `CompactModel` can store compactly.
         key: ObjectKey | None = getattr(self, "_key", None)
         if key is None:
             key = ObjectKey(self.record_set_namespace, self.record_set_name)
@@ -324,7 +342,10 @@ class ZoneUnitSpec(Model):
 
     @property
     def has_unknown_group(self) -> bool:
-        """Whether this is a hosted zone from the Go dns-api or a development version, which record no server group."""
+        """Whether this is a hosted zone whose ZoneUnit does not record its server group.
+
+        The Go implementation and development versions of dns-api wrote such ZoneUnits. They also lack `controllerName`.
+        """
         return traits_of(self.provider.name).has_server_groups and self.zone.controller_name is None
 
 
@@ -353,7 +374,10 @@ class UnitZoneStatus(Model):
 
 
 ERASED_STATE: Final = {"erased": True}
-"""The provider state of a restored item whose records were deleted with their Zone. Its tenant still holds the name."""
+"""The provider state that a restore gives an item whose records were deleted together with their Zone.
+
+The state shows that the item had records, so the item's tenant remains the holder of the name.
+"""
 
 
 class UnitRecordSetStatus(CompactModel):
@@ -380,22 +404,33 @@ class UnitRecordSetStatus(CompactModel):
 
     @property
     def has_records(self) -> bool:
-        """Whether the provider has published records for the item, or may have. It keeps their state if a change fails."""
+        """Whether the provider has, or may have, published records for this item.
+
+        Programmed=True is not the only evidence. If an edit of published records fails, the condition becomes False,
+        but the provider keeps its data and state about the records.
+        """
         if is_condition_true(self.conditions, ConditionType.PROGRAMMED):
             return True
         if self.provider is None:
             return False
-        # These describe the request, so a tenant can get them without having any records.
+        # Ignore health check results and TTL adjustments. A provider can report both for an item that has no records.
         about_records = (self.provider.data or {}).keys() - {HEALTH, TTL_ADJUSTMENT}
         return bool(self.provider.state or about_records)
 
     @property
     def is_refused(self) -> bool:
-        """Whether the item has no records, because the provider has someone else's."""
+        """Whether the provider has refused the item with ProviderConflict, and has no records for the item.
+
+        That happens if the name already has records at the provider that belong to someone else.
+        """
         return find_provider_conflict(self.conditions) is not None and not self.has_records
 
     def describes(self, item: UnitRecordSet) -> bool:
-        """Return whether this is the result of `item`, and not of an earlier generation or a deleted predecessor."""
+        """Return whether this result applies to `item` as it is now.
+
+        A result is outdated if it is for another generation. A completed deletion is also outdated if `item` requests
+        no deletion, because the result is then left over from a deleted RecordSet with the same name.
+        """
         is_from_predecessor = self.deletion_completed and not item.deletion_requested
         return self.observed_generation == item.observed_generation and not is_from_predecessor
 
@@ -405,25 +440,26 @@ class UnitRecordSetStatus(CompactModel):
 
 
 def with_deletion_request(item: UnitRecordSet, result: UnitRecordSetStatus | None) -> UnitRecordSet:
-    """Return `item` with a deletion request that its stored `result` does not confirm."""
+    """Return `item` with `deletionRequested` set, in a way that the provider's old `result` cannot already confirm."""
     if item.deletion_requested:
         return item
     requested = item.model_copy(update={"deletion_requested": True})
     if result is None or not result.confirms_deletion(requested):
         return requested
-    # The result is left over from a deleted RecordSet with the same name and generation. The provider must answer again.
+    # The result confirms the deletion of an earlier RecordSet that had the same name and generation. Raise the item's
+    # generation, so that the provider must confirm the new deletion separately.
     return requested.model_copy(update={"observed_generation": item.observed_generation + 1})
 
 
 def with_disabled(item: UnitRecordSet, *, disabled: bool) -> UnitRecordSet:
-    """Return `item` with that mark. It is the same object if the mark does not change."""
+    """Return `item` with `declared.disabled` set or cleared. An item that needs no change is not copied."""
     if item.disabled == disabled:
         return item
     return _with_declared(item, disabled=disabled or None)
 
 
 def with_released(item: UnitRecordSet, *, released: bool) -> UnitRecordSet:
-    """Return `item` with that mark. It is the same object if the mark does not change."""
+    """Return `item` with `declared.released` set or cleared. An item that needs no change is not copied."""
     return item if item.released == released else _with_declared(item, released=released or None)
 
 
@@ -475,9 +511,10 @@ parse_zone_unit = make_parser(ZoneUnitSpec, ZoneUnitStatus, all_annotations=True
 
 
 def select_active(units: Iterable[ZoneUnit]) -> list[ZoneUnit]:
-    """Return the ZoneUnits of each Zone's active place, which is the highest with a part that is not on standby.
+    """Return the ZoneUnits of each Zone's active place, and omit those of the standby place of a moving Zone.
 
-    So one write switches all parts of both places.
+    The active place is the place with the highest number that has at least one part without `standby`. A move can
+    therefore switch places atomically, by clearing `standby` on one ZoneUnit of the destination.
     """
     units = list(units)
     active: dict[ObjectKey, int] = defaultdict(lambda: -1)
@@ -489,25 +526,31 @@ def select_active(units: Iterable[ZoneUnit]) -> list[ZoneUnit]:
 
 
 def find_missing_part(units: Sequence[ZoneUnit]) -> int | None:
-    """Return the lowest part number that is referenced but does not exist, if any."""
+    """Return the lowest number of a part that a zone should have but that is missing from `units`, or None."""
     existing = {unit.spec.part for unit in units}
     desired = {0}.union(*[unit.spec.parts for unit in units]) if units else set()
     return min(desired - existing, default=None)
 
 
 def ownership_of(units: Sequence[ZoneUnit]) -> OwnershipStatus | None:
-    """Return what a place reports about ownership tracking. `units` must be sorted by part number."""
+    """Return the ownership status that the provider reports in part 0 of a zone. `units` must be sorted by part."""
     reported = units[0].status.zone if units else None
     return reported.ownership if reported is not None else None
 
 
 def is_pruned(unit: ZoneUnit) -> bool:
-    """Return whether a part is terminating only because its last item has gone."""
+    """Return whether a ZoneUnit is an empty additional part that is being deleted.
+
+    The core controller deletes such a part after its last item is removed, even though the zone stays.
+    """
     return unit.deleting and unit.spec.part != 0 and not unit.spec.record_sets
 
 
 def is_torn_down(units: Sequence[ZoneUnit]) -> bool:
-    """Return whether the deletion of a zone's ZoneUnits has begun. Pruned parts of a live zone do not count."""
+    """Return whether a zone's ZoneUnits are being deleted as a whole.
+
+    If part 0 stays and only empty additional parts are terminating, the zone is merely shrinking.
+    """
     terminating = [unit for unit in units if unit.deleting]
     if not terminating:
         return False
@@ -516,21 +559,26 @@ def is_torn_down(units: Sequence[ZoneUnit]) -> bool:
 
 
 def results_of(units: Iterable[ZoneUnit]) -> Iterator[UnitRecordSetStatus]:
-    """Yield the provider's results. Those of a pruned part are stale, and could hide those of a recreated RecordSet."""
+    """Yield the provider's results for the items of all parts, except the empty parts that are being deleted.
+
+    The results in such a part are stale, and could hide the current result of a re-created RecordSet.
+    """
     for unit in units:
         if not is_pruned(unit):
             yield from unit.status.record_sets
 
 
 def is_published(claim: RecordSet, items: Iterable[UnitRecordSet]) -> bool:
-    """Return whether a RecordSet has records among its zone's `items`.
+    """Return whether a RecordSet has an item among `items`, the items in its zone's ZoneUnits.
 
-    Nothing else shows this. In particular, anyone can put the core finalizer on their own RecordSet.
+    Only an item proves that the core controller has admitted the RecordSet. The core finalizer does not, because
+    tenants can add that finalizer to their own RecordSets.
     """
     name = claim.meta.name
     for item in items:
         if item.record_set_name == name and item.key == claim.key:
-            # The item can be that of an earlier RecordSet with the same name.
+            # Compare the DNS name and type, because the item may belong to a deleted RecordSet with the same object
+            # name.
             return (item.name, item.type) == (claim.spec.name, claim.spec.type)
     return False
 
@@ -545,7 +593,7 @@ _REJECTIONS: Final = (
 
 
 def is_rejected(conditions: Conditions) -> bool:
-    """Return whether the Programmed condition says that the provider has turned a request down, for any reason."""
+    """Return whether the Programmed condition has one of the `_REJECTIONS` reasons, as opposed to a delay or outage."""
     programmed = find_condition(conditions, ConditionType.PROGRAMMED)
     return programmed is not None and programmed.reason in _REJECTIONS
 
@@ -553,42 +601,53 @@ def is_rejected(conditions: Conditions) -> bool:
 def is_rejected_without_records(
     result: UnitRecordSetStatus, units: Sequence[ZoneUnit], at_name: Sequence[UnitRecordSet]
 ) -> bool:
-    """Return whether a result proves that a request was refused, and that no records would go with it.
+    """Return whether the provider has rejected an item, and deleting the item would certainly remove no records.
 
-    A problem of the whole zone or of its ownership records proves nothing: the records may be the item's own.
+    Callers can then drop the item without the protections for live records, such as the change guard. A rejection that
+    comes from a problem with the whole zone or its ownership entries is no proof, because the existing records may
+    belong to the item after all.
 
     Args:
-        at_name: The items with the request's name, including its own.
+        result: The provider's result for the item.
+        units: The ZoneUnits of the item's zone.
+        at_name: All items that have the item's DNS name, including the item itself.
     """
     if not is_rejected(result.conditions) or result.has_records or result.cause is Cause.TRACKING_BLOCKED:
         return False
     status = next((unit.status for unit in units if unit.spec.part == 0), None)
     if status is None or status.zone is None or _has_predecessor(result.key, at_name):
         return False
-    if result.is_refused:  # The provider keeps this result while it cannot list the zone.
+    # An item's ProviderConflict counts even if the zone is not Programmed, because the provider keeps that result while
+    # it cannot list the zone. It proves nothing only if the zone itself has a ProviderConflict.
+    if result.is_refused:
         return find_provider_conflict(status.zone.conditions) is None
-    # A provider that keeps no state of an item's records reports these reasons for live ones too.
+    # Some providers store no state about an item's records. With such a provider, a rejected edit of live records looks
+    # the same as a rejected new item.
     if not traits_of(units[0].spec.provider.name).reports_owned_records:
         return False
     return is_condition_true(status.zone.conditions, ConditionType.PROGRAMMED)
 
 
 def _has_predecessor(key: ObjectKey, at_name: Sequence[UnitRecordSet]) -> bool:
-    """After a refused change from A to CNAME, the A records stay only for as long as the CNAME is requested."""
+    """Return whether the tenant of the item `key` is deleting another item at the same name.
+
+    Suppose that `shop` replaces an A record with a CNAME, and the provider rejects the CNAME. The provider keeps the A
+    record only while the CNAME's item exists. Dropping that item would therefore remove live records.
+    """
     leaving = {item.tenant for item in at_name if item.deletion_requested and item.key != key}
     return any(item.key == key and item.tenant in leaving for item in at_name)
 
 
 def items_of(units: Iterable[ZoneUnit]) -> Iterator[UnitRecordSet]:
-    """Yield the items of all parts. One that is moving between parts appears twice."""
+    """Yield the items of all parts of a zone. An item that is moving from one part to another appears twice."""
     for unit in units:
         yield from unit.spec.record_sets
 
 
 class ZoneUnitParser:
-    """A ZoneUnit parser that reuses the unchanged items of the previous version.
+    """A ZoneUnit parser that reuses the Python objects of the items that are unchanged since the previous version.
 
-    Most updates change one item among thousands, so callers can compare the rest cheaply by identity.
+    Most updates of a ZoneUnit change only one item. Callers can then recognize the unchanged items cheaply with `is`.
     """
 
     def __init__(self) -> None:
@@ -621,6 +680,6 @@ ItemT = TypeVar("ItemT", bound=_Keyed)
 
 
 def _reuse_unchanged(old: Sequence[ItemT], new: Sequence[ItemT]) -> tuple[ItemT, ...]:
-    """Return `new` with its items replaced by equal ones of `old`."""
+    """Return `new`, but with the object from `old` for each item that is unchanged."""
     before = {item.key: item for item in old}
     return tuple(cached if (cached := before.get(item.key)) is not None and cached == item else item for item in new)
