@@ -217,9 +217,9 @@ class SourceController(Generic[T]):
     def _plan(self, obj: T, existing: EndpointRecordSet | None) -> EndpointDraft:
         try:
             return self._writer.draft(obj.meta, self._source.plan_object(obj, existing), existing)
-        # The endpoint controller delays some changes in a namespace while the backlog lists an unread source there.
-        # Take this object off the backlog, so that a planner that keeps failing does not delay the other sources.
         except Exception:
+            # The endpoint controller delays some changes in a namespace while the backlog lists an unread source there.
+            # Take this object off the backlog, so that a planner that keeps failing does not delay the other sources.
             self._backlog.remove(obj.meta.key)
             raise
 

@@ -1,13 +1,14 @@
-"""Helpers that compute reconcile keys, conditions and patches for the providers' controllers.
+"""Code that the providers' controllers share, such as helpers for reconcile keys, conditions and status patches.
 
-This package registers no watches and sends no requests; each provider's `zoneunit`, `zoneclass` and `identity` package does.
-See docs/development/writing-a-provider.md.
+Each provider registers its own watches, in its `zoneunit`, `zoneclass` and `identity` packages. See
+docs/development/writing-a-provider.md.
 
-Core writes `ZoneUnit.spec` and the provider writes `ZoneUnit.status`, under these rules:
+The core controller writes `ZoneUnit.spec` and the provider writes `ZoneUnit.status`, under these rules:
 
-- A zone is reconciled by the key of its Zone, across all ZoneUnit parts. While a part is missing, the content is unknown.
-- A result applies to the `observedGeneration` of its record set or zone. A deletion is complete when the part's
-  `status.observedGeneration` is current and the record set has no status entry. `allowed: false` forbids changes.
-- The provider adds its finalizer before it creates anything, and removes it after cleanup.
+- A provider reconciles all ZoneUnit parts of a zone together, under the key of part 0. While a part is missing, the
+  zone's content is unknown.
+- A result applies to the `observedGeneration` of its item or zone. A provider confirms that it has deleted an item's
+  records by setting `deletionCompleted` in the item's status entry. An item with `allowed: false` must not be changed.
+- The provider adds its finalizer before it creates anything, and removes the finalizer after cleanup.
 - The provider's own status writes trigger reconciles, so the reconciler must limit its requests to the DNS service.
 """

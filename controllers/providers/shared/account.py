@@ -1,7 +1,8 @@
-"""Read-only access to the zones that an external-dns instance manages, with the credentials of the user.
+"""Read-only access to the zones that an external-dns instance manages, using the user's own credentials.
 
-A provider offers it with `open_account(flags, namespace)` in a module named `account`. That returns an asynchronous
-context manager for an `Account`. `namespace` is where dns-api will be installed.
+Commands use this to prepare a migration from external-dns. A provider supports that by defining `open_account(flags,
+namespace)` in a module named `account`. The function returns an asynchronous context manager that yields an `Account`.
+`namespace` is the namespace in which dns-api will be installed.
 """
 
 from __future__ import annotations
@@ -21,13 +22,14 @@ from zonemodel.name import Fqdn
 
 
 class SettingError(Exception):
-    """A setting of external-dns is missing or unusable. The message names it and the fix."""
+    """A setting of external-dns is missing or unusable. The message names the setting and says how to fix it."""
 
 
 class ExternalDnsFlags:
-    """The flags of external-dns, without dashes. A value of None is set, but cannot be read.
+    """The flags of an external-dns instance, by name without the leading dashes.
 
-    The methods raise SettingError for such a value.
+    A value of None means that the flag is set, but that its value cannot be read. The methods raise SettingError for
+    such a flag.
     """
 
     def __init__(self, values: Mapping[str, Sequence[str | None]]) -> None:
@@ -54,7 +56,11 @@ class ExternalDnsFlags:
 
 @dataclass(frozen=True, slots=True)
 class ListedZone:
-    """A zone's records, with what the lifecycle needs to plan changes to them. See `BackendAbilities.adjust`."""
+    """The records that were read from one zone, and the provider's helpers for planning changes to the records.
+
+    `ownership` gives access to the zone's ownership records. `adjust` returns items as the DNS service would store
+    them.
+    """
 
     remote: RemoteZone
     listing: Listing
@@ -64,13 +70,13 @@ class ListedZone:
 
 @dataclass(frozen=True, slots=True)
 class AccountZone:
-    """A zone of the account.
+    """One zone in an account at a DNS service.
 
     Attributes:
-        id: Empty if the provider finds zones by their domain.
-        read: Lists the records. Raises ProviderError or BackendError.
-        unsupported: Why dns-api cannot manage the zone, and the alternative.
-        is_private: Whether its ZoneClass needs the parameter `zoneType: Private`.
+        id: The service's ID of the zone. Empty if the provider finds zones by their domain.
+        read: Lists the zone's records. Raises ProviderError or BackendError.
+        unsupported: Why dns-api cannot manage the zone, and what to do instead. Empty if dns-api can.
+        is_private: Whether the zone needs a ZoneClass with the parameter `zoneType: Private`.
     """
 
     domain: Fqdn
@@ -82,12 +88,13 @@ class AccountZone:
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """The zones at a provider, and how to configure dns-api for them.
+    """The zones in an account at a DNS service, and the settings that dns-api needs in order to manage them.
 
     Attributes:
-        identity: The spec of the identity, if the provider has one.
-        endpoint: The settings of a webhook.
-        preparation: What the user must provide before the switch, such as a Secret.
+        identity: The spec of the identity to create, such as a Route53Identity. Empty if the provider has no
+            identities.
+        endpoint: The connection settings for the webhook provider.
+        preparation: Says what the user must provide before switching from external-dns, such as a Secret.
     """
 
     provider: ApiProvider
@@ -98,7 +105,7 @@ class Account:
 
 
 def named_zone(domain: str, connect: Callable[[Fqdn], Backend]) -> AccountZone:
-    """Describe a zone of a provider that cannot list its zones."""
+    """Build an AccountZone from a domain name, for a provider such as RFC 2136 that cannot list its zones."""
     name = Fqdn(domain.lower().strip("."))
 
     async def read() -> ListedZone:

@@ -20,7 +20,11 @@ VERSION: Final = "v1alpha1"
 
 @dataclass(frozen=True, slots=True)
 class ProviderBinding:
-    """The ZoneClass `controllerName` that a controller handles, and the Provider version that it supports."""
+    """The values that tie ZoneClasses to one provider controller.
+
+    The controller handles the ZoneClasses whose `spec.controllerName` is `controller_name`. It accepts only those that
+    reference the Provider `provider_name` in `provider_version`.
+    """
 
     controller_name: str
     provider_name: str
@@ -69,7 +73,7 @@ def identity_key(zone_class: ZoneClass) -> ObjectKey | None:
 
 
 def current_condition(identity: ApiObject[SpecT, IdentityStatusT], condition_type: str) -> Condition | None:
-    """Return the condition if it is for the identity's current generation."""
+    """Return an identity's condition of a type, or None if the condition is missing or from an older generation."""
     condition = find_condition(identity.status.conditions, condition_type)
     return condition if condition is not None and condition.observed_generation == identity.meta.generation else None
 
@@ -118,7 +122,10 @@ P = TypeVar("P", bound=Payload)
 
 
 def parse_payload(model: type[P], payload: Mapping[str, Any] | None, field: str) -> P | str:
-    """Parse a payload, or return a message listing its schema errors with paths under `field`."""
+    """Parse a provider-specific payload into `model`, or return a message that lists its schema errors.
+
+    `field` is the path of the payload, such as `spec.parameters`. The paths in the message start with it.
+    """
     try:
         return model.model_validate(payload or {})
     except ValidationError as error:

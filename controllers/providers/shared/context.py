@@ -21,19 +21,19 @@ from kube.timestamp import format_time
 from zonemodel.name import ancestors
 
 ZONE_INDEX: Final = "zoneunit/zone"
-"""All ZoneUnit parts by the key of part 0. A Zone that is moving has two such zones."""
+"""Indexes all ZoneUnit parts by the key of their part 0. A moving Zone has one such key for each of its two places."""
 CLASS_INDEX: Final = "zoneunit/class"
-"""Main ZoneUnits (part 0) by the key of their ZoneClass."""
+"""Indexes part 0 of each zone's ZoneUnits by the key of the zone's ZoneClass."""
 CLASS_NAMESPACE_INDEX: Final = "provider/class-namespace"
-"""Main ZoneUnits (part 0) by the namespace of their ZoneClass."""
+"""Indexes part 0 of each zone's ZoneUnits by the namespace of the zone's ZoneClass."""
 CATALOG_INDEX: Final = "provider/catalog"
-"""The same for catalog zones only."""
+"""Indexes part 0 of each catalog zone's ZoneUnits by the namespace of the zone's ZoneClass."""
 DOMAIN_INDEX: Final = "zoneunit/domain"
-"""Main ZoneUnits (part 0) by domain name."""
+"""Indexes part 0 of each zone's ZoneUnits by the zone's domain name."""
 ANCESTOR_INDEX: Final = "zoneunit/ancestor"
-"""Main ZoneUnits (part 0) by each name above their domain."""
+"""Indexes part 0 of each zone's ZoneUnits by every name above the zone's domain, to find the zones below a name."""
 IDENTITY_INDEX: Final = "zoneclass/identity"
-"""ZoneClasses by the key of their identity."""
+"""Indexes ZoneClasses by the key of the identity that they reference."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +67,10 @@ def _class_namespace(unit: ZoneUnit) -> tuple[str, ...]:
 
 @dataclass(frozen=True, slots=True)
 class ControllerContext:
-    """State that one provider's controllers share during a leadership term. It deliberately has no API client."""
+    """The caches, clocks and event recorder that one provider's controllers share during a leadership term.
+
+    There is deliberately no API client here. The shared helpers return patches, and the controller sends them.
+    """
 
     informers: SharedInformers
     recorder: EventRecorder
@@ -80,7 +83,10 @@ class ControllerContext:
     """Monotonic clock, in seconds."""
     health: ProviderHealth = field(default_factory=ProviderHealth)
     is_absent: Callable[[str], bool] = lambda _: False
-    """Returns whether a source object, given as in external-dns's registry, is known not to exist."""
+    """Returns whether a source object is known not to exist.
+
+    The argument names the object as the TXT registry of external-dns does, for example `ingress/shop/web`.
+    """
 
     def provider(self) -> Provider | None:
         """Return the bound Provider, or None if it does not exist."""

@@ -19,7 +19,11 @@ MIN_REQUEUE_S: Final = 0.05
 
 @dataclass(slots=True)
 class CredentialCheck(Generic[R]):
-    """A completed check. `checked_at` and `due` are monotonic seconds; the two times are RFC 3339, for the status."""
+    """The result of checking an identity's credential, and the time of the next check.
+
+    `checked_at` and `due` are monotonic seconds, for scheduling. `last_check_time` and `next_check_time` are the same
+    moments in RFC 3339 format, for the identity's status.
+    """
 
     inputs: Hashable
     result: R
@@ -31,14 +35,18 @@ class CredentialCheck(Generic[R]):
 
 
 class CredentialSchedule(Generic[R]):
-    """The last check per identity. `inputs` identifies the version of the identity and credential that was checked."""
+    """The last credential check of each identity, so that a reconcile need not call the DNS service every time.
+
+    The methods take `inputs`, a value that changes whenever the identity or its credential does. A stored check applies
+    only to the same `inputs`.
+    """
 
     def __init__(self, context: ControllerContext) -> None:
         self._context = context
         self._checks: dict[ObjectKey, CredentialCheck[R]] = {}
 
     def last(self, key: ObjectKey, inputs: Hashable) -> CredentialCheck[R] | None:
-        """Return the last check, or None if there is none for these inputs."""
+        """Return the identity's last check, or None if the identity has not been checked with these `inputs`."""
         check = self._checks.get(key)
         return check if check is not None and check.inputs == inputs else None
 
@@ -48,7 +56,10 @@ class CredentialSchedule(Generic[R]):
     def record(
         self, key: ObjectKey, inputs: Hashable, result: R, failures: int, wait_s: float | None
     ) -> CredentialCheck[R]:
-        """Store a result and schedule the next check in `wait_s` seconds. With None, only new inputs cause a check."""
+        """Store the result of a check, and schedule the next check in `wait_s` seconds.
+
+        If `wait_s` is None, the identity is not checked again until its `inputs` change.
+        """
         now, time = self._context.now(), self._context.wall_clock()
         due, next_time = None, None
         if wait_s is not None:
@@ -60,7 +71,7 @@ class CredentialSchedule(Generic[R]):
         return Requeue(max(check.due - self._context.now(), MIN_REQUEUE_S)) if check.due is not None else None
 
     def expire(self, key: ObjectKey, min_age_s: float) -> None:
-        """Make a check due now, unless the last one is less than `min_age_s` seconds old."""
+        """Make an identity's next check due now, unless the last check is less than `min_age_s` seconds old."""
         check, now = self._checks.get(key), self._context.now()
         if check is not None and now - check.checked_at >= min_age_s:
             check.due = now

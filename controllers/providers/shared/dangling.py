@@ -1,6 +1,10 @@
-"""Detection of a CNAME that would replace working records but leads nowhere.
+"""Find a new CNAME that would replace working records, but whose target does not resolve.
 
-Only targets inside the zone are checked. The manager's resolver may not see other zones as clients do.
+Suppose that `www.example.com` has an A record, and a user replaces that record with a CNAME to `wbe.example.com`, a
+typo for `web`. Applying both changes would take `www` offline. `find_dangling` returns the CNAME, so the provider
+rejects the CNAME and keeps the A record.
+
+Only targets inside the zone are checked, because the manager's resolver may not see other zones as clients do.
 """
 
 from __future__ import annotations
@@ -22,11 +26,15 @@ DANGLING_TARGET: Final = (
 DANGLING: Final = condition_false(Reason.PROVIDER_INVALID_REQUEST, f"spec.{DANGLING_TARGET}.")
 
 _Targets = dict[tuple[str, str], str | None]
-"""The record sets of a zone by relative name and type, each with its target if it is a CNAME."""
+"""The record sets of a zone, keyed by relative name and type. The value is a CNAME's target, and otherwise None."""
 
 
 class PublishedRecord(NamedTuple):
-    """A record's relative name (None if outside the zone), its type, and its target if it is a CNAME with one known target."""
+    """A record that the zone publishes now.
+
+    `name` is relative to the zone, or None for a name outside the zone. `target` is set only for a CNAME that has
+    exactly one known target.
+    """
 
     name: str | None
     type: str
@@ -50,8 +58,10 @@ def find_dangling(items: Sequence[UnitRecordSet], published: Iterable[PublishedR
     dangling = set()
     for item in candidates:
         if old.get((item.name, item.type)) == new[item.name, item.type]:
-            continue  # the same CNAME only moves to another RecordSet
-        # A name that has addresses must keep leading to addresses. Any other name must lead to some records.
+            # The zone already has this CNAME. Only the RecordSet that declares it changes, so no answer changes.
+            continue
+        # If the name has A or AAAA records now, the CNAME must lead to addresses too. Otherwise, it is enough that the
+        # CNAME leads to records of any type.
         types = ADDRESS_TYPES if any((item.name, each) in old for each in ADDRESS_TYPES) else all_types
         name = owner_fqdn(OwnerName(item.name), domain)
         if _resolves(before, name, types) and not _resolves(after, name, types):
@@ -60,7 +70,7 @@ def find_dangling(items: Sequence[UnitRecordSet], published: Iterable[PublishedR
 
 
 def replacing_cnames(items: Sequence[UnitRecordSet], domain: Fqdn) -> list[UnitRecordSet]:
-    """Return the CNAMEs that point into the zone from a name whose records are being deleted."""
+    """Return the CNAME items that replace a deleted item of the same name, and whose target is in this zone."""
     vacated_names = {item.name for item in items if item.deletion_requested}
     written = filter(_is_written, items)
     return [item for item in written if item.name in vacated_names and _points_into_zone(item, domain)]
@@ -91,6 +101,9 @@ def _index(targets: _Targets, domain: Fqdn) -> ZoneContent:
 
 
 def _resolves(zone: ZoneContent, name: str, types: Collection[str]) -> bool:
-    """Return whether the CNAME chain from `name` reaches one of `types`, or may do so in another zone."""
+    """Return whether the CNAME chain from `name` ends at records of one of `types`.
+
+    A chain that leaves the zone cannot be checked, and counts as resolving.
+    """
     end = follow(name, zone.enclosing)
     return end.outcome is Outcome.UNKNOWN or any(each in end.node for each in types)

@@ -1,4 +1,8 @@
-"""Gauges about a Zone or RecordSet, on which both places of a moving zone report."""
+"""Prometheus gauges that have one series for each Zone or RecordSet, even while the Zone is moving.
+
+A moving Zone is published at two places, and each place is reconciled separately. If both set the same series directly,
+each would overwrite or remove the value of the other.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,11 @@ from kube.objects import ObjectKey
 
 
 class PlaceGauge:
-    """A gauge whose series shows the `worst` value of all places. It is labelled with `subject`, or else the Zone."""
+    """A gauge that stores a value for each place of a Zone, and exports the worst of these values.
+
+    `worst` selects that value, such as `max` for an error flag. A series is labeled with the `subject` passed to the
+    methods, such as a RecordSet's key, or else with the Zone's key.
+    """
 
     def __init__(self, gauge: Gauge, worst: Callable[[Iterable[float]], float] = max) -> None:
         self._gauge = gauge

@@ -14,10 +14,10 @@ from kube.objects import ObjectKey
 
 
 class KeyMapper:
-    """Key functions for a provider's watches.
+    """The functions that map a provider's watch events to the keys of the ZoneClasses and zones to reconcile.
 
-    With `by_domain`, Zones of the same domain compete. All of them are reconciled when one is created or deleted, or
-    when its ZoneClass changes.
+    Set `by_domain` for a provider at which Zones with the same domain can conflict, such as the hosted provider. When
+    one of these Zones is created or deleted, or its ZoneClass changes, the other Zones are then reconciled too.
     """
 
     def __init__(self, context: ControllerContext, *, by_domain: bool = False) -> None:
@@ -43,12 +43,16 @@ class KeyMapper:
             yield from self.all_zones()
 
     def zones_for_zone_class(self, change: Change[ZoneClass]) -> Iterator[ObjectKey]:
-        """Yield the Zones of the ZoneClass, unless its spec is unchanged."""
+        """Yield the zones that use a ZoneClass that was created, deleted or edited. A status update yields nothing."""
         if change.old is None or change.new is None or change.old.spec != change.new.spec:
             yield from self.zones_using_class(change.key)
 
     def zones_for_zone_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
-        """Yield the Zone of the ZoneUnit, unless this is an edit of a zone that another controller manages."""
+        """Yield the zones to reconcile after a ZoneUnit event.
+
+        An ordinary update is ignored if another controller manages the ZoneUnit. A creation or deletion never is, and
+        with `by_domain` it also yields the other zones of the same domain.
+        """
         old, new = change.old, change.new
         comes_or_goes = old is None or new is None or old.deleting != new.deleting
         for unit in old_and_new(change):

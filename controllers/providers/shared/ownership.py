@@ -1,7 +1,9 @@
-"""ZoneClass parameters and conditions for record ownership, and exclusive ownership of provider-side zones.
+"""The ZoneClass parameters and conditions for ownership tracking, and the rule that a provider's zone has one Zone.
 
-Core decides which namespaces may use a domain, but it does not know provider zone IDs. `ZoneOwners` covers Zones
-that may share a domain, such as two in one namespace.
+The core controller decides which namespaces may use a domain, but does not know the IDs of zones at a provider. Suppose
+that namespace `shop` has two Zones for `example.com`, and both adopt the same Route 53 hosted zone. Both would then
+write to that hosted zone. `ZoneOwners` assigns the hosted zone to one Zone, and the other Zone reports
+ProviderConflict.
 """
 
 from __future__ import annotations
@@ -152,7 +154,7 @@ def ownership_error_condition(error: OwnershipError) -> ConditionResult:
 
 
 def ownership_error_problem(error: OwnershipError | None) -> TrackingProblem | None:
-    """Return what the Zone reports while its changes wait because of a failed request for ownership records."""
+    """Return the problem to show in a Zone's status after its ownership records could not be read or written."""
     if error is None:
         return None
     cause = str(error).removesuffix(".")
@@ -172,10 +174,10 @@ OWNED_BY_ANOTHER_ZONE: Final = condition_false(
 
 
 class ZoneOwners:
-    """Assignment of each provider-side zone to one ZoneUnit, regardless of ZoneClass and identity.
+    """The assignment of each zone at a DNS service to a single ZoneUnit, whatever ZoneClass and identity it uses.
 
-    `recorded_id` reads the zone ID from a ZoneUnit's status, which is the durable record of ownership. An in-memory reservation covers
-    the time until that status is written; only the leader reconciles.
+    A ZoneUnit owns the zone whose ID is stored in the ZoneUnit's status, which `recorded_id` reads. Until that status
+    is written, a reservation in memory keeps other ZoneUnits out. Memory is enough, because only the leader reconciles.
     """
 
     def __init__(self, informers: SharedInformers, recorded_id: Callable[[ZoneUnit], str | None]) -> None:
@@ -184,10 +186,10 @@ class ZoneOwners:
         self._reserved: dict[ObjectKey, tuple[str, str]] = {}
 
     def acquire(self, unit: ZoneUnit, zone_id: str) -> bool:
-        """Reserve the zone for `unit` (part 0), or return False if another ZoneUnit owns it.
+        """Reserve the zone `zone_id` for `unit`, which is a part 0. Return False if another ZoneUnit owns the zone.
 
-        Only ZoneUnits of the same domain are compared, because providers reject a zone with any other name. If several have recorded
-        the ID, for example after a restore, the oldest owns it.
+        Only ZoneUnits with the same domain are compared, because a provider rejects a zone whose name is not the Zone's
+        domain. If several ZoneUnits have stored the ID, for example after a restore, the oldest ZoneUnit owns the zone.
         """
         same_domain = self._units.by_index(DOMAIN_INDEX, unit.spec.zone.domain_name)
         candidates = (each for each in same_domain if self._has_zone(each, zone_id))
@@ -205,5 +207,6 @@ class ZoneOwners:
 
 
 def _precedence(unit: ZoneUnit) -> tuple[str, bool, ObjectKey]:
-    # Timestamps are whole seconds; within one second the creator precedes an adopter.
+    # The oldest ZoneUnit wins. Timestamps are whole seconds, so ties occur. In a tie, a Zone without `spec.adoption`,
+    # which creates its zone, wins over a Zone that adopts one.
     return unit.meta.creation_timestamp, unit.spec.zone.adoption is not None, unit.key

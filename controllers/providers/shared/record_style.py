@@ -1,4 +1,4 @@
-"""How a provider writes aliases and TTLs in a RecordSet, for the tools that generate RecordSets."""
+"""How each provider expresses aliases and TTLs in a RecordSet, for the commands that generate RecordSets."""
 
 from __future__ import annotations
 
@@ -19,14 +19,15 @@ class ZoneIdRequiredError(UnsupportedAliasError):
 
 @dataclass(frozen=True, slots=True)
 class AliasRequest:
-    """A wish to answer with the addresses of another name.
+    """An alias to convert into a provider's RecordSet fields. An alias answers with the addresses of another name.
 
     Attributes:
         type: A or AAAA.
-        target: Absolute and lowercase, without a trailing dot.
-        ttl_s: None leaves the TTL to the provider.
-        zone: The Zone's manifest, with its status if it exists.
-        settings: Further fields of `options.alias` that the source has. A provider uses those that it knows.
+        target: The other name. It is absolute and lowercase, without a trailing dot.
+        ttl_s: The alias's TTL, or None to let the provider choose.
+        zone: The manifest of the Zone, including its status if the Zone exists.
+        settings: Further fields for `options.alias`, from the imported zone. A provider ignores the fields that it does
+            not know.
     """
 
     type: RecordType
@@ -42,13 +43,17 @@ def _reject_alias(request: AliasRequest) -> dict[str, Any]:
 
 @dataclass(frozen=True, slots=True)
 class RecordStyle:
-    """The defaults describe a provider that accepts every TTL and has no aliases.
+    """A description of how one provider expresses aliases and TTLs in a RecordSet's spec.
+
+    The defaults describe a provider that accepts every TTL and has no aliases.
 
     Attributes:
         build_alias: Returns the spec fields of an alias, including `type`. Raises UnsupportedAliasError.
-        automatic_ttl_options: The `options` that let the provider choose the TTL. They exclude `spec.ttl`.
-        automatic_ttl_s: The number that stands for an automatic TTL in the provider's zone files.
-        rewrites_answers: Whether DNS answers differ from the values in a RecordSet's spec.
+        automatic_ttl_options: The `options` that let the provider choose the TTL. A RecordSet with these options must
+            not have `spec.ttl`.
+        automatic_ttl_s: The number that means an automatic TTL in the provider's zone files.
+        rewrites_answers: Returns whether DNS answers differ from the values in a RecordSet's spec, as they do for a
+            record that Cloudflare proxies.
     """
 
     build_alias: Callable[[AliasRequest], dict[str, Any]] = _reject_alias
@@ -59,5 +64,5 @@ class RecordStyle:
     rewrites_answers: Callable[[Mapping[str, Any]], bool] = lambda _: False
 
     def without_automatic_ttl(self, options: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the options that remain when a RecordSet gets a TTL in seconds."""
+        """Return `options` without the options that select an automatic TTL, for a RecordSet that gets `spec.ttl`."""
         return {name: value for name, value in options.items() if name not in self.automatic_ttl_options}

@@ -1,7 +1,11 @@
-"""Computes a provider's status and finalizer patches; the calling controller sends them with `send_patches`.
+"""Compute the patches that a provider makes to statuses and to the finalizers of ZoneUnits.
 
-`StatusReporter` is a state machine. It delays transient conditions, remembers what the current reconcile has written,
-and falls back to a short status when the full one is too large.
+This module sends nothing. The calling controller sends the patches with `send_patches`.
+
+`StatusReporter` keeps state between calls. Suppose that a zone is `Programmed=True` and its DNS service fails for a
+moment. The reporter starts a timer and leaves the condition as it is. Only if the failure outlasts the timer does the
+reporter write ProviderUnavailable. The reporter also remembers what the current reconcile has written, because the
+informer does not show those writes yet.
 """
 
 from __future__ import annotations
@@ -61,7 +65,10 @@ from kube.objects import ObjectKey, ObjectReference, ResourceRef
 def replace_status(
     ref: ResourceRef, obj: ApiObject[Any, Any], status: ZoneClassStatus | IdentityStatus, recorder: EventRecorder
 ) -> PatchSequence:
-    """Yield a patch if the status of a ZoneClass or identity differs, then record an event per changed condition."""
+    """Yield a patch that replaces the status of a ZoneClass or identity, unless the status is unchanged.
+
+    Once the patch has succeeded, record an Event for each condition that has changed.
+    """
     conditions = with_health(status.conditions, obj.meta.generation, obj.status.conditions)
     status = status.model_copy(update={"conditions": conditions})
     if status == obj.status:
@@ -78,7 +85,7 @@ def replace_status(
 def report_identity_error(
     ref: ResourceRef, identity: ApiObject[Any, Any] | None, message: str, context: ControllerContext
 ) -> list[PatchSequence]:
-    """Return the patch for the `report_error` of an identity's controller. It sets Ready to False."""
+    """Return the patch that sets an identity's Ready condition to False after its reconcile has failed unexpectedly."""
     if identity is None:
         return []
     generation = identity.meta.generation
@@ -97,7 +104,10 @@ RelatedObjectFunc = Callable[[ObjectKey], ObjectReference]
 
 @dataclass(slots=True)
 class _ReportState:
-    """Per-zone timers and cached results, which are safe to lose."""
+    """One zone's last computed statuses, and the time at which each running status delay began.
+
+    Losing this state in a restart is harmless: the statuses are computed again, and the delays start again.
+    """
 
     update: StatusUpdate | None = None
     delayed_since: dict[StatusDelay, float] = field(default_factory=dict)
@@ -105,7 +115,7 @@ class _ReportState:
 
 @dataclass(frozen=True, slots=True)
 class _StoredPart:
-    """The fields of a part that a reconcile changes, and reads again afterwards."""
+    """The resourceVersion, status and finalizer of a ZoneUnit part, including the writes of the current reconcile."""
 
     version: str
     status: ZoneUnitStatus
@@ -115,8 +125,8 @@ class _StoredPart:
 class StatusReporter:
     """A builder of status and finalizer patches for one provider's ZoneUnits.
 
-    `delays_s` sets how long transient conditions are suppressed. `related` maps a Zone to its Events' related
-    object.
+    `delays_s` sets for how many seconds a pending change or an outage is left out of the status. `related` takes a
+    zone's key, and returns the object to name as `related` in the Events about that zone.
     """
 
     def __init__(
@@ -133,7 +143,10 @@ class StatusReporter:
         self._states: dict[ObjectKey, _ReportState] = {}
 
     def start_reconcile(self, zone: ObjectKey) -> None:
-        """Forget what the zone's last reconcile wrote, which the informer now shows. Every reconcile calls this first."""
+        """Forget what the zone's last reconcile wrote, because the informer's cache now shows those writes.
+
+        Every reconcile must call this first.
+        """
         self._written.pop(zone, None)
 
     def get_status(self, part: ZoneUnit) -> ZoneUnitStatus:
@@ -141,7 +154,10 @@ class StatusReporter:
         return self._get_stored(part).status
 
     def is_own_status_write(self, old: ZoneUnit, new: ZoneUnit) -> bool:
-        """Return whether a part has only received the status that was last computed for it."""
+        """Return whether a ZoneUnit update only stores the status that this reporter last computed for the ZoneUnit.
+
+        Such a watch event is the result of the controller's own patch, and needs no further reconcile.
+        """
         state = self._states.get(new.spec.zone.place_key)
         if state is None or state.update is None or old.status == new.status:
             return False
@@ -149,11 +165,15 @@ class StatusReporter:
         return has_same_metadata and state.update.statuses.get(new.spec.part) == new.status
 
     def requeue_after(self, zone: ObjectKey, resync_s: float, *waits_s: float | None) -> Requeue:
-        """Requeue at the earliest of `resync_s`, the nonzero `waits_s` and the end of any status delay."""
+        """Return when to reconcile a zone again.
+
+        That is the earliest of `resync_s`, the nonzero `waits_s`, and the time at which a delayed condition must be
+        written.
+        """
         return Requeue(min((resync_s, *(wait_s for wait_s in waits_s if wait_s), *self._remaining_delays_s(zone))))
 
     def record_progress(self, zone: ObjectKey) -> None:
-        """Restart the outage timer because the zone's rollout has advanced."""
+        """Restart the delay before a zone's outage is reported, because name servers now serve a newer snapshot."""
         self._get_state(zone).delayed_since.pop(StatusDelay.OUTAGE, None)
 
     def forget_zone(self, zone: ObjectKey) -> None:
@@ -175,10 +195,12 @@ class StatusReporter:
         *,
         is_intent: bool = True,
     ) -> list[PatchSequence]:
-        """Return the patch that sets `status.provider.state` and, if `zone` is given, `status.zone.provider`.
+        """Return the patch that saves a provider's state in part 0 of a zone's ZoneUnits.
 
-        An intent precedes a non-idempotent request. Its patch fails with Conflict if the ZoneUnit has changed, so it
-        never overwrites another manager's intent.
+        The patch sets `status.provider.state` and, if `zone` is given, `status.zone.provider`.
+
+        Set `is_intent` if the state announces a request that is not idempotent, such as creating a zone. The patch then
+        fails with Conflict if the ZoneUnit has changed, so it never overwrites what another manager has announced.
         """
         old = self.get_status(main)
         new = old.model_copy(update={"provider": UnitProviderStatus(state=dict(unit_state)) if unit_state else None})
@@ -194,9 +216,10 @@ class StatusReporter:
         items: Sequence[Sequence[ZoneUnitItem]],
         results: Sequence[Sequence[ItemResult]],
     ) -> list[PatchSequence]:
-        """Return the patches for the statuses that changed. `items` and `results` have one entry per part.
+        """Return the patches that write a reconcile's results to the ZoneUnit parts whose status has changed.
 
-        If the API server recently rejected the same status, its sequence raises Invalid again without a request.
+        `items` and `results` have one entry for each part. If the API server recently rejected the same status, the
+        patch sequence raises the same Invalid error again, without sending a request.
         """
         if error := earlier_errors().message:
             result = replace(result, programmed=condition_false(Reason.RECONCILE_ERROR, error))
@@ -216,7 +239,7 @@ class StatusReporter:
         ]
 
     def report_error(self, main: ZoneUnit | None, message: str) -> list[PatchSequence]:
-        """Return the patch for the `report_error` of a ZoneUnit controller. It sets the zone's Programmed to False."""
+        """Return the patch that sets a zone's Programmed to False after its reconcile has failed unexpectedly."""
         if main is None:
             return []
         old = self.get_status(main)
@@ -233,7 +256,8 @@ class StatusReporter:
 
     def _finalize(self, parts: Iterable[ZoneUnit]) -> PatchSequence:
         for part in parts:
-            # If another finalizer retains the part, the Zone must not keep showing a failure that has passed.
+            # Write a last status if the part has items whose deletion must be confirmed. Also write it if a foreign
+            # finalizer will keep the part, so that the Zone does not go on showing an old failure.
             is_retained = not (CORE_FINALIZERS | PROVIDER_FINALIZERS).issuperset(part.meta.finalizers)
             if part.spec.record_sets or is_retained:
                 old = self.get_status(part)
@@ -269,7 +293,8 @@ class StatusReporter:
                 resource_version_precondition(part.meta.resource_version),
                 {"op": "add", "path": FINALIZERS_PATH, "value": [PROVIDER_FINALIZER]},
             ]
-        # A create is always tracked, and this is the first write after it.
+        # Also clear `managedFields`, which makes later writes smaller. The API server always fills that field when it
+        # creates an object, and this patch is the first write after the creation.
         version = yield Patch(ZONE_UNITS, part.key, [*operations, *stop_tracking_fields(part.meta)])
         self._set_stored(part, replace(self._get_stored(part), version=version, has_finalizer=True))
 
@@ -278,14 +303,18 @@ class StatusReporter:
     ) -> PatchSequence:
         if not (operations := build_status_patch(old, new)):
             return
-        provider = self._context.provider()  # read before the request, so that a concurrent update permits a retry
+        # A rejection is cached together with the Provider's version. Read the Provider before sending the patch, so
+        # that the patch is tried again if the Provider is updated while the request is in flight.
+        provider = self._context.provider()
 
         def cache_key() -> object:
             return status_cache_key(part.meta, provider.meta if provider is not None else None, old, new)
 
         if (cached_error := self._rejections.get(part.key, cache_key)) is not None:
             raise cached_error
-        # An empty status is replaced as a whole, which must not overwrite one that the informer has not seen yet.
+        # Two kinds of patch require that the ZoneUnit is unchanged. An intent must not overwrite another manager's
+        # intent. And a first status is written as a whole, so it would overwrite a status that the informer has not
+        # seen yet.
         if is_intent or old == EMPTY_STATUS:
             expected = part if is_intent else self._newest_without_status(part)
             operations = [resource_version_precondition(self._latest_version(expected)), *operations]
@@ -307,10 +336,12 @@ class StatusReporter:
                 self._emit_event(part, condition)
 
     def _newest_without_status(self, part: ZoneUnit) -> ZoneUnit:
-        """Return the informer's copy of the part if that still has no status, and otherwise `part`.
+        """Return the version of a part whose resourceVersion to use as the precondition for writing its first status.
 
-        The core controller keeps adding items to a new part while a provider waits for its service. If that made the
-        first status conflict, the provider would repeat its requests, and create no record until the part was full.
+        That is the informer's latest copy if the copy still has no status, and otherwise `part`. The core controller
+        keeps adding items to a new part while the provider waits for its DNS service. With the older resourceVersion,
+        the first status would conflict every time. The provider would repeat its requests, and create no record until
+        the part was full.
         """
         newest = self._context.informers.zone_units.get(part.key)
         if newest is None or newest.meta.uid != part.meta.uid or newest.status != EMPTY_STATUS:
@@ -353,14 +384,17 @@ def is_drained(part: ZoneUnit) -> bool:
 
 
 def _final_status(part: ZoneUnit, old: ZoneUnitStatus) -> ZoneUnitStatus:
-    """Return the status of a terminating part after cleanup."""
+    """Return the status of a terminating part after cleanup: all deletions confirmed, and no zone conditions."""
     entries = tuple(completed_deletion(item) for item in part.spec.record_sets if item.deletion_requested)
     zone = old.zone.model_copy(update={"conditions": ()}) if old.zone is not None else None
     return old.model_copy(update={"observed_generation": part.meta.generation, "record_sets": entries, "zone": zone})
 
 
 def _failed_status(main: ZoneUnit, old: ZoneUnitStatus, message: str, now: str) -> ZoneUnitStatus:
-    """Return a status with ReconcileError. Its observedGeneration stays, because the items have not been handled."""
+    """Return a status in which Programmed is False with the reason ReconcileError.
+
+    `status.observedGeneration` does not advance, because the failed reconcile has not handled the items.
+    """
     failure = condition_false(Reason.RECONCILE_ERROR, message)
     of_zone = build_condition(ConditionType.PROGRAMMED, failure, main.spec.zone.observed_generation)
     of_unit = build_condition(ConditionType.PROGRAMMED, failure, main.meta.generation)
@@ -370,7 +404,7 @@ def _failed_status(main: ZoneUnit, old: ZoneUnitStatus, message: str, now: str) 
 
 
 def _oversize_status(part: ZoneUnit, old: ZoneUnitStatus, message: str, now: str) -> ZoneUnitStatus:
-    """Build a fallback status for when the full one exceeds the object size limit."""
+    """Return the old status plus a ReconcileError condition, to write when the new status is too large to store."""
     condition = condition_false(Reason.RECONCILE_ERROR, f"The ZoneUnit status is too large to store: {message}")
     desired = build_condition(ConditionType.PROGRAMMED, condition, part.meta.generation)
     return old.model_copy(update={"conditions": merge_conditions(old.conditions, [desired], now)})

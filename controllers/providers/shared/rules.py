@@ -12,4 +12,7 @@ RECORD_DELETION_RULE: Final = ValidationRule(
     " || self.spec.parameters.?zoneDeletionPolicy.orValue('') != 'Delete'",
     message=RECORD_DELETION_ERROR,
 )
-"""The admission rule for providers that have both deletion policies. Deleting a zone would delete its retained records."""
+"""The admission rule that rejects `recordDeletionPolicy: Retain` together with `zoneDeletionPolicy: Delete`.
+
+Deleting the zone at the provider would also delete the records that were meant to be retained.
+"""

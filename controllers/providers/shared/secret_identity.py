@@ -1,4 +1,4 @@
-"""What the identities that keep a credential in a Secret have in common: the reference, and validation."""
+"""Helpers for identities whose credential is in a Secret: reading the Secret, and validating the identity."""
 
 from __future__ import annotations
 

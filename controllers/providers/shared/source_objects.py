@@ -1,4 +1,8 @@
-"""Lookups of the objects that entries of external-dns's registry name, in the caches of the sources."""
+"""Check whether the object named in an entry of external-dns's TXT registry still exists.
+
+Such an entry names the object that requested a record, for example `ingress/shop/web`. The check uses the informers
+that the source controllers already run, and sends no request.
+"""
 
 from __future__ import annotations
 
@@ -10,16 +14,20 @@ from kube.objects import ObjectKey, ResourceRef
 
 
 def registry_kind(ref: ResourceRef) -> str | None:
-    """Return what the registry calls a kind, or None if no entry can mean it."""
+    """Return the name of a kind in external-dns's TXT registry, or None if the registry never names this kind."""
     if ref.kind == "DNSEndpoint":
         return "crd"
     if ref.kind == "Gateway" and "istio" not in ref.group:
-        return None  # In the registry, `gateway` is Istio's.
+        # In the registry, `gateway` means an Istio Gateway, and never a Gateway of the Gateway API.
+        return None
     return ref.kind.lower()
 
 
 def is_absent(informers: Iterable[Informer[Any]], resource: str) -> bool:
-    """Return whether a complete listing of its kind lacks an object, given as `KIND/NAMESPACE/NAME`."""
+    """Return whether the object `resource`, written as `KIND/NAMESPACE/NAME`, is known not to exist.
+
+    That requires an informer that has listed all objects of the kind. Without one, the result is False.
+    """
     kind, _, rest = resource.partition("/")
     namespace, _, name = rest.partition("/")
     key = ObjectKey(namespace, name)

@@ -21,13 +21,13 @@ from zonemodel.zonefile.reader import Location, UnparsedRecord, parse_origin
 
 ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
 ALIAS_TTL_S: Final = 60
-"""The TTL of an alias whose source gives it none."""
+"""The TTL for an imported alias if the file or DNS service states no TTL."""
 
 UNKNOWN_NAME: Final = "(no name)"
-"""The name of a skipped record whose owner name is unreadable."""
+"""The name to report for a skipped record whose owner name cannot be parsed."""
 
 SetKey = tuple[WireName, str]
-"""The owner and type of a record set."""
+"""The owner name and the record type that identify a record set."""
 
 
 class SkipReason(StrEnum):
@@ -64,7 +64,10 @@ class SkipError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Alias:
-    """A name that answers with the records of `target`. For `ttl_s` and `settings`, see `AliasRequest`."""
+    """An imported alias: the name `owner` answers with the records of `target`.
+
+    `ttl_s` is None if the provider chooses the TTL. `settings` are further fields for `options.alias`.
+    """
 
     owner: WireName
     type: RecordType
@@ -75,7 +78,10 @@ class Alias:
 
 @dataclass(frozen=True, slots=True)
 class RoutedSet:
-    """An A, AAAA or CNAME record set with `options.routing`. `values` are empty if all of its members are aliases."""
+    """An imported A, AAAA or CNAME record set that has a routing policy, such as weights.
+
+    `routing` becomes `options.routing` of the RecordSet. `values` is empty if all members of the policy are aliases.
+    """
 
     owner: WireName
     type: RecordType
@@ -92,16 +98,17 @@ class RoutedSet:
 
 @dataclass(slots=True)
 class SourceZone:
-    """The contents of a source, which may lack SOA and NS records.
+    """The records to import, as read from a file or a DNS service. SOA and NS records may be missing.
 
     Attributes:
-        assumptions: Guesses that may differ from what the source serves. They make a strict import fail.
+        assumptions: Messages about guesses that the reader made, so that the result may differ from the live zone. Any
+            such message makes a strict import fail.
         provider: The name of the Provider that `zone_id` and `provider_fields` are meant for.
-        provider_fields: RecordSet spec fields. None removes a field.
-        losses: How the answers of a record set change if it moves to another provider.
-        view: Distinguishes several zones with the same origin in one source.
-        is_fragment: Whether these are only some records for a zone that exists.
-        default_ttl_sets: The names and types in a fragment that have the default TTL, because their lines state none.
+        provider_fields: Provider-specific RecordSet spec fields for each record set. A value of None removes the field.
+        losses: For each record set, what it loses at any other provider, such as Cloudflare's proxy.
+        view: The name of the view, if the input has several zones with the same origin.
+        is_fragment: Whether these are only some records to add to an existing zone, and not a whole zone.
+        default_ttl_sets: The names and types in a fragment that have the default TTL, because their lines state no TTL.
     """
 
     origin: WireName
@@ -128,7 +135,11 @@ class SourceZone:
 
     @classmethod
     def from_zone(cls, zone: ZoneData, unparsed: Iterable[UnparsedRecord] = ()) -> SourceZone:
-        """Convert a parsed master file. Its ALIAS and ANAME lines are among the `unparsed` records."""
+        """Build a SourceZone from a parsed master file.
+
+        `unparsed` has the lines that the parser did not understand. The ALIAS and ANAME lines among them become
+        aliases, and the other lines are reported as skipped.
+        """
         source = cls(zone.origin, list(zone.rrsets), list(zone.warnings))
         for (owner, code), comments in zone.comments.items():
             source.add_comments(owner, type_name(code), comments)
@@ -149,7 +160,8 @@ class SourceZone:
                 raise record.error
             settings[name] = {"true": True, "false": False}.get(value, value)
         types = [RecordType(settings.pop("type"))] if "type" in settings else ADDRESS_TYPES
-        ttl_s = ALIAS_TTL_S if record.ttl_s is None else record.ttl_s or None  # 0 means that it has none of its own.
+        # A line without a TTL gets the default. A TTL of 0 means that the alias has no TTL of its own.
+        ttl_s = ALIAS_TTL_S if record.ttl_s is None else record.ttl_s or None
         self.add_alias(record.owner, ttl_s, dns.name.from_text(target, record.origin), types, settings)
         for kind in types:
             self.add_comments(record.owner, kind, [record.comment])
@@ -195,7 +207,7 @@ class SourceZone:
         self.aliases += (Alias(owner, each, ttl_s, text, settings or {}) for each in types)
 
     def add_comments(self, owner: WireName, kind: str, comments: Iterable[str]) -> None:
-        """Combine the distinct comments of a set's records."""
+        """Store one comment for a record set, by joining the distinct comments of its records."""
         if combined := "; ".join(dict.fromkeys(filter(None, map(str.strip, comments)))):
             self.comments[owner, kind] = combined
 
@@ -210,7 +222,11 @@ class SourceZone:
             self.skipped.append(SkippedRecordSet(self._canonical_name(name), kind, reason, detail))
 
     def _canonical_name(self, text: str) -> str:
-        """Spell a name as RecordSets do, so that pruning recognizes and keeps what was skipped."""
+        """Return a skipped record's name in the spelling of RecordSets, or unchanged if it cannot be parsed.
+
+        An import that prunes deletes the RecordSets that its input lacks. It must recognize a skipped name to keep that
+        name's RecordSet.
+        """
         if text == UNKNOWN_NAME:
             return text
         try:

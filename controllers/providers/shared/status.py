@@ -1,8 +1,11 @@
-"""Computation of ZoneUnit statuses and their JSON patches.
+"""Compute the next status of a zone's ZoneUnit parts from a provider's results, and the JSON patches to write it.
 
-Core releases a terminating RecordSet when its entry has `deletionCompleted`. The entry stays until core removes the item.
+A part's status has one entry for each item. Suppose that the RecordSet `shop/www` is deleted. Once the provider has
+removed the records, the entry of `shop/www` is replaced by an entry with `deletionCompleted`. The core controller then
+releases the RecordSet. The entry stays until the core controller removes the item.
 
-Patches test each entry's key before changing it by index, so a stale cache cannot modify the wrong entry.
+A patch changes entries by their index in the list. It first tests the name in each entry, so that a patch computed from
+a stale cache cannot change the wrong entry.
 """
 
 from __future__ import annotations
@@ -47,7 +50,7 @@ from zonemodel.records.model import require_host
 
 @dataclass(slots=True)
 class ConditionAggregator:
-    """An aggregate of the Programmed conditions of a zone and its RecordSets."""
+    """A summary of the Programmed conditions of a zone and all its RecordSets, for the ZoneUnit's own condition."""
 
     targets: int = 0
     false_count: int = 0
@@ -66,7 +69,11 @@ class ConditionAggregator:
         self.unknown_count += not is_false
 
     def result(self, zone: ConditionResult) -> ConditionResult:
-        """Return False when a target is False, else Unknown when one is Unknown, else True."""
+        """Return one Programmed condition for the zone and all its RecordSets.
+
+        `zone` is the zone's own condition, which is returned if it is False or if everything is programmed. Otherwise
+        the result is False if any RecordSet is False, and else Unknown. Its message names one example.
+        """
         if self.first_failure is None or zone.status is ConditionStatus.FALSE:
             return zone
         target, condition = self.first_failure
@@ -81,16 +88,18 @@ class ConditionAggregator:
 
 
 ProviderFields = Mapping[str, Any]
-"""Provider-specific JSON. In a result, None keeps the stored value and an empty mapping removes it."""
+"""Provider-specific JSON for a status. In a result, None keeps the stored JSON, and an empty mapping removes it."""
 
 TRANSIENT_REASONS: Final = frozenset({Reason.PROVIDER_CHANGE_PENDING, Reason.PROVIDER_UNAVAILABLE})
 
 
 class StatusDelay(Enum):
-    """A reason to briefly suppress a transient condition."""
+    """A reason to wait before writing a Programmed condition that will probably change again soon."""
 
-    PENDING = auto()  # a new change is being applied
-    OUTAGE = auto()  # a Programmed resource may recover shortly
+    # The zone or RecordSet is not yet Programmed at its current generation.
+    PENDING = auto()
+    # The zone or RecordSet is Programmed at its current generation, and the failure may be brief.
+    OUTAGE = auto()
 
 
 class ZoneUnitItem(Protocol):
@@ -118,7 +127,11 @@ def basic_items(parts: Iterable[ZoneUnit]) -> tuple[tuple[BasicItem, ...], ...]:
 
 @dataclass(frozen=True, slots=True)
 class ItemHealth:
-    """The Healthy condition of a RecordSet, and the health of its values as an addition to the provider's data."""
+    """The result of a RecordSet's health checks.
+
+    `condition` is the Healthy condition. `data` has the health of each value, and is merged into the RecordSet's
+    `status.provider.data`.
+    """
 
     condition: ConditionResult
     data: ProviderFields
@@ -126,9 +139,10 @@ class ItemHealth:
 
 @dataclass(frozen=True, slots=True)
 class ItemResult:
-    """The reconcile result of a RecordSet. `deleted` means that its deletion is complete.
+    """A provider's result for one RecordSet in one reconcile.
 
-    `data` is copied to the RecordSet's `status.provider.data`. `state` is private to the ZoneUnit.
+    `deleted` means that the RecordSet's records have been removed. `data` is copied to the RecordSet's
+    `status.provider.data`. `state` is stored only in the ZoneUnit, for the provider's own use.
     """
 
     programmed: ConditionResult
@@ -141,11 +155,17 @@ class ItemResult:
 
 @dataclass(frozen=True, slots=True)
 class ZoneResult:
-    """The reconcile result of a zone. Fields that are None keep their stored values, except `ownership`.
+    """A provider's result for the zone itself in one reconcile.
 
-    `data` is copied to the Zone's `status.provider.data`. `state` and `unit_state` are private to part 0. Changed
-    provider data bypasses status delays unless it is `deferrable`, meaning that it can be recomputed. Withdrawals
-    are never delayed.
+    A field that is None keeps its stored value, except `ownership`, which is then removed.
+
+    Attributes:
+        data: Copied to the Zone's `status.provider.data`.
+        state: Stored in `status.zone.provider` of part 0, for the provider's own use. So is `unit_state`, in
+            `status.provider`.
+        deferrable: Whether `data` and `state` can be computed again, so that writing them may wait while a transient
+            Programmed condition is delayed. Otherwise, a change to either is written at once, with that condition.
+        withdrawals: The statuses of the zone's RecordWithdrawals. They are always written at once.
     """
 
     accepted: ConditionResult
@@ -161,10 +181,12 @@ class ZoneResult:
 
 @dataclass(slots=True)
 class StatusUpdate:
-    """The next status of each ZoneUnit of a zone, keyed by `spec.part`.
+    """The next status of each ZoneUnit part of a zone, keyed by `spec.part`.
 
-    `delays` lists the reasons why transient conditions are not reported yet. `converged` caches the arguments of
-    `compute_statuses` for unchanged, fully programmed parts other than part 0, so that the next call can skip them.
+    Attributes:
+        converged: The inputs of each part, other than part 0, whose status is up to date and whose items are all
+            Programmed. The next call of `compute_statuses` skips such a part if its inputs are the same.
+        delays: The reasons for which some transient condition was left out of `statuses`.
     """
 
     converged: dict[int, tuple[object, ...]] = field(default_factory=dict)
@@ -182,9 +204,11 @@ def compute_statuses(
     now: str,
     previous: StatusUpdate | None = None,
 ) -> StatusUpdate:
-    """Compute each part's next status. Delays in `expired` no longer suppress conditions.
+    """Compute the next status of each ZoneUnit part of a zone.
 
-    Parts that were converged in the `previous` update are skipped if their inputs are the same.
+    `current`, `items` and `results` have one entry for each part. A transient Programmed condition is left out, unless
+    its kind of delay is in `expired`. `previous` is the result of the last call, which lets this call skip the parts
+    that were fully programmed and have not changed.
     """
     update = StatusUpdate()
     total = ConditionAggregator()
@@ -201,7 +225,8 @@ def compute_statuses(
             if not result.deleted:
                 total.add(item.key, result.programmed)
     moves = _MovedEntries.find(pending)
-    # Build part 0 last, because its aggregate condition depends on the delays of all parts.
+    # Build part 0 last. Its Programmed condition summarizes the whole zone, and must not reveal a transient condition
+    # that another part is delaying.
     for inputs in reversed(pending):
         unit, status, part_items, part_results = inputs
         part = _PartStatusBuilder(unit, status, expired, now)
@@ -219,9 +244,10 @@ def compute_statuses(
 
 @dataclass(frozen=True, slots=True)
 class _MovedEntries:
-    """The entries of items that core has moved to another part, which has no entry for them yet.
+    """The status entries of items that the core controller has moved from one ZoneUnit part to another.
 
-    The new part starts from the entry. The old part keeps it until then, so that a failed write loses no state.
+    An entry can contain provider state. So the new part starts from the old part's entry, and the old part keeps the
+    entry until the new part has stored it. A failed status write then loses no state.
     """
 
     by_key: Mapping[ObjectKey, UnitRecordSetStatus]
@@ -252,9 +278,12 @@ class _PartStatusBuilder:
         self.delays: set[StatusDelay] = set()
 
     def set_items(self, items: Sequence[ZoneUnitItem], results: Iterable[ItemResult], moves: _MovedEntries) -> None:
-        """Apply RecordSet results, preserving entry order to keep the patch small."""
+        """Update the part's status entries from the results of its items.
+
+        Existing entries keep their order, which keeps the JSON patch small.
+        """
         existing = {entry.key: entry for entry in self._old.record_sets}
-        # An entry that is moving to another part stays here until that part has stored it.
+        # If an item has moved from this part to another part, keep its entry here until the other part has one.
         next_entries = {key: entry for key, entry in moves.by_key.items() if key in existing}
         for item, result in zip(items, results, strict=True):
             if result.deleted:
@@ -275,7 +304,7 @@ class _PartStatusBuilder:
         kept = [entries[key] for key in existing if key in entries]
         added = [entry for key, entry in entries.items() if key not in existing]
         ordered = (*kept, *added)
-        # `build` detects a change by identity, so the old tuple must stay if it holds the same objects.
+        # `build` compares the tuples with `is` to detect a change. So keep the old tuple if no entry has changed.
         unchanged = len(ordered) == len(self._entries) and all(map(operator.is_, ordered, self._entries))
         if not unchanged:
             self._entries = ordered
@@ -288,7 +317,8 @@ class _PartStatusBuilder:
         generation = self._unit.spec.zone.observed_generation
         desired = [build_condition(ConditionType.ACCEPTED, zone.accepted, generation)]
         provider_data = _merge_provider_data(old.provider, zone.data, zone.state)
-        # The stored Programmed condition describes the stored name servers, so they change together.
+        # The stored Programmed condition was computed for the stored name servers. So if the name servers change, write
+        # the new condition with them, even if it is transient and would normally be delayed.
         name_servers = old.name_servers if zone.name_servers is None else _admissible(zone.name_servers)
         name_servers_changed = bool(old.name_servers and name_servers) and name_servers != old.name_servers
         urgent = name_servers_changed or (provider_data is not old.provider and not zone.deferrable)
@@ -304,7 +334,10 @@ class _PartStatusBuilder:
         )
 
     def _delays_zone_condition(self, old: UnitZoneStatus, programmed: ConditionResult) -> bool:
-        """Return whether a new Programmed condition waits for a later write. Only a change can wait."""
+        """Return whether the zone's new Programmed condition is transient and should not be written yet.
+
+        A condition that equals the stored condition is never delayed.
+        """
         generation = self._unit.spec.zone.observed_generation
         previous = find_condition(old.conditions, ConditionType.PROGRAMMED)
         if previous is not None and _condition_matches(previous, programmed, generation):
@@ -313,14 +346,22 @@ class _PartStatusBuilder:
         return self._select_delay(programmed, current) is not None
 
     def set_aggregate(self, result: ConditionResult, *, delayed: bool) -> None:
-        """Set the aggregate condition, unless it would expose a delayed transient condition."""
+        """Set the ZoneUnit's own Programmed condition, which summarizes the zone and all its RecordSets.
+
+        `delayed` says that a transient condition of the zone or of a RecordSet is being left out of the status. A
+        transient summary is then left out too.
+        """
         if delayed and result.reason in TRANSIENT_REASONS:
             return
         desired = build_condition(ConditionType.PROGRAMMED, result, self._unit.meta.generation)
         self._conditions = merge_conditions(self._conditions, [desired], self._now)
 
     def build(self) -> ZoneUnitStatus:
-        """Build the status. `observedGeneration` advances if anything changed or nothing is delayed."""
+        """Return the part's new status.
+
+        If a transient condition is being delayed and nothing else has changed, the old `observedGeneration` and
+        conditions stay, so that nothing needs to be written.
+        """
         old = self._old
         changed = (
             self._entries is not old.record_sets
@@ -344,9 +385,13 @@ class _PartStatusBuilder:
     def _next_entry(
         self, entry: UnitRecordSetStatus | None, item: ZoneUnitItem, result: ItemResult
     ) -> UnitRecordSetStatus | None:
-        """Return the updated entry, or the existing one (possibly None) while the update is delayed."""
+        """Return an item's new status entry, or the old `entry` if the item's transient condition is being delayed.
+
+        The old entry can be None. A change to the provider's data or state is never delayed.
+        """
         current = entry is not None and entry.describes(item.source)
-        # Health does not count as urgent data, so it is reported together with the answers that follow from it.
+        # Ignore the health of values in this comparison. A change of health then does not bypass the delay, and is
+        # reported together with the DNS answer that follows from it.
         existing = _with_health_data(entry.provider, None) if entry is not None else None
         if _merge_provider_data(existing, result.data, result.state) is not existing:
             return _build_entry(item, result, entry, self._now)
@@ -367,7 +412,10 @@ class _PartStatusBuilder:
 
 
 def invalid_item_result(error: str) -> ItemResult:
-    """Return the result for an invalid RecordSet. `error` starts with a field path relative to spec."""
+    """Return the result for a RecordSet that is invalid for this provider.
+
+    `error` is a message that starts with a field path relative to `spec`, such as `cname.target`.
+    """
     return ItemResult(
         condition_false(Reason.PROVIDER_INVALID_REQUEST, f"spec.{error}."),
         condition_false(Reason.INVALID_PROVIDER_PAYLOAD, f"spec.{error}."),
@@ -408,11 +456,15 @@ def _build_entry(
 
 
 def _entry_matches(entry: UnitRecordSetStatus, item: ZoneUnitItem, result: ItemResult) -> bool:
-    """Return whether an entry is up to date. This runs for every item, so it avoids building conditions."""
+    """Return whether an item's stored status entry already shows `result`.
+
+    This runs for every item of a zone, so it compares fields instead of building a new entry.
+    """
     generation = item.source.observed_generation
     if entry.observed_generation != generation or len(entry.conditions) != (2 if result.health is None else 3):
         return False
-    accepted, programmed = entry.conditions[0], entry.conditions[-1]  # They are sorted by type.
+    # Conditions are sorted by type: Accepted, Healthy if present, and Programmed.
+    accepted, programmed = entry.conditions[0], entry.conditions[-1]
     if result.health is not None and not _condition_matches(entry.conditions[1], result.health.condition, generation):
         return False
     return (
@@ -430,7 +482,10 @@ def _item_provider_data(old: PrivateProviderData | None, result: ItemResult) -> 
 
 
 def _with_health_data(provider: PrivateProviderData | None, health: ItemHealth | None) -> PrivateProviderData | None:
-    """Set or remove the health of the values, returning `provider` itself if nothing changed."""
+    """Return a RecordSet's provider data with the health of its values set, or removed if `health` is None.
+
+    If that changes nothing, the same object is returned, so that callers can compare with `is`.
+    """
     data = (provider.data if provider is not None else None) or {}
     if health is not None:
         return _merge_provider_data(provider, {**data, **health.data}, None)
@@ -451,7 +506,10 @@ def _condition_matches(actual: Condition, result: ConditionResult, generation: i
 def _merge_provider_data(
     old: PrivateProviderData | None, data: ProviderFields | None, state: ProviderFields | None
 ) -> PrivateProviderData | None:
-    """Apply new provider data and state, returning `old` itself if nothing changed."""
+    """Return the stored provider data with `data` and `state` replaced. An argument of None keeps that field.
+
+    If that changes nothing, `old` itself is returned, so that callers can compare with `is`.
+    """
     if data is None and state is None:
         return old
     previous = old or PrivateProviderData()
@@ -508,7 +566,8 @@ def _diff_entries(
         elif updated is not entry and updated != entry:
             yield from tests(f"{path}/{index}", entry)
             yield {"op": "replace", "path": f"{path}/{index}", "value": updated.dump()}
-    for index in reversed(removed):  # in reverse, so that earlier indexes stay valid
+    # Remove the last entry first, so that the indexes of the other entries stay valid.
+    for index in reversed(removed):
         yield from tests(f"{path}/{index}", old[index])
         yield {"op": "remove", "path": f"{path}/{index}"}
     for entry in desired.values():
@@ -526,6 +585,9 @@ def _withdrawal_tests(path: str, entry: UnitWithdrawalStatus) -> Iterator[PatchO
 
 
 def _admissible(name_servers: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the names that admission accepts. They come from a remote zone, and one bad name would block all status."""
+    """Return the valid, distinct names among a zone's name servers, up to the number that a status may list.
+
+    The names come from the DNS service. Admission would reject the whole status patch because of one invalid name.
+    """
     hosts = [name for name in dict.fromkeys(name_servers) if not any(require_host(Field("", name)))]
     return tuple(hosts[:MAX_NAME_SERVERS])

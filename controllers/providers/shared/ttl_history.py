@@ -1,4 +1,9 @@
-"""A bounded record of how long resolvers may still cache the addresses that a zone used to serve."""
+"""Track how long resolvers may still cache the addresses that a zone no longer serves.
+
+A RecordWithdrawal must wait until an address has left the caches, but the record with its TTL is gone by then. Suppose
+that `www` had 192.0.2.1 with a TTL of 600 seconds, and is changed at 12:00. The history stores that TTL, and that the
+address may be cached until 12:15: the TTL plus five minutes for the change to reach all name servers.
+"""
 
 from __future__ import annotations
 
@@ -48,16 +53,24 @@ class Expiry(NamedTuple):
 
 
 class TtlHistory(Model):
-    """The cache expiry of each replaced address, recorded from `since_s` on. Times are Unix times."""
+    """For each address that a zone has stopped serving, the address's TTL and the time until which it may be cached.
+
+    Addresses that were removed before `since_s` may be missing. All times are Unix times.
+    """
 
     since_s: int = 0
     expiries: dict[str, Expiry] = Field(default_factory=dict)
 
     def retire(self, replaced: Iterable[tuple[str, int]], now: datetime) -> TtlHistory:
-        """Add (address, TTL) pairs that are no longer served. Entries over the limit are merged into ANY_ADDRESS."""
+        """Return a history that also has the `replaced` pairs of address and TTL, which the zone stops serving now.
+
+        Expired entries are dropped. If more than MAX_ADDRESSES remain, the entries that expire first are merged into
+        one entry, ANY_ADDRESS, which applies to every address.
+        """
         now_s = int(now.timestamp())
         expiries = {address: each for address, each in self.expiries.items() if each.until_s > now_s}
-        for address, ttl_s in sorted(replaced):  # The stored text must not depend on the order of a set.
+        # Sort, because `replaced` can be a set, and the same history must always be serialized to the same text.
+        for address, ttl_s in sorted(replaced):
             expiries[address] = Expiry(ttl_s, now_s + ttl_s + ROLLOUT_MARGIN_S).merge(expiries.get(address, Expiry()))
         for address in sorted(expiries.keys() - {ANY_ADDRESS}, key=lambda each: expiries[each].until_s)[
             :-MAX_ADDRESSES
@@ -66,7 +79,11 @@ class TtlHistory(Model):
         return TtlHistory(since_s=self.since_s, expiries=expiries)
 
     def remaining_s(self, address: str, now: datetime, unknown_ttl_s: int = 0) -> int:
-        """Return how long an address may stay cached. One without an entry may have been served until `since_s`."""
+        """Return for how many more seconds resolvers may cache an address that the zone no longer serves.
+
+        An address without an entry may have been served until the history began, at `since_s`. It is assumed to have
+        had the TTL `unknown_ttl_s`.
+        """
         unknown = Expiry(unknown_ttl_s, self.since_s + unknown_ttl_s)
         expiries = (self.expiries.get(address, unknown), self.expiries.get(ANY_ADDRESS, Expiry()))
         return max(0, *(min(each.ttl_s, each.until_s - int(now.timestamp())) for each in expiries))

@@ -1,4 +1,4 @@
-"""The provider-independent inputs of a ZoneUnit reconcile, and their evaluation."""
+"""Read the inputs that every provider needs to reconcile a zone, and decide what the reconcile should do."""
 
 from __future__ import annotations
 
@@ -31,14 +31,14 @@ from zonemodel.name import Fqdn
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ZoneUnitView:
-    """A Zone's ZoneUnit parts in order, with its ZoneClass and the bound Provider."""
+    """The cached inputs for reconciling one zone: its ZoneUnit parts in order, its ZoneClass and the Provider."""
 
     key: ObjectKey
     parts: tuple[ZoneUnit, ...]
     zone_class: ZoneClass | None
     provider: Provider | None
     stored_class: ConvertedClass | None = None
-    """The ZoneClass in the storage version, if this controller manages it."""
+    """The ZoneClass converted to the Provider's storage version. None if it is missing or for another controller."""
 
     @property
     def main(self) -> ZoneUnit | None:
@@ -69,7 +69,11 @@ def find_managed_main(context: ControllerContext, key: ObjectKey) -> ZoneUnit | 
 
 
 def get_zone_class(context: ControllerContext, part: ZoneUnit) -> ZoneClass | None:
-    """Return a zone's ZoneClass. One that was re-created with other immutable settings counts as missing."""
+    """Return the ZoneClass of a ZoneUnit, or None if the ZoneClass is missing.
+
+    A ZoneClass that was deleted and created again with different immutable settings, such as `controllerName`, also
+    counts as missing. The zone was not created with those settings.
+    """
     zone = part.spec.zone
     zone_class = context.informers.zone_classes.get(zone.zone_class_ref.key)
     if zone_class is None or zone.find_class_mismatch(zone_class) is not None:
@@ -85,30 +89,34 @@ def get_stored_class(context: ControllerContext, zone_class: ZoneClass | None) -
 
 
 PROPAGATED_REASONS: Final = frozenset({Reason.INVALID_PROVIDER, Reason.PROVIDER_STORAGE_VERSION_NOT_RESOLVED})
-"""ZoneClass condition reasons that are copied to its Zones."""
+"""The reasons for not accepting a ZoneClass that its Zones report unchanged, instead of as ZoneClassNotAccepted."""
 IDENTITY_REASONS: Final = frozenset({Reason.INVALID_IDENTITY_REF, Reason.IDENTITY_NOT_RESOLVED})
-"""Additional reasons to copy for providers that have identities."""
+"""The reasons for not accepting a ZoneClass that its Zones also report unchanged, at providers with identities."""
 
 
 class ZoneUnitPhase(Enum):
-    """The action that a ZoneUnit's lifecycle state requires."""
+    """The action that a provider's controller must take for a zone, given the state of the zone's ZoneUnits."""
 
-    IGNORE = auto()  # managed by another controller
-    WAIT = auto()  # ZoneUnit parts or ZoneClass parameters are not available yet
-    FINALIZE = auto()  # being deleted
+    # The zone has no ZoneUnit, or another controller manages the zone.
+    IGNORE = auto()
+    # A part is missing, a change to several parts is half written, or the ZoneClass is still being converted.
+    WAIT = auto()
+    # The ZoneUnits are being deleted, so the provider must clean up and remove its finalizers.
+    FINALIZE = auto()
     SYNC = auto()
 
 
 def determine_phase(view: ZoneUnitView, binding: ProviderBinding) -> ZoneUnitPhase:
-    """Return the zone's phase. SYNC guarantees that all parts, including part 0, are present."""
+    """Return what this controller must do for a zone. SYNC guarantees that all parts, including part 0, are present."""
     if not view.parts or not is_managed_unit(view.parts[0], view.zone_class, binding):
         return ZoneUnitPhase.IGNORE
     main = view.main
     if (main or view.parts[0]).deleting and view.parts[0].spec.provider.name != binding.provider_name:
-        # The ZoneClass was recreated for this provider, which cannot clean up another provider's resources.
+        # Another provider created this zone, and its ZoneClass was then deleted and created again for this provider.
+        # This provider cannot clean up the other provider's resources.
         return ZoneUnitPhase.IGNORE
     if main is None:
-        # Wait for part 0, unless all remaining parts are terminating.
+        # Part 0 is not in the cache. Wait for it, unless all other parts are terminating and only need cleanup.
         return ZoneUnitPhase.FINALIZE if all(part.deleting for part in view.parts) else ZoneUnitPhase.WAIT
     if main.deleting:
         return ZoneUnitPhase.FINALIZE
@@ -120,7 +128,11 @@ def determine_phase(view: ZoneUnitView, binding: ProviderBinding) -> ZoneUnitPha
 
 
 def is_managed_unit(unit: ZoneUnit, zone_class: ZoneClass | None, binding: ProviderBinding) -> bool:
-    """Return whether this controller manages the ZoneUnit, by what that records or else by its ZoneClass."""
+    """Return whether this controller manages a ZoneUnit.
+
+    The ZoneUnit's own `controllerName` decides. If the ZoneUnit has none, the `controllerName` of its ZoneClass
+    decides, or the name of its Provider if the ZoneClass is missing too.
+    """
     if unit.spec.zone.controller_name is not None:
         return unit.spec.zone.controller_name == binding.controller_name
     if zone_class is None:
@@ -135,9 +147,10 @@ def evaluate_unit_class(
     rule: ZoneClassRule[P],
     propagated_reasons: frozenset[Reason] = PROPAGATED_REASONS,
 ) -> ZoneClassEvaluation[P]:
-    """Return the Zone's Accepted condition and the ZoneClass parameters.
+    """Evaluate a zone's ZoneClass. Return the Zone's Accepted condition and, if accepted, the class's parameters.
 
-    Reasons not in `propagated_reasons` are reported as ZoneClassNotAccepted.
+    If the ZoneClass is not accepted, the Zone reports ZoneClassNotAccepted, unless the reason is in
+    `propagated_reasons`.
     """
     name, zone_class = main.spec.zone.zone_class_ref.key, view.zone_class
     if zone_class is None:
@@ -162,7 +175,7 @@ ItemT = TypeVar("ItemT", bound=ZoneUnitItem)
 
 
 class ItemCache(Generic[ItemT]):
-    """A cache of one zone's ZoneUnit items that calls `convert` only for changed ones."""
+    """A cache of one zone's items in the provider's own representation. Only changed items are converted again."""
 
     def __init__(self, convert: Callable[[UnitRecordSet, Fqdn], ItemT]) -> None:
         self._convert = convert
@@ -174,7 +187,11 @@ class ItemCache(Generic[ItemT]):
         return tuple(items for _, items in self._parts.values())
 
     async def warm(self, parts: Iterable[ZoneUnit]) -> None:
-        """Convert the changed items in time slices, because a new leader has a whole zone to convert."""
+        """Fill the cache before `get_items` is called, pausing between parts to let other tasks run.
+
+        A new leader must convert every item of a zone. For a large zone, doing that in one step would block the event
+        loop.
+        """
         time_slice = TimeSlice()
         for part in parts:
             self._parts[part.meta.uid] = self._get_part(part)

@@ -1,8 +1,16 @@
-"""Verification of RecordWithdrawals from DNS probes.
+"""Compute the status of RecordWithdrawals from the answers of a zone's name servers.
 
-An address is withdrawn once every server has answered without it in two probes at least one TTL apart, so that
-cached answers have expired. The interval uses a monotonic clock, so a restart resets an incomplete verification.
-A change to the claim, ZoneClass or servers also resets it; a failed probe does not.
+A RecordWithdrawal asks for proof that a name no longer resolves to an address. The proof is two probes in which every
+name server answers without the address. The probes must be at least one TTL apart, and at least 60 seconds, so that
+cached answers have expired.
+
+Suppose that `www` had 192.0.2.1 with a TTL of 300 seconds. At 12:00, a probe finds for the first time that no server
+returns the address. A second such probe at 12:05 or later sets `Withdrawn=True`. If any server returns the address in
+between, the verification starts again.
+
+An unfinished verification also starts again after a restart, because the interval is measured on a monotonic clock. Any
+verification starts again if the RecordWithdrawal or the ZoneClass changes, or a name server is added. A probe that
+fails does not restart the verification.
 """
 
 from __future__ import annotations
@@ -50,7 +58,10 @@ MIN_TTL_S: Final = 60
 MAX_EVIDENCE_AGE_S: Final = 600
 MAX_SERVERS_IN_MESSAGE: Final = 5
 MAX_STORED_SERVERS: Final = 16
-"""Larger server sets are stored as a digest to limit the size of the ZoneUnit status."""
+"""The most name servers that a withdrawal's state lists by name.
+
+More are stored as a digest, to keep the status small.
+"""
 LONG_CHAIN_RCODE: Final = "CHAIN"
 REFERRAL_RCODE: Final = "REFERRAL"
 _PSEUDO_RCODE_DESCRIPTIONS: Final = {
@@ -63,7 +74,7 @@ _PSEUDO_RCODE_DESCRIPTIONS: Final = {
     "TOOMANY": "a probe size limit was exceeded",
     "BEHIND": "the server has not loaded the latest snapshot",
 }
-"""Explanations of the failure codes that are reported in place of an RCODE."""
+"""Explanations for the codes that a withdrawal's status shows instead of a DNS RCODE when a probe proves nothing."""
 
 _C, _R = WithdrawalCondition, WithdrawalReason
 _T, _F, _U = ConditionStatus.TRUE, ConditionStatus.FALSE, ConditionStatus.UNKNOWN
@@ -95,7 +106,11 @@ class Evidence(Model):
 
 @dataclass(frozen=True, slots=True)
 class ServerObservation:
-    """One server's response for a withdrawn name. `answered` is false if it was inconclusive."""
+    """What one name server returned for the name in a RecordWithdrawal.
+
+    `answered` is false if the response proves nothing, such as a timeout or a referral. `ttl_s` is set only if the
+    server still serves the address.
+    """
 
     server: str
     rcode: str
@@ -106,10 +121,11 @@ class ServerObservation:
 
 @dataclass(frozen=True, slots=True)
 class WithdrawalObservation:
-    """One probe of all servers for a withdrawal.
+    """The result of querying all of a zone's name servers once for one RecordWithdrawal.
 
-    `started_s` and `ended_s` are readings of the monotonic clock whose ID is `clock`. `cached_s` is how long
-    after the probe resolvers may still cache the address, according to the zone's history.
+    `started_s` and `ended_s` are readings of a monotonic clock. `clock` identifies that clock, because readings from
+    different processes cannot be compared. `cached_s` is how long after the probe resolvers may still cache the
+    address, according to the zone's TTL history.
     """
 
     servers: Sequence[ServerObservation]
@@ -132,10 +148,10 @@ class WithdrawalObservation:
 
 @dataclass(frozen=True, slots=True)
 class _ObservationState:
-    """Persisted verification progress.
+    """The progress of verifying one RecordWithdrawal, as stored in the ZoneUnit's status.
 
-    `clean_since` is when all `servers` first answered without the address, and `since_ms` is the same instant on
-    the monotonic `clock`. `ttl_s` is the longest TTL known for the address.
+    `clean_since` is the time of the first probe in which all `servers` answered without the address. `since_ms` is the
+    same moment on the monotonic clock that `clock` identifies. `ttl_s` is the longest TTL known for the address.
     """
 
     clean_since: datetime | None = None
@@ -160,7 +176,10 @@ def build_withdrawal_status(
     observation: WithdrawalObservation | None,
     now: datetime,
 ) -> UnitWithdrawalStatus:
-    """Update a withdrawal's status with the latest observation, if any. Repeating an observation has no effect."""
+    """Return the next status of a RecordWithdrawal, given its `previous` status and the latest probe, if any.
+
+    Passing the same observation again changes nothing, so one probe cannot count as two.
+    """
     same = previous is not None and _matches_claim(previous, item, zone_class)
     state = (
         _parse_state(previous) if previous is not None and previous.claim_uid == item.claim_uid else _ObservationState()
@@ -196,9 +215,10 @@ def build_withdrawal_statuses(
     observations: Mapping[str, WithdrawalObservation],
     now: datetime,
 ) -> tuple[UnitWithdrawalStatus, ...]:
-    """Return the statuses of a zone's withdrawals. `observations` is keyed by claim UID.
+    """Return the statuses of all RecordWithdrawals of a zone. `observations` is keyed by their UIDs.
 
-    Each status is bound to a ZoneClass generation, so there are none without a ZoneClass.
+    Each status records the ZoneClass generation for which it is valid. So the result is empty if the ZoneClass is
+    missing.
     """
     if zone_class is None:
         return ()
@@ -281,7 +301,7 @@ def _format_unanswered(unanswered: Sequence[ServerObservation], count: int) -> s
 def _evaluate_release(
     item: UnitWithdrawal, withdrawn: WithdrawalResult
 ) -> tuple[WithdrawalResult, WithdrawalResult | None]:
-    """Return Ready, and OverrideAccepted when there is a waiver."""
+    """Return a RecordWithdrawal's Ready condition, and its OverrideAccepted condition if it has a waiver."""
     status, reason, message = withdrawn
     ready: WithdrawalResult = (_F, _R.NOT_WITHDRAWN, message)
     if not item.allowed:
@@ -314,9 +334,11 @@ def _build_condition(kind: WithdrawalCondition, result: WithdrawalResult, item: 
 def _build_evidence(
     observation: WithdrawalObservation | None, stored: dict[str, Any] | None, *, has_progressed: bool
 ) -> dict[str, Any] | None:
-    """Build the evidence, keeping recent equivalent evidence to avoid a status write.
+    """Return the name servers' response codes to show in a withdrawal's status.
 
-    A new serial alone does not renew it. Otherwise each edit to a zone would rewrite all its withdrawals.
+    The `stored` evidence is kept if it is recent, has the same codes, and the verification has not progressed. That
+    saves a status write. A new SOA serial is no reason to replace the evidence, because every edit of the zone would
+    then rewrite all its withdrawals.
     """
     if observation is None:
         return stored
@@ -380,12 +402,18 @@ def probe_key_for(item: UnitWithdrawal) -> ProbeRecord:
 
 
 def hint_probe_for(item: UnitWithdrawal) -> ProbeRecord:
-    """Return the query for address hints. A provider that knows the zone's content does not need it."""
+    """Return the query for the HTTPS records at a withdrawal's name, whose IP hints may still have the address.
+
+    A provider that knows the zone's content does not need this query.
+    """
     return ProbeRecord(item.name, RecordType.HTTPS.code, proof=True)
 
 
 def build_observation(item: UnitWithdrawal, probe_round: ProbeRound) -> WithdrawalObservation | None:
-    """Extract a withdrawal's observation, or return None if the probe round did not cover its name."""
+    """Return what each name server answered for a withdrawal in a round of probes.
+
+    Return None if the round did not query the withdrawal's name.
+    """
     questions = build_questions(probe_key_for(item), Fqdn(probe_round.zone), probe_round.label)
     hints = build_questions(hint_probe_for(item), Fqdn(probe_round.zone), probe_round.label)
     questions += [each for each in hints if each in probe_round.questions]
@@ -409,7 +437,10 @@ def build_observation(item: UnitWithdrawal, probe_round: ProbeRound) -> Withdraw
 
 
 def _unqueried_servers(probe_round: ProbeRound) -> Iterator[ServerObservation]:
-    """Yield unanswered observations for servers that were not queried and may still serve the address."""
+    """Yield an observation with `answered=False` for each name server that was not queried.
+
+    Such a server may still serve the address, so it must keep the withdrawal from being verified.
+    """
     for server in probe_round.servers:
         if server.unqueried is not None:
             name, answer = server.unqueried
@@ -419,14 +450,20 @@ def _unqueried_servers(probe_round: ProbeRound) -> Iterator[ServerObservation]:
 
 
 def _apex_answer(probe_round: ProbeRound, address: Address) -> Answer | None:
-    """Return the server's apex NS answer, or None if the probe does not check for additional name servers."""
+    """Return a server's answer to the NS query for the zone's apex.
+
+    Return None if the round does not use that query to look for further name servers.
+    """
     if probe_round.names is None:
         return None
     return probe_round.answers.get(address, {}).get(Question(probe_round.zone, dns.rdatatype.NS), NOT_QUERIED)
 
 
 def _routable_addresses(probe_round: ProbeRound) -> Iterable[tuple[str, Address]]:
-    """Yield each server's routable addresses, or its first address if none is routable."""
+    """Yield a label and an address for each name server address to which the manager has a route.
+
+    If a server has no such address, its first address is yielded, so that the server counts as not answering.
+    """
     for server in probe_round.servers:
         multihomed = len(server.addresses) > 1
         apex = Question(probe_round.zone, dns.rdatatype.SOA)
@@ -442,7 +479,10 @@ def _is_unroutable(probe_round: ProbeRound, address: Address, apex: Question) ->
 
 
 def _resolve_cname_chain(question: Question, probe_round: ProbeRound, address: Address) -> list[Answer]:
-    """Return one server's answers along the in-zone CNAME chain, with NOT_QUERIED for a missing link."""
+    """Return one server's answer to `question`, followed by its answers for each CNAME target inside the zone.
+
+    A target that was not queried appears as NOT_QUERIED.
+    """
     answers = probe_round.answers.get(address, {})
     chain = [answers[question]]
     for _ in range(MAX_CNAME_HOPS):
@@ -458,14 +498,21 @@ def _resolve_cname_chain(question: Question, probe_round: ProbeRound, address: A
 
 
 def _has_address(answer: Answer, address: str) -> bool:
-    """Return whether an answer has the address as a value or as a hint. The values of a referral are name servers."""
+    """Return whether an answer contains `address`, as a record's value or as an IP hint in an HTTPS record.
+
+    A referral never counts, because its values are the name servers of another zone.
+    """
     if answer.outcome is AnswerKind.REFERRAL:
         return False
     return any(address in (value, *address_hints(value)) for value in answer.values)
 
 
 def _find_failure(answers: list[Answer], apex: Answer | None) -> Answer | None:
-    """Return the first answer that proves nothing, or the apex's if the server does not have the zone."""
+    """Return the first of a server's answers that proves nothing about the address, or None if all are conclusive.
+
+    `apex` is the server's answer to the NS query for the zone. If that has no records, the server does not serve the
+    zone, and `apex` is returned.
+    """
     for answer in answers:
         if not _is_conclusive(answer):
             return answer
@@ -484,7 +531,7 @@ def _observe_server(server: str, address: str, chains: list[list[Answer]], apex:
 
 
 def _is_conclusive(answer: Answer) -> bool:
-    """Return whether the answer is final. A referral does not show what the name resolves to."""
+    """Return whether an answer shows what the name resolves to. A failed query or a referral does not."""
     return answer.outcome.is_answer and answer.outcome is not AnswerKind.REFERRAL
 
 

@@ -1,7 +1,8 @@
 """Access to a provider's zones from the command line, without a cluster.
 
-A provider offers it by defining `ZONE_ACCESS` in a module named `zone_access`. It is not part of the registration,
-because `dns-api ownership` must work without the libraries that controllers need.
+A provider supports this by defining `ZONE_ACCESS` in a module named `zone_access`. That module is separate from the
+provider's registration with the manager, because `dns-api ownership` must work without the libraries that controllers
+need.
 """
 
 from __future__ import annotations
@@ -28,9 +29,10 @@ class ZoneBackend(Backend, Protocol):
 
 @dataclass(frozen=True, slots=True)
 class ZoneAccess:
-    """The flag `--<provider> ZONE_ID` of `zone import`, `migrate` and `ownership`.
+    """How the commands `zone import`, `migrate` and `ownership` reach a zone at one provider.
 
-    `open` receives the ID and uses the user's own credentials. It raises MissingCredentialsError.
+    The commands get a flag `--<provider> ZONE_ID`, whose help text is `help`. `open` takes that ID and connects with
+    the user's own credentials. `open` raises MissingCredentialsError if the user has none.
     """
 
     help: str

@@ -1,4 +1,7 @@
-"""Conditions that reject a ZoneClass. The CLI parses parameters too, so this module must not import the controllers."""
+"""Conditions that reject a ZoneClass.
+
+The CLI also parses ZoneClass parameters, so this module must not import the code that runs controllers.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from zonemodel.field import FieldError
 
 
 def forbid_identity_ref(zone_class: ZoneClass) -> ConditionResult | None:
-    """Return a False condition if `spec.identityRef` is set. For providers that have no identities."""
+    """Return a condition that rejects a ZoneClass with `spec.identityRef`, for providers that have no identities."""
     if zone_class.spec.identity_ref is None:
         return None
     return condition_false(

@@ -30,7 +30,7 @@ from kube.objects import ObjectKey
 P = TypeVar("P")
 
 ZoneClassRule = Callable[[ZoneClass], P | ConditionResult]
-"""Parses a ZoneClass in the storage version, or returns the condition that rejects it."""
+"""A provider's check of a ZoneClass in the storage version. Returns the parsed parameters, or a rejecting condition."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +48,10 @@ def is_managed_class(zone_class: ZoneClass, binding: ProviderBinding) -> bool:
 def evaluate_zone_class(
     zone_class: ConvertedClass, provider: Provider | None, binding: ProviderBinding, rule: ZoneClassRule[P]
 ) -> ZoneClassEvaluation[P]:
-    """Run the common checks, then the provider's rule. `provider` is None if the Provider does not exist."""
+    """Decide whether a ZoneClass is accepted: first with the checks for all providers, then with the provider's `rule`.
+
+    `provider` is None if the Provider object does not exist.
+    """
     if isinstance(zone_class, ConditionResult):
         return ZoneClassEvaluation(zone_class)
     for check in (_check_provider_ref, _check_storage_version):

@@ -1,15 +1,16 @@
 """Health checks and failover for the RecordSets of every provider. See docs/guides/routing.md.
 
-The manager checks values and hands providers ordinary record sets that contain the selected ones. The ZoneUnit's spec does
-not change, so neither the change guard nor the history sees a failover.
+Suppose that the RecordSet `www` has the address 192.0.2.1, a health check and the backup 192.0.2.2. The manager checks
+both addresses. When the first address fails, the provider is handed an ordinary item that has only the backup. The
+ZoneUnit's spec does not change, so neither the change guard nor the history sees a failover.
 
-| Module | Role |
+| Module | What the module does |
 |---|---|
 | `contract` | Adds `options.routing` and its status to a Provider manifest. |
-| `networks` | The addresses that the operator allows checks to connect to. |
-| `check` | One TCP, HTTP or HTTPS check. |
-| `monitor` | Schedules the checks, applies thresholds and limits each namespace. |
-| `selection` | The values to serve, and whether a failure is the server's or may be the manager's. |
-| `answer` | The record set and status that follow from the health of the values, without I/O. |
-| `tracker` | Connects one provider's ZoneUnit items to the monitor. |
+| `networks` | Decides which addresses the operator allows checks to connect to. |
+| `check` | Runs one TCP, HTTP or HTTPS check. |
+| `monitor` | Schedules the checks, applies thresholds and limits the checks of each namespace. |
+| `selection` | Selects the values to serve, allowing for failures of the manager's own network. |
+| `answer` | Builds the item to publish and the Healthy condition, without I/O. |
+| `tracker` | Connects the items of one zone to the monitor. |
 """

@@ -1,4 +1,4 @@
-"""The record set and the status that follow from the health of a RecordSet's values."""
+"""Turn the results of a RecordSet's health checks into the item to publish and the Healthy condition."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ AWAITING_RESULTS: Final = condition_unknown(Reason.HEALTH_CHECK_PENDING, "Waitin
 
 
 def without_checks(source: UnitRecordSet) -> UnitRecordSet:
-    """Return an item without the options that this package implements."""
+    """Return an item without `healthCheck` and `backup` in `options.routing`, so providers need not handle them."""
     options = dict(source.options or {})
     routing = options.pop(ROUTING, None)
     if not isinstance(routing, Mapping):
@@ -30,13 +30,18 @@ def without_checks(source: UnitRecordSet) -> UnitRecordSet:
 
 
 def apply_selection(source: UnitRecordSet, policy: Policy, selected: Sequence[str]) -> UnitRecordSet:
-    """Return the item that a user would write to publish only the `selected` values, without a health check."""
+    """Return a copy of an item that has only the `selected` values, and no health check or backup.
+
+    A provider can publish the copy like any other item, without knowing that a failover has happened.
+    """
     options = dict(source.options or {})
     members = options.pop(ROUTING).get("weighted")
     if members:
         options[ROUTING] = {"weighted": _select_members(members, policy, selected)}
     values = list(selected)
-    if members and source.cname is None:  # Members with a weight of 0 stay, and the body must list their addresses.
+    # The record's addresses must list the addresses of all remaining weighted members. That includes members with a
+    # weight of 0, which stay although their addresses are not in `selected`.
+    if members and source.cname is None:
         values = list(dict.fromkeys(value for member in options[ROUTING]["weighted"] for value in member["values"]))
     body = {source.type.field: source.type.model.build_body(values)}
     return source.model_copy(update={**body, "options": options or None})
@@ -46,7 +51,8 @@ def _select_members(
     members: Sequence[Mapping[str, Any]], policy: Policy, selected: Collection[str]
 ) -> list[dict[str, Any]]:
     if not set(selected) <= set(policy.primaries):
-        # On Route 53, other writers may have members at this name, so the backup takes the share of this RecordSet's.
+        # The backup is served, as a single member. It gets the total weight of this RecordSet's members, because on
+        # Route 53 other writers may have members at the same name, whose share must not change.
         weight = min(sum(variant.weight for variant in policy.variants), MAX_WEIGHT)
         backup_id = policy.variants[0].id[: MAX_ID_CHARS - len(BACKUP_SUFFIX)] + BACKUP_SUFFIX
         return [{"id": backup_id, "weight": weight, "values": list(selected)}]
@@ -60,9 +66,10 @@ def _select_members(
 
 
 def summarize_health(values: Sequence[ValueHealth], config_file: str | None) -> ConditionResult:
-    """Return the Healthy condition of a RecordSet. `config_file` is as in HealthConfig.
+    """Return the Healthy condition of a RecordSet, given the health of each of its values.
 
-    The worst state decides. A problem with a value in the answer goes before one with a value that is left out.
+    The worst state decides, and a problem with a served value takes precedence over a problem with a value that is not
+    served. `config_file` is the settings file of `dns-api up` to name in advice, or None in a cluster.
     """
     by_state: dict[HealthState, list[ValueHealth]] = {state: [] for state in HealthState}
     for each in values:

@@ -1,7 +1,8 @@
-"""One health check of one value.
+"""Run one TCP, HTTP or HTTPS health check against one address or hostname.
 
-Tenants read the results. A result is therefore one of a few fixed texts, and has nothing that the server sent except its
-status code. The HTTP client reads only the status line, so it cannot follow a redirect or buffer a body.
+Tenants choose what is checked and can read the results, so a check must not let them read from servers that only the
+manager can reach. A result is therefore one of a few fixed texts, and contains nothing that the server sent except its
+status code. The HTTP client reads only up to the status line, so it cannot follow a redirect or buffer a body.
 """
 
 from __future__ import annotations
@@ -38,7 +39,10 @@ _LOCAL_ERRORS: Final = frozenset(
         errno.EPERM,
     }
 )
-"""The manager has run out of resources or ports, or its own host forbids the connection."""
+"""The error numbers that say nothing about the checked server.
+
+They mean that the manager has run out of resources or ports, or that the manager's host forbids the connection.
+"""
 _DEFAULT_STATUSES: Final = range(200, 400)
 
 
@@ -53,7 +57,11 @@ class Outcome(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """`is_silent` marks a failure without any response, which a broken network would also cause."""
+    """The result of one health check.
+
+    `is_silent` marks a failure in which the server sent no response at all, such as a timeout. A fault in the manager's
+    own network would look the same.
+    """
 
     outcome: Outcome
     message: str = ""
@@ -73,7 +81,10 @@ _NOT_HTTP: Final = Result(Outcome.FAILURE, "no valid HTTP response")
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """Everything that determines the result of a check. RecordSets with equal targets share their checks."""
+    """The address or hostname to check, with every setting that can affect the result.
+
+    RecordSets with equal targets share one check.
+    """
 
     value: str
     is_name: bool
@@ -103,20 +114,29 @@ class Checker:
     resolve: Resolve
 
     def denial(self, target: Target) -> Result | None:
-        """Return why a target can never be checked, if that is known without a lookup."""
+        """Return a DENIED result if the operator's settings forbid checking a target, or else None.
+
+        This does no DNS lookup, so a hostname can still be denied later because of its addresses.
+        """
         if self.allowed.is_empty:
             return DISABLED
         if target.is_name:
-            # The difference between "denied" and "does not resolve" would reveal which Services exist.
+            # Deny names inside the cluster without looking them up. Otherwise, a tenant could learn which Services
+            # exist from whether the result is "denied" or "does not resolve".
             return DENIED if target.value.endswith(_CLUSTER_SUFFIXES) else None
         return None if self.allowed.allows(target.value) else DENIED
 
     async def check(self, target: Target) -> Result:
-        """Check a target. A name is healthy if its first allowed IPv4 or IPv6 address is."""
+        """Check a target once.
+
+        A hostname is resolved first. It passes if its first allowed IPv4 address or its first allowed IPv6 address
+        passes.
+        """
         if denial := self.denial(target):
             return denial
         found = await self.resolve(target.value) if target.is_name else HostAddresses(frozenset({target.value}))
-        # Connections go to these very addresses, so a second lookup cannot lead somewhere else.
+        # Connect to the addresses that were checked against the allowed networks, and never to the name. A second
+        # lookup could return an address that is not allowed.
         allowed = sorted(filter(self.allowed.allows, found.addresses))
         if allowed:
             return await _check_addresses(allowed, target)
@@ -134,7 +154,8 @@ async def _check_addresses(addresses: Sequence[str], target: Target) -> Result:
         if result is SUCCESS:
             return result
         results.append(result)
-    # Many managers can reach only one address family, and that must not hide a failure in it.
+    # Prefer a failure to an inconclusive result. A manager without IPv6, for example, always gets an inconclusive
+    # result for the IPv6 address, and that must not hide a failure of the IPv4 address.
     return next((each for each in results if each.outcome is Outcome.FAILURE), results[0])
 
 
@@ -153,7 +174,8 @@ async def _check_address(address: str, target: Target) -> Result:
     except OSError as error:
         if error.errno in _LOCAL_ERRORS:
             return LOCAL_ERROR
-        # A missing local route has the same error numbers as a router's report that the server is gone.
+        # The error number is the same whether the manager has no route or a router reports that the server is gone.
+        # Only the second case is a failure of the server, so look for a local route.
         return UNREACHABLE if has_route(Address(address, target.port)) else NO_ROUTE
 
 
@@ -172,7 +194,8 @@ async def _exchange(address: str, target: Target) -> Result:
         writer.write(build_request(address, target))
         return await _read_status(reader, target.expected_statuses or _DEFAULT_STATUSES)
     finally:
-        writer.transport.abort()  # An orderly TLS shutdown would wait for the server.
+        # Abort instead of closing, because an orderly TLS shutdown would wait for the server.
+        writer.transport.abort()
 
 
 def build_request(address: str, target: Target) -> bytes:
@@ -206,7 +229,8 @@ async def _read_status(reader: asyncio.StreamReader, expected: Container[int]) -
 
 @cache
 def _tls_context() -> ssl.SSLContext:
-    # A check asks whether the server is up, and sends nothing secret. An address rarely matches the certificate.
+    # Do not verify the certificate. A check only tests whether the server is up, and sends nothing secret. It also
+    # often connects to a bare IP address, which a certificate rarely lists.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE

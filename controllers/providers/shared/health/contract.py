@@ -36,11 +36,14 @@ _RULES: Final = (
         message="spec.options.routing.healthCheck.expectedStatuses requires HTTP or HTTPS.",
     ),
 )
-"""The mistakes that admission can find. `build_policy` finds the rest, and the Accepted condition reports them."""
+"""The CEL rules with which admission rejects mistakes in `options.routing`.
+
+`build_policy` finds the remaining mistakes later, and the RecordSet's Accepted condition reports them.
+"""
 
 
 def with_routing(contract: RecordSetContract, model: type[Routing] = Routing) -> RecordSetContract:
-    """Return a Provider's contract for RecordSets with `options.routing` and the health of values in the status."""
+    """Add `options.routing`, its validation rules and the health status to a Provider's contract for RecordSets."""
     schemas = contract.schemas
     routing = {ROUTING: structural_schema(model, strict=True)}
     health = structural_schema(HealthData, strict=True)["properties"]

@@ -1,4 +1,9 @@
-"""The schedule of all health checks of a manager, and the state of each checked value."""
+"""Schedule all health checks of a manager, and track the state of each checked value.
+
+Suppose that two RecordSets check 192.0.2.1 with the same request, one every 10 seconds and the other every 30. The
+monitor sends one request every 10 seconds. Each RecordSet has a `Subscription` that counts results at the RecordSet's
+own interval, and changes state when the RecordSet's own threshold is reached.
+"""
 
 from __future__ import annotations
 
@@ -22,17 +27,17 @@ from kube import system
 
 DEFAULT_NAMESPACE_LIMIT: Final = 100
 START_RATE_PER_S: Final = 100
-"""How many new targets get their first check per second, so that a restart does not run all checks at once."""
+"""About how many new targets get their first health check per second, so that a restart does not run all at once."""
 
 
 @dataclass(frozen=True, slots=True)
 class HealthConfig:
-    """The operator's settings.
+    """The operator's settings for health checks.
 
     Attributes:
-        namespace_limit: How many distinct targets the RecordSets of one namespace can have checked.
-        resolvers: For CNAME targets. Empty selects the system resolvers.
-        config_file: Where `dns-api up` has these settings, for messages. None in a cluster.
+        namespace_limit: How many distinct targets are checked for the RecordSets of one namespace.
+        resolvers: The DNS resolvers for looking up CNAME targets. If empty, the system's resolvers are used.
+        config_file: The file in which `dns-api up` has these settings, to name in messages. None in a cluster.
     """
 
     allowed: AllowedNetworks = field(default_factory=AllowedNetworks)
@@ -43,7 +48,10 @@ class HealthConfig:
 
 @dataclass(frozen=True, slots=True)
 class Streak:
-    """Consecutive results with the same outcome, and the monotonic times at which the first and last check started."""
+    """A run of consecutive health checks with the same outcome.
+
+    `first_s` and `last_s` are the monotonic times at which the first and the latest of these checks started.
+    """
 
     outcome: Outcome
     length: int
@@ -56,14 +64,18 @@ class Streak:
 
 @dataclass(eq=False, slots=True)
 class Subscription:
-    """One RecordSet's view of a target. RecordSets that share a target have their own intervals and thresholds.
+    """The health of one value of one RecordSet.
+
+    Several RecordSets can share the checks of a target. Each has a separate subscription, because their intervals and
+    thresholds can differ.
 
     Attributes:
         on_update: Called after each result, and when the monitor changes `state` for another reason.
-        is_silent: The value is Unhealthy for lack of any response.
-        streak: The latest results, without inconclusive ones. None until this leader has one.
-        inconclusive: The number of inconclusive results since the last other one.
-        due_s: The monotonic time of the next result that counts.
+        is_silent: Whether the value is Unhealthy because the server sent no response at all.
+        streak: The latest run of equal outcomes, ignoring inconclusive results. None until this leader has a result,
+            and after enough inconclusive results to make the value Unknown.
+        inconclusive: The number of inconclusive results since the last conclusive result.
+        due_s: The monotonic time at which this subscription is due for its next result.
     """
 
     namespace: str
@@ -95,13 +107,14 @@ class Subscription:
             self._enter(state, result)
 
     def streak_of(self, outcome: Outcome) -> Streak | None:
-        """Return the streak if the latest result had this outcome."""
+        """Return the current run of consecutive checks with `outcome`, or None if the latest check had another."""
         if self.inconclusive or self.streak is None or self.streak.outcome is not outcome:
             return None
         return self.streak
 
     def _enter(self, state: HealthState, result: Result) -> None:
-        # The message otherwise stays, so that a server with varying errors causes no status writes.
+        # Keep the old message while the state stays the same. Otherwise, a server that fails with a different error
+        # each time would cause a status write after every check.
         if (state, result.is_silent) != (self.state, self.is_silent):
             self.state, self.is_silent, self.message = state, result.is_silent, result.message
 
@@ -110,7 +123,8 @@ class Subscription:
             return self.settings.failure_threshold
         if self.state in (HealthState.UNHEALTHY, HealthState.UNKNOWN):
             return self.settings.success_threshold
-        return 1  # The value is served before and after.
+        # The value counts as usable in both the old and the new state, so a single result is enough.
+        return 1
 
 
 _STATE_AFTER: Final = {
@@ -137,7 +151,8 @@ class HealthMonitor:
         self._subscriptions: dict[Target, dict[Subscription, None]] = {}  # in order of arrival
         self._targets_by_namespace: defaultdict[str, Counter[Target]] = defaultdict(Counter)
         self._over_limit: defaultdict[str, dict[Subscription, None]] = defaultdict(dict)  # in order of arrival
-        # The namespace limit bounds the work. With a limit on workers, servers that time out would delay all others.
+        # Do not limit the workers, because checks of servers that time out would occupy them and delay all other
+        # checks. The limit on targets for each namespace already bounds the work.
         self.controller = Controller("health-check", self.poll, workers=sys.maxsize, stop_grace_s=0)
 
     @property
@@ -145,7 +160,11 @@ class HealthMonitor:
         return self._config.config_file
 
     def subscribe(self, subscription: Subscription) -> None:
-        """Start checking, or else set the state to NotChecked. This does not call `on_update`."""
+        """Start checking a subscription's target, without calling `on_update`.
+
+        If the target is not allowed, or the namespace has reached its limit of targets, the state becomes NotChecked
+        instead. A subscription over the limit starts when another target of the namespace is removed.
+        """
         denial = self._checker.denial(subscription.target)
         if denial is not None:
             subscription.state, subscription.message = HealthState.NOT_CHECKED, denial.message
@@ -171,7 +190,10 @@ class HealthMonitor:
             self._start_over_limit(namespace)
 
     def clear(self) -> None:
-        """Drop all subscriptions at the end of a leadership term. The next leader reads the states from the status."""
+        """Drop all subscriptions at the end of a leadership term.
+
+        The next leader reads the last known health of each value from the ZoneUnits' status.
+        """
         self._subscriptions.clear()
         self._targets_by_namespace.clear()
         self._over_limit.clear()
@@ -190,7 +212,8 @@ class HealthMonitor:
 
         interval_s = min(each.settings.interval_seconds for each in subscriptions)
         for each in subscriptions:
-            # Another RecordSet's shorter interval must not make this one reach its thresholds sooner.
+            # The target is checked at the shortest interval of all its subscriptions. Skip a subscription that is not
+            # due yet, or it would reach its thresholds sooner than its own interval allows.
             if started_s + interval_s / 2 < each.due_s:
                 continue
             each.due_s = started_s + each.settings.interval_seconds
@@ -206,7 +229,8 @@ class HealthMonitor:
         target, interval_s = subscription.target, subscription.settings.interval_seconds
         others = self._subscriptions.setdefault(target, {})
         if subscription.state in (HealthState.PENDING, HealthState.NOT_CHECKED):
-            # A new or renamed RecordSet must not send traffic to a server that is already known to be down.
+            # Start from the state that another RecordSet in the namespace has for this target. Otherwise, a new or
+            # renamed RecordSet would send traffic to a server that is already known to be down.
             known = self._find_same_target(subscription)
             subscription.state = known.state if known else HealthState.PENDING
             subscription.message = known.message if known else ""
@@ -217,9 +241,10 @@ class HealthMonitor:
         self._targets_by_namespace[subscription.namespace][target] += 1
 
     def _find_same_target(self, subscription: Subscription) -> Subscription | None:
-        """Return the oldest subscription to the same target from the same namespace.
+        """Return the oldest subscription that has the same target and namespace as `subscription`, if any.
 
-        Another tenant's state cannot be trusted: its interval and thresholds can keep a value unhealthy for hours.
+        The new subscription copies its state. The state of another namespace is not trusted, because that tenant could
+        choose an interval and thresholds that keep a value Unhealthy for hours.
         """
         namespace, target = subscription.namespace, subscription.target
         if target not in self._targets_by_namespace[namespace]:

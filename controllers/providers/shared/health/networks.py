@@ -1,4 +1,9 @@
-"""The addresses that health checks and zone transfers may connect to. Tenants choose them, so the default is none."""
+"""Decide which IP addresses the manager may connect to for health checks and zone transfers.
+
+Tenants choose these addresses, and the manager can reach networks that tenants should not. So no address is allowed
+until the operator lists networks. Even `0.0.0.0/0` does not allow a sensitive address such as the cloud metadata
+service at 169.254.169.254. The operator must list `169.254.0.0/16`, or a part of it, for that.
+"""
 
 from __future__ import annotations
 
@@ -10,9 +15,12 @@ from typing import Final
 Network = IPv4Network | IPv6Network
 
 PUBLIC: Final = "public"
-"""The entry that allows every globally reachable address."""
+"""The word that an operator lists among the allowed networks to allow every globally reachable address."""
 _NEVER: Final = tuple(map(ip_network, ("0.0.0.0/8", "224.0.0.0/4", "255.255.255.255/32", "::/128", "ff00::/8")))
-"""These are not hosts. A connection to the unspecified address would reach the manager's own."""
+"""The unspecified, multicast and broadcast addresses, which are never allowed because they do not identify a host.
+
+A connection to an unspecified address, such as 0.0.0.0, would reach the manager's own host.
+"""
 _ONLY_IF_LISTED: Final = tuple(
     map(
         ip_network,
@@ -20,17 +28,21 @@ _ONLY_IF_LISTED: Final = tuple(
             *("127.0.0.0/8", "::1/128"),  # loopback
             *("169.254.0.0/16", "fe80::/10"),  # link-local, which has the metadata service of most clouds
             *("fd00:ec2::/32", "100.100.100.200/32", "168.63.129.16/32"),  # other clouds' host services
-            # These carry an IPv4 address, which can be any of the above.
+            # The following IPv6 addresses embed an IPv4 address, which could be in one of the networks above.
             *("64:ff9b:1::/48", "2002::/16", "2001::/32"),  # local NAT64 (RFC 8215), 6to4 and Teredo
             *("::/96", "::ffff:0:0:0/96"),  # IPv4-compatible and IPv4-translated
         ),
     )
 )
-"""A wider network, such as 0.0.0.0/0, does not allow these."""
+"""Sensitive networks, such as loopback and cloud metadata services.
+
+An address in one of them is allowed only if the operator lists that network or a part of it. Listing a wider network,
+such as 0.0.0.0/0, is not enough.
+"""
 _NAT64: Final = IPv6Network("64:ff9b::/96")  # RFC 6052
 _GLOBAL_UNICAST: Final = IPv6Network("2000::/3")
 _SPECIAL_PURPOSE: Final = tuple(map(ip_network, ("192.0.0.0/24", "2001::/23", "3fff::/20")))
-"""Python versions disagree on whether these are global."""
+"""Special-purpose networks that never count as public. Python versions disagree on `is_global` for these networks."""
 _ISATAP_MARKERS: Final = (b"\x00\x00\x5e\xfe", b"\x02\x00\x5e\xfe")  # RFC 5214 section 6.1
 
 
@@ -79,7 +91,7 @@ def _parse_network(text: str) -> Network:
 
 
 def _destination(address: IPv4Address | IPv6Address) -> IPv4Address | IPv6Address:
-    """Return the IPv4 address that a connection to an IPv4-mapped or NAT64 address ends at."""
+    """Return the IPv4 address that an IPv4-mapped or NAT64 address leads to. Return any other address unchanged."""
     if isinstance(address, IPv4Address):
         return address
     if address in _NAT64:

@@ -1,7 +1,11 @@
-"""Which values to serve, given that a failed check can also be the fault of the manager's own network.
+"""Select which of a RecordSet's values to serve, allowing for failures of the manager's own network.
 
-A served value leaves the answer only on evidence that the manager could reach another value while this one failed.
-Without such evidence the answer stays as it is, so values that fail or recover together never displace each other.
+A failed check does not prove that the server is down. So a served value is removed only if the manager could reach
+another value of the RecordSet while the served value failed.
+
+Suppose that `www` has the primary 192.0.2.1 and the backup 192.0.2.2. If the primary times out while the backup passes
+its checks, the backup is served. If both time out, the manager's network may be at fault, and the primary stays. So
+values that fail or recover together never displace each other.
 """
 
 from __future__ import annotations
@@ -20,10 +24,10 @@ _COUNTS_AS_HEALTHY: Final = frozenset({HealthState.HEALTHY, HealthState.NOT_CHEC
 
 @dataclass(frozen=True, slots=True)
 class Selection:
-    """The values to serve, and the state and message to report for each value.
+    """The values of a RecordSet to serve, and the state and message to report for each value.
 
     Attributes:
-        is_omitted: Nothing is served, so that clients use the hostname's other address family.
+        is_omitted: Whether the RecordSet publishes nothing, so that clients use the hostname's other address family.
     """
 
     served: tuple[str, ...]
@@ -33,23 +37,30 @@ class Selection:
 
 @dataclass(frozen=True, slots=True)
 class OtherFamily:
-    """The checks of a hostname's A RecordSet as its AAAA RecordSet sees them, or the reverse."""
+    """The health checks of a hostname's A RecordSet when deciding about its AAAA RecordSet, or the reverse.
+
+    `served` has the checks of that RecordSet's served values, and `primaries` has the checks of its primary values.
+    """
 
     served: Collection[Subscription]
     primaries: Collection[Subscription]
 
     @property
     def healthy(self) -> list[Subscription]:
-        """The served values that can take the traffic of both families."""
-        # A backup that may not be checked is served only after a failover, so the other family follows it. A primary that
-        # may not be checked is no evidence: it is often another address of the same server.
+        """The checks of the served values that count as working, and so can take both families' traffic."""
+        # A served backup counts even if the operator does not allow checking it, because it is served only after a
+        # failover. An unchecked primary does not count, because it is often another address of the same failed server.
         backups = [check for check in self.served if check not in self.primaries]
         unchecked = [check for check in backups if check.state is HealthState.NOT_CHECKED]
         return [check for check in self.served if check.state is HealthState.HEALTHY] + unchecked
 
 
 def select_values(policy: Policy, checks: Mapping[str, Subscription], previous: Collection[str]) -> Selection:
-    """Return the selection that follows the answer `previous`, which is empty at a cold start."""
+    """Select the values of a RecordSet to serve, given the health check of each value.
+
+    `previous` has the values served so far, and is empty if none is known. Such a value stays usable until its failure
+    is confirmed by a successful check of another value.
+    """
     usable = {value for value, check in checks.items() if check.state in _USABLE}
     still_declared = {value for value in previous if value in checks}
     usable |= {value for value in still_declared if not _is_confirmed_down(checks[value], checks.values())}
@@ -64,10 +75,10 @@ def select_values(policy: Policy, checks: Mapping[str, Subscription], previous: 
 
 
 def omit_dead_family(checks: Mapping[str, Subscription], other: OtherFamily, *, was_omitted: bool) -> Selection | None:
-    """Return an empty selection if only the hostname's other address family works, and otherwise None.
+    """Return an empty selection if a RecordSet is down while the hostname's other address family works, or else None.
 
-    Suppose that the server of `www` dies, and that `www A` has a backup but `www AAAA` has none. Clients prefer IPv6, so
-    they would keep trying the dead server for as long as `www AAAA` answers.
+    Suppose that the server of `www` dies, and that `www A` has a backup but `www AAAA` has none. Clients prefer IPv6,
+    so they would keep trying the dead server for as long as `www AAAA` answers.
     """
     if any(check.state in _USABLE for check in checks.values()):
         return None
@@ -75,8 +86,9 @@ def omit_dead_family(checks: Mapping[str, Subscription], other: OtherFamily, *, 
     if not was_omitted:
         if not all(_is_confirmed_down(check, healthy) for check in checks.values()):
             return None
-        # The manager can lose one family alone, for example with its NAT gateway. That must not remove every A record,
-        # so silence counts only if a server has failed in the other family too.
+        # If no value responds at all, the manager may have lost only this address family, for example IPv4 when its NAT
+        # gateway fails. That must not remove every A record. So in that case, omit the RecordSet only if a primary of
+        # the other family has failed too.
         has_other_failed = any(check.state is HealthState.UNHEALTHY for check in other.primaries)
         if all(check.is_silent for check in checks.values()) and not has_other_failed:
             return None
@@ -90,10 +102,12 @@ def _is_confirmed_down(check: Subscription, all_checks: Collection[Subscription]
     failures = check.streak_of(Outcome.FAILURE)
     if check.state is not HealthState.UNHEALTHY or failures is None:
         return False
-    # A value that may not be checked can never give evidence, and counts as healthy instead.
+    # A value that is not checked can never prove that the manager's network works. Such a value counts as healthy, so
+    # accept the failure without proof.
     if any(other.state is HealthState.NOT_CHECKED for other in all_checks):
         return True
-    # Successes from before the failures, or from after them, also fit an outage of the manager's network.
+    # Require that another value passed checks during the same period in which this value failed. If it passed only
+    # before or after, the manager's own network may have been down in between.
     successes = (other.streak_of(Outcome.SUCCESS) for other in all_checks)
     return any(each is not None and each.overlaps(failures) for each in successes)
 

@@ -1,4 +1,9 @@
-"""The link between one provider's ZoneUnit items and the health monitor."""
+"""Apply health checks to the items of one zone.
+
+In each reconcile, a provider passes its items to `ZoneHealth.select`, and gets them back with only the values to
+publish. `ZoneHealth` subscribes to the monitor for every checked value. When a result changes the values to publish or
+their reported health, `ZoneHealth` has the zone reconciled again.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +45,10 @@ _OTHER_FAMILY: Final = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordTy
 
 @dataclass(frozen=True, slots=True)
 class ProviderHealth:
-    """One provider's access to health checks. `changed` publishes the key of a Zone that must be reconciled."""
+    """One provider's link to the health monitor.
+
+    `changed` publishes the key of a zone when the health of one of its values changes, so that the zone is reconciled.
+    """
 
     monitor: HealthMonitor = field(default_factory=HealthMonitor)
     changed: Channel[ObjectKey] = field(default_factory=Channel)
@@ -48,13 +56,14 @@ class ProviderHealth:
 
 @dataclass(frozen=True, slots=True)
 class ItemCodec(Generic[ItemT]):
-    """How a provider builds its items.
+    """The functions with which `ZoneHealth` builds items in one provider's own representation.
 
     Attributes:
         routing: The model of the provider's `options.routing`.
-        convert: Converts an item. It never needs to handle `healthCheck` or `backup`.
+        convert: Converts a ZoneUnit item to the provider's representation. `healthCheck` and `backup` have already been
+            removed.
         reject: Marks a converted item as invalid, given an error that starts with a field path relative to spec.
-        omit: Makes a converted item publish no records.
+        omit: Changes a converted item so that it publishes no records.
     """
 
     routing: type[Routing]
@@ -65,10 +74,14 @@ class ItemCodec(Generic[ItemT]):
 
 @dataclass(slots=True)
 class _CheckedItem(Generic[ItemT]):
-    """An item with a health check. `declared` is as the provider converted it, and `selected` is what it publishes.
+    """The state of one item that has a health check.
 
-    `selection` follows every result. `served`, `selected` and `health` catch up with it in the next reconcile.
-    `other_family` links the checked A and AAAA items of one hostname and tenant.
+    Attributes:
+        declared: The item with all its values, as the provider converted it.
+        selected: The item to publish, which has only the values in `served`.
+        selection: The values that should be served. This is updated after every check, whereas `served`, `selected` and
+            `health` are updated from it in the next reconcile.
+        other_family: For an A item, the checked AAAA item of the same hostname and tenant, and the reverse.
     """
 
     declared: ItemT
@@ -83,7 +96,11 @@ class _CheckedItem(Generic[ItemT]):
 
 @dataclass(slots=True)
 class _Part(Generic[ItemT]):
-    """The items of a ZoneUnit part, the indexes of those with a health check, and the items to publish."""
+    """The items of one ZoneUnit part.
+
+    `declared` has the items with all their values, and `selected` has the items to publish. `checked` has the indexes
+    of the items that have a health check.
+    """
 
     declared: tuple[ItemT, ...]
     checked: tuple[int, ...]
@@ -113,10 +130,11 @@ class ZoneHealth(Generic[ItemT]):
     def select(
         self, parts: Sequence[tuple[ItemT, ...]], zone: UnitZone, statuses: Iterable[ZoneUnitStatus]
     ) -> tuple[tuple[ItemT, ...], ...]:
-        """Return the items with only the values to publish, and start and stop checks to match them.
+        """Return the items of each part with only the values to publish. Start and stop health checks as needed.
 
-        A part stays the same object while its items and their selection do. `statuses` has the states that an
-        earlier leader saved. It is read only when a check starts.
+        A part's tuple is the same object as last time if neither its items nor their selected values have changed.
+        `statuses` are the parts' stored statuses. When a check starts, it continues from the health saved there, so a
+        new leader does not undo a failover.
         """
         domain = Fqdn(zone.domain_name)
         self._class_namespace = zone.zone_class_ref.namespace
@@ -129,12 +147,15 @@ class ZoneHealth(Generic[ItemT]):
         return tuple(self._selected_items(part) if part.checked else part.declared for part in self._parts)
 
     def health_of(self, key: ObjectKey) -> ItemHealth | None:
-        """Return the health on which the last `select` based an item, or None if it has no health check."""
+        """Return an item's health as of the last call to `select`, or None if the item has no health check."""
         item = self._items.get(key)
         return item.health if item is not None else None
 
     def with_health(self, results: Sequence[Sequence[ItemResult]]) -> list[Sequence[ItemResult]]:
-        """Add the health to the results for the items of the last `select`."""
+        """Return `results` with the health of each checked item added.
+
+        `results` must have the same parts and items, in the same order, as the last call to `select`.
+        """
         reported = list(results)
         for number, part in enumerate(self._parts):
             if part.checked:
@@ -144,7 +165,10 @@ class ZoneHealth(Generic[ItemT]):
         return reported
 
     def unserved_values(self) -> dict[tuple[str, RecordType], list[str]]:
-        """Return the values, by name and type, that are not served now but will be if the health changes."""
+        """Return the values of checked items that are not served now, by name and type.
+
+        A change of health can bring such a value back, so a RecordWithdrawal must not treat the value as withdrawn.
+        """
         return {
             (item.declared.source.name, item.policy.type): [
                 each for each in item.policy.values if each not in item.served
@@ -169,7 +193,7 @@ class ZoneHealth(Generic[ItemT]):
 
         new_subscriptions: list[Subscription] = []
         for item in added:
-            # An edited item keeps the health of the values that it still has.
+            # If the item was only edited, each value that it still has keeps its health from the previous version.
             self._items[item.key] = self._build_item(item, previous.get(item.key), saved.get(item.key, ()))
             new_subscriptions += self._items[item.key].subscriptions.values()
         self._replace_subscriptions(old_subscriptions, new_subscriptions)
@@ -182,7 +206,10 @@ class ZoneHealth(Generic[ItemT]):
         self._stale = (self._stale & self._items.keys()) | {item.key for item in added}
 
     def _link_families(self) -> list[ObjectKey]:
-        """Set each item's `other_family`, and return the items for which it has changed."""
+        """Link the checked A and AAAA items of each hostname and tenant.
+
+        Return the keys of items whose link changed.
+        """
         by_record: dict[tuple[str, str, RecordType | None], _CheckedItem[ItemT]] = {}
         for item in self._items.values():
             source = item.declared.source
@@ -197,8 +224,9 @@ class ZoneHealth(Generic[ItemT]):
         return changed
 
     def _replace_subscriptions(self, old: Sequence[Subscription], new: Sequence[Subscription]) -> None:
-        # Targets that are no longer needed go first, to make room under the namespace's limit. The others go last, so that
-        # their schedule, state and place under the limit carry over.
+        # The order matters. First drop the targets that are no longer needed, so that new targets fit under the
+        # namespace's limit. Drop the old subscriptions to targets that stay last, so that such a target keeps its
+        # schedule and state, and never falls outside the limit.
         monitor, needed = self._provider.monitor, {each.target for each in new}
         for each in old:
             if each.target not in needed:
@@ -233,7 +261,8 @@ class ZoneHealth(Generic[ItemT]):
             subscription = subscriptions[value] = Subscription(tenant, target, check, on_update, state, message)
             if value in before:
                 _carry_over(before[value], subscription)
-        # The answer is inherited too, because it must stay while the checks cannot tell which value is healthy.
+        # Also start from the values served so far, from the status or from the item's previous version. These values
+        # must stay in the answer while the checks cannot tell which value is healthy.
         selection = _saved_selection(saved)
         if previous is not None and previous.policy is not None:
             selection = previous.selection
@@ -249,7 +278,7 @@ class ZoneHealth(Generic[ItemT]):
         self._provider.changed.publish(self._zone)
 
     def _refresh(self, item: _CheckedItem[ItemT], domain: Fqdn) -> None:
-        """Update what an item publishes and reports from its selection."""
+        """Rebuild the item to publish and the reported health from `item.selection`, and record Events for changes."""
         key, policy = item.declared.key, item.policy
         if policy is None:
             _export_health(self._zone, key, None)
@@ -301,7 +330,8 @@ class ZoneHealth(Generic[ItemT]):
 
 def _carry_over(old: Subscription, new: Subscription) -> None:
     new.is_silent = old.is_silent
-    # Frequent edits, such as those of a source, must not keep a value from reaching a threshold.
+    # Keep counting consecutive results across an edit of the RecordSet. Otherwise, a RecordSet that is edited often,
+    # for example by a source, would never reach its failure or success threshold.
     if old.target == new.target:
         new.streak, new.inconclusive = old.streak, old.inconclusive
 
@@ -312,7 +342,10 @@ def _saved_selection(saved: Sequence[ValueHealth]) -> Selection:
 
 
 def _reselect_hostname(item: _CheckedItem[ItemT]) -> list[ObjectKey]:
-    """Update the selections of an item and of its other address family, and return the items that changed."""
+    """Select the values to serve again, for an item and for the item of the hostname's other address family.
+
+    Return the keys of the items whose selection changed.
+    """
     return [each.declared.key for each in (item, item.other_family) if each is not None and _reselect(each)]
 
 
@@ -327,7 +360,8 @@ def _reselect(item: _CheckedItem[ItemT]) -> bool:
 
 def _omit_if_dead(item: _CheckedItem[ItemT]) -> Selection | None:
     other = item.other_family
-    # One family always answers, even if both are dead.
+    # Never omit this address family if the other is already omitted. The hostname must keep an answer, even if both
+    # families are down.
     if other is None or other.policy is None or other.selection.is_omitted:
         return None
     served = [check for value, check in other.subscriptions.items() if value in other.selection.served]
@@ -340,7 +374,11 @@ def _scan(items: tuple[ItemT, ...]) -> _Part[ItemT]:
 
 
 def needs_checks(source: UnitRecordSet) -> bool:
-    """Return whether an item asks for a health check. One that the Zone no longer allows keeps its records instead."""
+    """Return whether to run health checks for an item, which is so if the item has `healthCheck` or `backup`.
+
+    An item that is being deleted is not checked. Neither is an item with `allowed: false`, because its published
+    records must stay as they are.
+    """
     if source.deletion_requested or not source.allowed:
         return False
     match source.options:
@@ -355,7 +393,11 @@ def _saved_health(statuses: Iterable[ZoneUnitStatus]) -> dict[ObjectKey, tuple[V
 
 
 def _export_health(place: ObjectKey, key: ObjectKey, health: ItemHealth | None) -> None:
-    """Keep a series only while a RecordSet needs attention, so that their number stays small."""
+    """Set or remove a RecordSet's series in the gauge of unhealthy RecordSets.
+
+    A series exists only while the RecordSet is unhealthy or its health is unknown, which keeps the number of series
+    small.
+    """
     if health is not None and _needs_attention(health.condition):
         UNHEALTHY_RECORD_SETS.set(place, 1, key)
     else:
