@@ -139,7 +139,7 @@ Published = Mapping[str, HostnameSpec]
 
 
 class LossKind(Enum):
-    """The reason why a route's published hostname no longer gets the current addresses of one Gateway or ListenerSet."""
+    """Why a route's published hostname no longer gets the current addresses of a Gateway or ListenerSet."""
 
     GONE = auto()
     """The Gateway or ListenerSet rejects the route, is deleted, or has no matching listener or no address left."""

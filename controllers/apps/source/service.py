@@ -265,7 +265,7 @@ class ServicePlanner:
     def _plan_names(
         self, service: Service, names: Sequence[str], published: Published, *, internal: bool
     ) -> DesiredEndpoint:
-        """Plan the `names` from a Service's `hostname` annotation, or from `internal-hostname` if `internal` is true."""
+        """Plan the `names` in a Service's `hostname` annotation, or in `internal-hostname` if `internal` is set."""
         if not names:
             return DesiredEndpoint()
         source = self._select_source(service, internal)

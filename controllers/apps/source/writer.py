@@ -362,7 +362,7 @@ def _build_manifest(
 
 
 def _unskip_defaulted(hostnames: Hostnames, desired: DesiredEndpoint, specs: Sequence[HostnameSpec]) -> Hostnames:
-    """Remove the NoTargets entry of each hostname that is written without targets, for a Zone to fill in its defaults."""
+    """Stop reporting NoTargets for the hostnames that are written without targets, so a Zone can use its defaults."""
     defaulted = {each.hostname for each in specs if is_empty(each) and desired.hostnames[each.hostname].origins}
     skipped = []
     for each in hostnames.skipped:

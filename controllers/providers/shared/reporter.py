@@ -250,7 +250,10 @@ class StatusReporter:
         return [_remove_finalizer(part) for part in parts if is_drained(part)]
 
     def finalize(self, zone: ObjectKey, parts: Iterable[ZoneUnit]) -> list[PatchSequence]:
-        """Return the patches that confirm the requested deletions and remove the finalizers. Send them after cleanup."""
+        """Return the patches that confirm the items' deletions and remove the finalizers from terminating parts.
+
+        Send the patches only after the provider has cleaned up at its DNS service.
+        """
         self.forget_zone(zone)
         return [self._finalize(part for part in parts if part.deleting)]
 

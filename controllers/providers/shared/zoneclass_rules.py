@@ -62,7 +62,7 @@ def evaluate_zone_class(
 
 
 def zone_class_patches(context: ControllerContext, key: ObjectKey, rule: ZoneClassRule[P]) -> list[PatchSequence]:
-    """Return the patch that updates the Accepted condition of a ZoneClass, or nothing for another controller's class."""
+    """Return the patch that updates a ZoneClass's Accepted condition, or nothing for another controller's class."""
     zone_class = context.informers.zone_classes.get(key)
     if zone_class is None or zone_class.deleting or not is_managed_class(zone_class, context.binding):
         context.stored_classes.forget(key)
