@@ -1,4 +1,8 @@
-"""The audit of a change before it is made: which records would stop working."""
+"""Audit a change before it is made, to warn about the records that would stop working.
+
+Suppose that `www` is a CNAME to `app`, and a user deletes the only record of `app`. The audit runs on the records as
+they are and as they would be. Only the second run finds that `www` leads nowhere, so the user gets a warning.
+"""
 
 from __future__ import annotations
 
@@ -41,10 +45,15 @@ async def find_change_warnings(
     after_admission: bool = False,
     is_declared: bool = False,
 ) -> list[str]:
-    """Return what would be wrong with the changed records, and with those that depend on them.
+    """Return warnings about the records that a change writes, and about other records that the change would break.
 
-    `after_admission` leaves out what the API server returns as warnings. With `is_declared`, no fix is a record
-    command that the next apply would undo. This never fails, and makes no lookups.
+    This makes no DNS queries and never raises an error.
+
+    Args:
+        written_zones: The Zones that the change creates or edits, as `predict_zone` returns them.
+        after_admission: Leave out the problems that the admission webhook reports as warnings too.
+        is_declared: The user edits manifests. For an applied RecordSet, the advice is then to edit the manifest,
+            because the next apply would undo a `dns-api record` command.
     """
     relevant = [each for each in changes if _is_relevant(each)]
     if not relevant and not written_zones:
@@ -59,7 +68,8 @@ def predict_zone(zone: Zone, zone_class: ZoneClass) -> AuditedZone:
         return read_zone(zone)
     status = zone.status.model_copy(update={"name_servers": tuple(each.name for each in header.name_servers)})
     predicted = read_zone(replace(zone, status=status), group_of_class(zone_class))
-    # The manager has yet to copy included records, and to generate or load the keys of a new zone.
+    # The manager has not yet copied the included records, so a Zone with `spec.include` counts as incomplete. The
+    # DNSSEC keys of a new zone are unknown too, because the manager has not yet generated or loaded them.
     return replace(
         predicted,
         is_complete=predicted.is_complete and zone.spec.include is None,
@@ -68,10 +78,11 @@ def predict_zone(zone: Zone, zone_class: ZoneClass) -> AuditedZone:
 
 
 def _is_relevant(change: Change) -> bool:
-    """Return whether a change is more than a new address, TTL or comment."""
+    """Return whether a change can alter the audit's findings. An edit of only addresses, TTL or comment cannot."""
     if change.old is None or change.new is None or change.old.disabled != change.new.disabled:
         return True
-    with suppress(Exception):  # The preview meets the same error, and reports it.
+    # If a manifest cannot be read, count the change as relevant. `_preview` then reports the error.
+    with suppress(Exception):
         return read_manifest(change.old.manifest, change.old.domain) != read_manifest(
             change.new.manifest, change.new.domain
         )
@@ -83,7 +94,7 @@ def _as_pending(manifest: Manifest) -> Manifest:
 
 
 async def find_deletion_warnings(reader: Reader, *, zones: Collection[ObjectKey]) -> list[str]:
-    """Return the other records that would stop working if these Zones were deleted. This never fails."""
+    """Return a warning for each record elsewhere that would stop working if the `zones` were deleted. Never raises."""
     return await _preview(reader, (), zones, ())
 
 
@@ -105,7 +116,9 @@ async def _preview(
         own, others = compare_change(zones, listed, written, deleted_zones, zones_after, is_declared=is_declared)
         if after_admission:
             own = [each for each in own if not _is_found_by_admission(each, zones_after[each.zone].domain)]
-    except KubeError:  # The change itself reports an outage, and needs no permission to read other objects.
+    # Skip the audit. If the API server is down, the write reports that. If the user may not read the related objects,
+    # the write must still be possible.
+    except KubeError:
         return []
     except Exception as error:  # noqa: BLE001 - a defect in the audit must not block an edit
         return [describe_failure(error)]
@@ -113,7 +126,11 @@ async def _preview(
 
 
 def _limit_to_known(predicted: AuditedZone, stored: AuditedZone | None) -> AuditedZone:
-    """Keep in mind that a tenant cannot read every record of a shared Zone. The audit would report the others missing."""
+    """Mark a predicted Zone as only partly known if the user could read the stored Zone only in part.
+
+    A tenant cannot read every record of a shared Zone. The audit would otherwise report the unreadable records as
+    missing.
+    """
     if stored is None or stored.are_children_known:
         return predicted
     return replace(predicted, is_complete=predicted.is_complete and stored.is_complete, are_children_known=False)
@@ -128,7 +145,12 @@ def compare_change(
     *,
     is_declared: bool = False,
 ) -> tuple[list[AuditFinding], list[AuditFinding]]:
-    """Return the result of `audit_change` for the state that `listed` describes."""
+    """Audit the records before and after a change, and return two lists of findings.
+
+    The first list has the findings for the records that the change writes. The second has the new findings for all
+    other records. `listed` are the stored RecordSets. `written` has the new manifest of each changed RecordSet, or None
+    for a deletion.
+    """
     zones_after = zones_after or zones
     read_record = _read_declared_record if is_declared else read_audited_record
     deleted_domains = {zones[key].domain for key in deleted_zones if key in zones}
@@ -161,7 +183,11 @@ def _read_declared_record(stored: StoredRecordSet, zones: Mapping[ObjectKey, Aud
 def _restore_overridden(
     zones: Iterable[AuditedZone], before: RecordsByZone, after: RecordsByZone, deleted_zones: Collection[ObjectKey]
 ) -> None:
-    """Keep the deleted records in `after` whose names an included Zone takes over."""
+    """Put deleted records back into `after` if an included Zone will provide records for their name.
+
+    Suppose that `internal` includes `public`, both have `www`, and the user deletes `www` in `internal`. The manager
+    then copies `www` from `public`, so the audit must not report that the name is gone.
+    """
     for zone in zones:
         if zone.included is not None and zone.key not in deleted_zones:
             vacated = {each.name for each in after.get(zone.included, ())} - {each.name for each in after[zone.key]}
@@ -191,7 +217,10 @@ def _is_found_by_admission(finding: AuditFinding, domain: str) -> bool:
 
 
 def _format_warnings(own: Sequence[AuditFinding], others: Sequence[AuditFinding]) -> list[str]:
-    """Format the result of `audit_change`."""
+    """Format the findings as at most MAX_WARNINGS lines and a count of the rest.
+
+    `own` are the findings for the written records. `others` are for records that the change breaks, and come first.
+    """
     lines = [f"this change breaks {each}" for each in others]
     lines += map(str, own)
     if len(lines) > MAX_WARNINGS:

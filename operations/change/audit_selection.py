@@ -1,6 +1,10 @@
-"""Selection of the RecordSets that the preview of a change needs, so that it parses and checks no others.
+"""Select the RecordSets that the audit of a change needs, so that a large zone is not parsed and checked in full.
 
-The selection can be too large, but never too small. It therefore compares only names, and ignores views and tenants.
+Suppose that `app` is deleted, `www` is a CNAME to `app`, and the MX record points to `mail`. The deletion can break
+`www`, so the audit needs `www` and the records that decide how `www` and `app` resolve. The audit does not need `mail`.
+
+Selecting too much only costs time, but selecting too little would change the findings. So the selection compares only
+names, and ignores views and tenants.
 """
 
 from __future__ import annotations
@@ -16,15 +20,19 @@ from operations.read.store import StoredRecordSet
 from zonemodel.name import Fqdn, ancestors, is_at_or_below
 
 _MAX_WILDCARDS: Final = 32
-"""Each wildcard on the way costs a pass over all targets. With more of them, everything is selected."""
+"""The number of affected wildcard names above which every RecordSet is selected.
+
+Each such wildcard costs one pass over all targets, to find the targets that the wildcard can answer for.
+"""
 
 
 def select_related(
     zones: Mapping[ObjectKey, AuditedZone], listed: Sequence[Manifest], written: Mapping[ObjectKey, Manifest | None]
 ) -> list[Manifest]:
-    """Return the RecordSets in `listed` whose findings a change can alter, and all that their checks can read.
+    """Return the RecordSets in `listed` that the audit of a change needs.
 
-    `written` has the new manifests, and None for a deletion.
+    These are the RecordSets whose findings the change can alter, and every RecordSet that the audit reads to check
+    them. `written` has the new manifest of each changed RecordSet, or None for a deletion.
     """
     domains: dict[tuple[str, str], Fqdn] = {key: Fqdn(zone.domain) for key, zone in zones.items()}
     kept, changed = list[Entry](), list(read_entries(filter(None, written.values()), domains))
@@ -35,7 +43,9 @@ def select_related(
     entries = [*changed, *kept]
     dnames = tuple(f".{each.name}" for each in entries if each.type == "DNAME")
     if dnames and any(target.endswith(dnames) for each in entries for target in each.targets):
-        return list(listed)  # A DNAME leads to names that no record mentions.
+        # Some target is below a DNAME, which rewrites the target to a name that no record mentions. Comparing names
+        # cannot follow that, so select everything.
+        return list(listed)
     affected = _find_affected(changed, kept, domains)
     needed = _find_needed([*changed, *affected], kept)
     selected = {id(each.manifest) for each in (*changed, *needed)}
@@ -49,7 +59,11 @@ def _is_published(entry: Entry) -> bool:
 def _find_affected(
     changed: Sequence[Entry], kept: Sequence[Entry], domains: Mapping[tuple[str, str], Fqdn]
 ) -> list[Entry]:
-    """Return the records that lead to a changed name, directly or through others."""
+    """Return the unchanged records (`kept`) whose findings the `changed` records can alter.
+
+    These are mainly the records that point to a changed name, directly or through a chain such as several CNAMEs. The
+    records at or below a changed NS or DNAME record are affected too.
+    """
     referrers: dict[str, list[Entry]] = {}
     for entry in kept:
         for target in entry.targets:
@@ -69,13 +83,20 @@ def _find_affected(
 def _find_indirect_targets(
     targets: AbstractSet[str], kept: Sequence[Entry], zone: tuple[str, str], domain: Fqdn
 ) -> list[str]:
-    """Return the targets in a zone that have no records. They depend on wildcards, and on which other names exist."""
+    """Return the `targets` inside a zone that have no published, unchanged records of their own.
+
+    A change at a different name can alter how such a target resolves, for example by adding or deleting a wildcard.
+    """
     solid = {each.name for each in kept if each.name in targets and each.zone == zone and _is_published(each)}
     return [name for name in targets - solid if is_at_or_below(name, domain)]
 
 
 def _follow_referrers(referrers: dict[str, list[Entry]], pending: list[str]) -> list[Entry] | None:
-    """Return the records that lead to the pending names, or None if too many wildcards do. Changes its arguments."""
+    """Return the records that point to one of the `pending` names, directly or through other records.
+
+    `referrers` maps each target name to the records that point to that name. Both arguments are modified. Return None
+    if more than _MAX_WILDCARDS wildcard names are affected.
+    """
     affected: list[Entry] = []
     expanded: set[str] = set()
     while pending:
@@ -92,11 +113,12 @@ def _follow_referrers(referrers: dict[str, list[Entry]], pending: list[str]) -> 
 
 
 def _find_needed(starts: Sequence[Entry], kept: Sequence[Entry]) -> list[Entry]:
-    """Return the records that decide how the names and targets of `starts` resolve."""
+    """Return the records in `kept` that decide how the names and the targets of the records `starts` resolve."""
     by_name: dict[str, list[Entry]] = {}
     for entry in kept:
         by_name.setdefault(entry.name, []).append(entry)
-    # A name without records exists if its zone has any record below it, so one of them is enough.
+    # A name without records still exists if its zone has a record below the name (an empty non-terminal). One such
+    # record per name and zone is enough to prove that, and is kept as the witness.
     witnesses: dict[str, dict[tuple[str, str], Entry]] = {}
     for entry in kept:
         above = entry.name.partition(".")[2]

@@ -28,10 +28,16 @@ from zonemodel.rrset import RRset, ZoneData
 
 MAX_OBJECT_NAME: Final = 253
 MAX_ZONE_NAME: Final = 180
-"""Short enough for the derived names of RecordSets, ZoneUnit parts and pages."""
+"""The maximum length of a generated Zone name.
+
+The names of RecordSets, ZoneUnit parts and pages contain the Zone's name, and must still fit into MAX_OBJECT_NAME.
+"""
 
 DEDICATED_ANNOTATION: Final = f"{GROUP}/created-for"
-"""The domain that a ZoneClass was generated for. Other zones do not pick it, because it holds that zone's settings."""
+"""An annotation with the domain that an object, such as a ZoneClass, was generated for.
+
+Such a ZoneClass has the settings of one zone, so commands do not choose it automatically for a different domain.
+"""
 
 _DIGEST_DIGITS: Final = 8
 _ZONE_UNIT_PART_SUFFIX: Final = re.compile(r"\.part-[0-9]+\Z")
@@ -40,7 +46,10 @@ _WILDCARD_LABEL: Final = "wildcard"
 
 
 def zone_object_name(domain: Fqdn) -> str:
-    """Return the domain as a Zone name, adding a digest if it is not a valid one."""
+    """Return the object name for a domain's Zone. That is the domain itself, if the domain is usable as a name.
+
+    Otherwise the domain is sanitized and shortened, and a digest keeps the result unique.
+    """
     if is_subdomain(domain) and len(domain) <= MAX_ZONE_NAME and not _ZONE_UNIT_PART_SUFFIX.search(domain):
         return domain
     return f"{_truncate(_sanitize(domain), MAX_ZONE_NAME - _DIGEST_DIGITS - 1)}-{_digest(domain)}"
@@ -76,7 +85,10 @@ def _sanitize(name: str) -> str:
 
 
 def _is_reversible(owner: OwnerName, readable: str) -> bool:
-    """Return whether the owner name can be recovered from its readable form."""
+    """Return whether the DNS name `owner` can be recovered from `readable`, its form in an object name.
+
+    If not, two DNS names could get the same object name. For example, `_dmarc` and `dmarc` both become `dmarc`.
+    """
     if owner == APEX:
         return True
     if owner.startswith("*"):
@@ -85,7 +97,8 @@ def _is_reversible(owner: OwnerName, readable: str) -> bool:
 
 
 def _is_unambiguous(name: str, record_type: RecordType) -> bool:
-    # A repeated import must generate the same names, so a new record type must not affect those of the core types.
+    # A repeated import must generate the same object names, even after dns-api has gained a record type. So the name
+    # for one of the CORE_TYPES is compared only with the suffixes of that fixed set of types.
     kinds = CORE_TYPES if record_type in CORE_TYPES else (*RecordType, record_type)
     endings = tuple(f"-{kind.field}" for kind in kinds)
     return sum(label.endswith(endings) for label in name.split(".")) == 1
@@ -96,7 +109,7 @@ def _fits(name: str) -> bool:
 
 
 def _truncate(text: str, limit: int) -> str:
-    """Truncate a name so that a type and digest still fit in its last label."""
+    """Shorten a name to `limit` characters, and shorten its last label so that a type and a digest can be appended."""
     labels = text[:limit].rstrip(".").split(".")
     labels[-1] = labels[-1][: MAX_LABEL_OCTETS - _DIGEST_DIGITS - len("-cname-")]
     return ".".join(labels).rstrip(".-")
@@ -186,11 +199,14 @@ class ZoneImportError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class ImportTarget:
-    """The names and references used in generated manifests.
+    """The names and references to use in the manifests that an import generates.
 
-    A namespace of None is omitted. `with_class` also generates the ZoneClass, for the hosted provider only.
-    `name_servers` replace those of the source in that class. `adopted_id` is the provider's ID of an existing zone
-    to adopt. `zone` is the Zone that will receive the records, if it is known.
+    Attributes:
+        namespace: The namespace of the manifests. With None, the manifests name no namespace.
+        with_class: Whether to generate the ZoneClass too. Only the hosted provider supports that.
+        name_servers: The name servers for the generated ZoneClass, instead of the name servers of the imported zone.
+        adopted_id: The provider's ID of an existing zone to adopt.
+        zone: The Zone that will receive the records, if it is known.
     """
 
     zone_name: str
@@ -221,7 +237,10 @@ def build_zone_manifests(domain: Fqdn, apex: Apex, target: ImportTarget) -> Iter
 
 
 def source_header(apex: Apex, domain: Fqdn) -> ZoneHeader:
-    """Return the header that a ZoneClass with the SOA and NS records of `apex` gives a zone. Raises ZoneImportError."""
+    """Return the SOA and NS settings that a zone would get from a hosted ZoneClass with the parameters in `apex`.
+
+    Raises ZoneImportError if the imported SOA and NS records do not make valid parameters.
+    """
     try:
         return head_from_parameters(apex.parameters, domain)
     except ApexError as error:

@@ -1,4 +1,4 @@
-"""The result of a check."""
+"""The warnings and rejections that the checks in `checks.py` produce when a change is reviewed."""
 
 from __future__ import annotations
 
@@ -11,16 +11,19 @@ from kube.objects import ObjectKey
 class Severity(Enum):
     WARNING = auto()
     HIDDEN = auto()
-    """A warning that a written record will not be answered."""
+    """A warning that a record will be saved but not served, for example because it is below a delegation."""
     OUTAGE = auto()
-    """A warning that names which the user did not mention will stop being answered."""
+    """A warning that the change affects existing records that the user did not mention, for example by hiding them."""
     REJECTION = auto()
-    """The plan cannot be applied."""
+    """A reason why the change would be rejected. A plan with such a concern cannot be applied."""
 
 
 @dataclass(frozen=True, slots=True)
 class Concern:
-    """What a check says. `rejected` is the RecordSet that a controller would reject, if there is one."""
+    """One warning or rejection from the review of a change.
+
+    If the concern is that a controller would reject a RecordSet, `rejected` is the key of that RecordSet.
+    """
 
     text: str
     severity: Severity = Severity.WARNING

@@ -20,9 +20,10 @@ class Row:
     """The values of one record set or setting, before and after a change.
 
     Attributes:
-        name: A full name, or the label of a setting.
-        type: The record type, or empty for a setting. A record's values start with their TTL.
-        remarks: What changes besides the values, such as the comment.
+        name: The fully qualified name of the record set, or the label of the setting.
+        type: The record type, or an empty string for a setting.
+        old: The values before the change. A record's value starts with the TTL, as in `300 192.0.2.1`.
+        remarks: Descriptions of changes other than values, such as a new comment.
     """
 
     name: str
@@ -61,7 +62,7 @@ def format_rows(rows: Iterable[Row]) -> list[str]:
 
 
 def compare_changes(changes: Iterable[Change]) -> list[Row]:
-    """Return a row for each change that makes a difference."""
+    """Return a row with the old and new values for each change, sorted by name. Changes without effect get no row."""
     rows = []
     for change in changes:
         old, new = _served_values(change.old, change.glue), _served_values(change.new, change.glue)
@@ -70,12 +71,15 @@ def compare_changes(changes: Iterable[Change]) -> list[Row]:
 
 
 def compare_remarks(changes: Iterable[Change]) -> list[Row]:
-    """Like `compare_changes`, but leave out the values."""
+    """Return a row without values for each change that edits a comment or the setting for automatic PTR records."""
     return _in_dns_order(Row(each.record.fqdn, each.record.type, (), (), list(_remarks(each))) for each in changes)
 
 
 def compare_lines(before: Iterable[str], after: Iterable[str]) -> list[Row]:
-    """Compare records in the form `NAME TTL TYPE DATA`. This is for those without a RecordSet, such as the SOA."""
+    """Return a row for each record set that differs between two lists of lines in the form `NAME TTL TYPE DATA`.
+
+    This is for records that have no RecordSet, such as the SOA record.
+    """
     old, new = _group_lines(before), _group_lines(after)
     return _in_dns_order([Row(*key, old[key], new[key]) for key in old | new])
 
@@ -89,7 +93,7 @@ def _group_lines(lines: Iterable[str]) -> defaultdict[tuple[str, str], list[str]
 
 
 def _in_dns_order(rows: Iterable[Row]) -> list[Row]:
-    """Sort the changed rows by name. A deleted record set precedes the one that replaces it."""
+    """Drop the unchanged rows, and sort the rest by name. At one name, a deletion comes before its replacement."""
     changed = (row for row in rows if row.is_changed)
     return sorted(changed, key=lambda row: (name_order(row.name), bool(row.new)))
 

@@ -1,4 +1,9 @@
-"""Changes to the records of a zone that has moved. A RecordSet keeps the provider that it names, which limits its content."""
+"""Choose the provider that an edited RecordSet should name, in a zone that has moved to a different provider.
+
+Suppose that example.com has moved from Route 53 to Cloudflare. Existing RecordSets still name Route 53 in the immutable
+`spec.provider`, and the manager translates them. An edit that Route 53 can express stays in the same RecordSet. An edit
+that only Cloudflare can express, such as turning on the proxy, needs a new RecordSet that names Cloudflare.
+"""
 
 from __future__ import annotations
 
@@ -22,21 +27,24 @@ from operations.read.store import Record
 
 
 def fit_to_zone(zone: StoredZone, old: Record | None, new: Record, taken: Container[ObjectKey]) -> Record:
-    """Return `new` with one of the zone's providers that can express it.
+    """Return the RecordSet `new`, changed if necessary to name a provider of the zone that can express its content.
 
-    If that is not the provider of `old`, the result is another RecordSet, whose key is not `taken`.
+    `spec.provider` is immutable. So if the chosen provider differs from the provider of `old`, the result is a new
+    RecordSet that replaces `old`. The new RecordSet gets a key that is not in `taken`.
     """
     spec = new.manifest["spec"]
     if new.provider_name != zone.spec.provider.name:
-        spec = _without_adoption(spec)  # It has no effect at another provider.
+        # `spec.adoption` has no effect if the RecordSet names a provider that the zone has left.
+        spec = _without_adoption(spec)
     if _is_publishable(zone, spec):
         return replace(new, manifest=new.manifest | {"spec": spec})
-    # A rollback can bring content in the terms of any earlier provider.
+    # Try the active provider first, and then the zone's other providers. A rollback can restore content that was
+    # written for any provider that the zone has had.
     providers = (zone.spec.provider, *(each.provider for each in reversed(zone.spec.places)))
     candidates = [_without_adoption(spec) | {"provider": each.dump()} for each in providers]
     if old is not None:
         candidates.append(_translate_unchanged(candidates[0], old, zone.spec.provider))
-    # If none fits, admission says what the active provider objects to.
+    # If no provider fits, use the active provider. Admission then reports what that provider does not accept.
     chosen = next((each for each in candidates if _is_publishable(zone, each)), candidates[0])
     manifest = new.manifest | {"spec": chosen}
     if old is not None and chosen["provider"] != old.manifest["spec"]["provider"]:
@@ -71,7 +79,11 @@ def _find_contract(name: str, version: str) -> Contract | None:
 
 
 def _translate_unchanged(spec: Manifest, old: Record, provider: ProviderRef) -> Manifest:
-    """Replace the options that an edit has kept from `old` with what they mean at `provider`."""
+    """Return `spec` with the provider options that the edit did not change translated for `provider`.
+
+    The unchanged options were written for the provider that `old` names. Options that the edit has set stay as they
+    are.
+    """
     translated = translate_exactly(RecordSetSpec.model_validate(old.manifest["spec"]), provider)
     if translated is None:
         return spec

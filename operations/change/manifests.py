@@ -38,7 +38,11 @@ _COMPARED_METADATA: Final = frozenset({"finalizers", "ownerReferences"})
 
 @dataclass(frozen=True, slots=True)
 class ApplyOptions:
-    """Apply settings. `namespace` is the default; `enforce_namespace` rejects manifests that set a different one."""
+    """The settings for applying manifests.
+
+    `namespace` is used for manifests that name no namespace. With `enforce_namespace`, a manifest that names a
+    different namespace is rejected.
+    """
 
     namespace: str
     enforce_namespace: bool = False
@@ -46,7 +50,7 @@ class ApplyOptions:
     force: bool = False
 
     def resolve_namespace(self, ref: ResourceRef, metadata: dict[str, Any]) -> str | None:
-        """Default the namespace in place. Return an error message if the manifest's own is not allowed."""
+        """Set the default namespace in `metadata`, in place. Return an error if the manifest's namespace is wrong."""
         if not ref.namespaced:
             found = metadata.pop("namespace", None)
             return f"metadata.namespace: must not be set, because {ref.kind} is cluster-scoped" if found else None
@@ -101,7 +105,9 @@ async def apply_documents(
     order = attrgetter("stage", "was_rejected")
     for (_, was_rejected), stage in groupby(sorted(documents, key=order), key=order):
         if was_rejected and not settings.dry_run:
-            # The oldest object wins a conflict, so the previous winners must have earlier creation timestamps.
+            # These manifests were exported with Accepted=False, for example after losing a conflict. The oldest object
+            # wins a conflict, and creation timestamps have a resolution of one second. Wait that long, so that the
+            # previous winners are older and win again.
             await asyncio.sleep(TIMESTAMP_RESOLUTION_S)
 
         with defer_warnings() as warnings:
@@ -127,7 +133,8 @@ class _Applier:
 
     async def apply(self, document: Document) -> ApplyResult | DocumentError:
         try:
-            async with self._discovery_lock:  # The lock is fair, so the first of two duplicates always wins.
+            # The lock is first come, first served. If two manifests define one object, the second gets the error.
+            async with self._discovery_lock:
                 ref = await self._resolve_resource(document)
             if message := self._settings.resolve_namespace(ref, document.content["metadata"]) or self._check_duplicate(
                 ref, document
@@ -143,7 +150,7 @@ class _Applier:
         return None if first == document.location else f"defines the same object as {first}; remove one of them"
 
     async def _resolve_resource(self, document: Document) -> ResourceRef:
-        """Resolve the kind, waiting for its CRD to be established if this run applied it."""
+        """Look up the API resource of a manifest's kind. If this run has just applied the kind's CRD, wait for it."""
         kind = (document.api_version.partition("/")[0], document.kind)
         for _ in range(ESTABLISHED_ATTEMPTS - 1 if kind in self._defined else 0):
             with suppress(ResourceNotServed):
@@ -175,10 +182,10 @@ class _Applier:
         return ApplyResult(name, _verb(before, after, content), Write(ref, before, dict(after)))
 
     async def _collect_errors(self, ref: ResourceRef, content: Mapping[str, Any], error: KubeError) -> list[str]:
-        """Return all errors for a rejected manifest.
+        """Return all errors for a manifest that the API server has rejected.
 
-        The server rejects unknown fields before it validates values, so a lenient dry run finds the remaining
-        errors.
+        The API server stops at unknown fields, before it validates any values. So send a second request, a dry run that
+        ignores unknown fields, to report the invalid values at the same time.
         """
         found = list(format_api_error(error))
         if not (isinstance(error, BadRequest | Unavailable) and parse_causes(error)):
@@ -195,7 +202,11 @@ class _Applier:
 
 
 def _keep_core_finalizer(live: Mapping[str, Any], content: dict[str, Any]) -> dict[str, Any]:
-    """Add the core finalizer if this field manager owns it, as after an import. Applying would otherwise remove it."""
+    """Add the core controller's finalizer to a manifest if `dns-api apply` owns that finalizer on the live object.
+
+    That is the case after an import. Server-side apply removes the fields that a field manager owns but no longer
+    sends, so applying the manifest as it is would remove the finalizer.
+    """
     from controllers.api.group import CORE_FINALIZER, with_core_finalizer  # Imported lazily to keep CLI startup fast.
 
     listed = content["metadata"].get("finalizers") or []
@@ -220,6 +231,9 @@ def _verb(before: Mapping[str, Any] | None, after: Mapping[str, Any], content: M
 
 
 def _comparable_content(obj: Mapping[str, Any], named: Set[str]) -> dict[str, Any]:
-    """Return the fields that a manifest can change, excluding those that controllers may update concurrently."""
+    """Return an object without its status, and with only the metadata fields in `named`.
+
+    Controllers can update the omitted fields at any time. Such an update must not make an apply count as "configured".
+    """
     metadata = {name: value for name, value in obj["metadata"].items() if name in named}
     return {name: value for name, value in obj.items() if name != "status"} | {"metadata": metadata}

@@ -1,4 +1,8 @@
-"""Records that are never answered, because a delegation, DNAME or child zone hides them."""
+"""Find records that name servers never answer with, because a delegation, DNAME or child zone hides them.
+
+Suppose that example.com has `lab NS`. Queries for `www.lab` then get a referral, so a record `www.lab A` in example.com
+is never served. DNS calls this occlusion. The exceptions are NS and DS records at `lab`, and glue addresses.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,7 @@ class OcclusionIndex:
         return name in self._servers
 
     def find_occlusion(self, rrset: RRset) -> str | None:
-        """Describe what occludes an RRset, or return None if it is visible or is glue."""
+        """Describe the delegation or DNAME that hides an RRset. Return None if the RRset is served or is glue."""
         glue = rrset.rdtype in _ADDRESS_TYPES and self.is_name_server(rrset.owner)
         for ancestor in _ancestors(rrset.owner, self._apex):
             if ancestor in self._dnames:
@@ -58,7 +62,7 @@ def _ancestors(owner: WireName, apex: WireName) -> list[WireName]:
 
 
 class ZoneAfterChanges:
-    """What a zone answers once changes to its `records` are served."""
+    """A comparison of a zone's `records` before and after `changes`, to find the records that would be hidden."""
 
     def __init__(self, records: Sequence[Record], changes: Sequence[Change]) -> None:
         self._written = [each.new for each in changes if each.new and not each.new.disabled]
@@ -68,9 +72,10 @@ class ZoneAfterChanges:
         self._before, self._after = _index(records), _index(after)
 
     def written_but_hidden(self, children: Sequence[StoredZone]) -> Iterator[tuple[Record, str]]:
-        """Yield each written record that is hidden, with a text such as "below the delegation of sub.example.com".
+        """Yield each record that the changes write but that will not be served, with the reason.
 
-        `children` are the zones below this one that the same servers have. They answer even without a delegation.
+        The reason is a text such as "below the delegation of sub.example.com". `children` are the child zones on the
+        same name servers as this zone. The servers answer from such a child even without a delegation.
         """
         for record in self._written:
             if occlusion := _find(self._after, record):
@@ -81,30 +86,36 @@ class ZoneAfterChanges:
     def _is_answered_by(self, child: StoredZone, record: Record) -> bool:
         if not is_at_or_below(record.fqdn, child.domain):
             return False
-        if record.type.code in _ADDRESS_TYPES:  # Glue can be added before its NS record.
+        # An address inside a child zone is not reported if it is glue. A user can add glue before the NS record, so the
+        # addresses of the child's own name servers count as glue too.
+        if record.type.code in _ADDRESS_TYPES:
             is_glue = self._after is not None and self._after.is_name_server(to_wire(record.fqdn))
             return not is_glue and record.fqdn not in (child.status.name_servers or ())
         return record.fqdn != child.domain or record.type.code not in _PARENT_SIDE_TYPES
 
     def newly_hidden(self) -> list[Record]:
-        """Return the other records that are answered now, and that the changes hide."""
+        """Return the unchanged records that are served now, but that a written NS or DNAME record would hide."""
         if not any(each.type in _HIDING_TYPES for each in self._written):
             return []
         return [each for each in self._kept if _find(self._after, each) and not _find(self._before, each)]
 
 
 def find_answered_below(records: Sequence[Record], domain: str) -> list[Record]:
-    """Return the records that a zone answers itself, and that a zone for the subdomain `domain` would take from it."""
+    """Return the records of a parent zone that are served now, and that a new child zone for `domain` would hide."""
     if any(each.type is RecordType.NS and each.name != APEX and is_at_or_below(domain, each.fqdn) for each in records):
         return []  # The subdomain is delegated already.
     index = _index(records)
     below = [each for each in records if is_at_or_below(each.fqdn, domain) and not _find(index, each)]
-    # A DS record belongs in the parent, and the manager moves delegations and automatic PTR records to the closest zone.
+    # Leave out the records that are not lost. The DS record at `domain` stays in the parent. The manager itself moves
+    # generated delegations and automatic PTR records to the closest zone.
     return [each for each in below if (each.fqdn, each.type.code) != (domain, _DS) and not _follows_zone(each)]
 
 
 def find_wildcard_above(records: Sequence[Record], parent: str, domain: str) -> list[Record]:
-    """Return the wildcard records with which the zone `parent` answers for `domain` and all names below it (RFC 4592)."""
+    """Return the wildcard records from which the zone `parent` answers for `domain` and the names below (RFC 4592).
+
+    For example, `*.example.com` answers for lab.example.com as long as example.com has no records at or below `lab`.
+    """
     content = ZoneContent(parent)
     for each in records:
         content.add(each.fqdn, each.type)

@@ -1,4 +1,9 @@
-"""Review a proposal, apply the resulting plan, and wait for its effect."""
+"""Review a proposal, apply the resulting plan, and wait for its effect.
+
+Suppose that a user deletes `www` and is asked to confirm. `review` runs the checks and returns a Plan to show. After
+the answer, the command proposes and reviews again. `apply` writes only if the second Plan has the same token as the
+first. So if someone has changed the addresses of `www` in the meantime, nothing is deleted.
+"""
 
 from __future__ import annotations
 
@@ -22,10 +27,11 @@ from operations.read.warning_headers import defer_warnings, report_warnings
 
 @dataclass(frozen=True)
 class Plan:
-    """A proposal that `review` has checked. Nothing else creates one.
+    """A proposed change together with the warnings and rejections from its review. Only `review` creates a Plan.
 
     Attributes:
-        derived: The lines of the records that the manager will change in turn, if they were predicted.
+        derived: Lines of text that show the derived records which the manager will change as a result. Empty if the
+            review made no prediction.
     """
 
     proposal: Proposal
@@ -53,7 +59,11 @@ class Plan:
 
     @property
     def token(self) -> str:
-        """A digest of what the user is asked to confirm. A Zone that was re-created meanwhile is another zone."""
+        """A digest of what the user is asked to confirm, so that `apply` can detect that the plan has changed.
+
+        The digest includes the UID of each Zone. A confirmation therefore does not carry over to a Zone that was
+        deleted and recreated in the meantime.
+        """
         proposal = self.proposal
         zones = [(each.zone.key, each.zone.meta.uid, each.fate) for each in proposal.effects]
         shown = proposal.title, self.sections, proposal.notes, proposal.skipped, sorted(self.warnings)
@@ -68,8 +78,9 @@ class Plan:
 async def review(reader: Reader, proposal: Proposal, *, is_thorough: bool) -> Plan:
     """Validate a proposal on the API server, and run every check. Nothing is written.
 
-    Set `is_thorough` if the user decides after seeing the plan. The review then also predicts what the manager will
-    say, which costs a command about a second. A change that is made at once gets the manager's real answer instead.
+    Set `is_thorough` if the user decides after seeing the plan. The review then also predicts whether the manager will
+    accept the change, which takes a command about a second. A command that applies the change without asking skips the
+    prediction, and waits for the manager's real result instead.
 
     Raises:
         CommandError, KubeError: A write is invalid or forbidden.
@@ -91,27 +102,30 @@ async def review(reader: Reader, proposal: Proposal, *, is_thorough: bool) -> Pl
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """A plan whose writes are stored."""
+    """The result of `apply`: a plan that is saved in the API server, and functions that wait until it takes effect."""
 
     plan: Plan
     waits: Sequence[Wait]
 
     async def wait(self, timeout_s: float) -> None:
-        """Wait until every step is in effect.
+        """Wait until every step of the applied plan is in effect.
 
         Raises:
-            NotInEffectError: The change stays saved, and may still take effect.
-            CommandError: Some of it was rejected, and has been taken back.
+            NotInEffectError: The change is not in effect yet. The change stays saved, and may still take effect.
+            CommandError: The manager rejected some new objects, and these objects have been deleted again.
         """
         with omit_repeats(self.plan.warnings):
             await wait_for_all([partial(wait, timeout_s) for wait in self.waits])
 
 
 async def apply(context: WriteContext, plan: Plan, confirmed: str | None = None) -> Outcome:
-    """Write a plan. If the user was asked, `confirmed` is the token of the plan that they saw, and `plan` is a new one.
+    """Make the writes of a reviewed plan, step by step.
+
+    If the user was asked, `confirmed` is the token of the plan that the user saw, and `plan` is a fresh plan that was
+    made after the answer. Nothing is written unless the two tokens match.
 
     Raises:
-        StalePlanError: The user confirmed another plan, or an object changed after it was read.
+        StalePlanError: The user confirmed a different plan, or an object changed after it was read.
         CommandError, KubeError: A check has rejected the plan, or a write failed.
     """
     if confirmed is not None and confirmed != plan.token:

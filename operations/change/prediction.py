@@ -1,4 +1,7 @@
-"""What the manager will say about changes to records, computed with its own code as `dns-api plan` does."""
+"""Predict whether the manager will accept a change to records, by running the manager's own rules in the command.
+
+`dns-api plan` uses the same code.
+"""
 
 from __future__ import annotations
 
@@ -23,13 +26,13 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Prediction:
-    """The manager's expected response.
+    """How the manager is expected to respond to a change.
 
     Attributes:
-        rejections: A message for each RecordSet that would not be accepted. It starts with the name and type.
+        rejections: A message for each RecordSet that would not be accepted. The message starts with the name and type.
         guarded: The domains in which the change guard would block the change.
         derived: The lines that describe the changes to derived records.
-        is_denied: Nothing is known, because the user cannot read the objects that a prediction needs.
+        is_denied: Whether no prediction was possible, because the user may not read the necessary objects.
     """
 
     rejections: Mapping[ObjectKey, str] = field(default_factory=dict)
@@ -39,7 +42,10 @@ class Prediction:
 
 
 async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Prediction:
-    """Predict the effect of changes that `check_changes` has returned. Raises KubeError."""
+    """Predict the manager's response to changes. Raises KubeError.
+
+    The changes must be in the form that the API server would store, as `check_changes` returns them.
+    """
     if not changes:
         return Prediction()
     # These are slow to import, and most commands do not predict.
@@ -72,7 +78,7 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
 
 
 def summarize_plan(plan: DryRunPlan) -> Prediction:
-    """Return what the manager would reject or block."""
+    """Return the RecordSets that a dry run found rejected, and the domains in which the change guard would block."""
     rejections = {}
     for zone in plan.zones:
         for each in zone.record_sets:
@@ -84,7 +90,10 @@ def summarize_plan(plan: DryRunPlan) -> Prediction:
 
 
 async def predict_move(reader: Reader, zone: ObjectKey, written: Sequence[Manifest]) -> Sequence[str] | None:
-    """Return the obstacles to a Zone's move once these objects are `written`, or None if the user cannot find out."""
+    """Return the reasons why the manager would refuse to move a Zone, once the objects in `written` are stored.
+
+    Return None if the user may not list the objects that this prediction needs.
+    """
     from controllers.core.preview.dry_run import make_plan
     from operations.change.predict.dry_run import PARSERS, parse_state
 
@@ -100,7 +109,11 @@ async def predict_move(reader: Reader, zone: ObjectKey, written: Sequence[Manife
 
 
 def _select_related(stored: Sequence[Manifest], changes: Sequence[Change]) -> list[Manifest]:
-    """Leave out the programmed RecordSets at other names. Their ZoneUnit items stay as they are without them."""
+    """Return the stored RecordSets that the prediction of `changes` must evaluate.
+
+    In a changed zone, a live RecordSet at an unchanged name is left out, because its ZoneUnit item stays the same
+    anyway. The RecordSets of other zones are needed only if an NS record changes.
+    """
     zones = {each.record.zone_key for each in changes}
     names = {each.record.name for each in changes}
     affects_other_zones = any(each.record.type is RecordType.NS for each in changes)
@@ -114,7 +127,10 @@ def _select_related(stored: Sequence[Manifest], changes: Sequence[Change]) -> li
 
 
 def _as_written(stored: Sequence[Manifest], changes: Sequence[Change]) -> list[Manifest]:
-    """Return the RecordSets that differ afterwards. The deleted ones are terminating."""
+    """Return the RecordSets that `changes` affect, as the API server would have them afterwards.
+
+    A deleted RecordSet gets a deletionTimestamp. So does the copy of an included record that a new record overrides.
+    """
     new = [each.new for each in changes if each.new]
     deleted = [each.record.manifest for each in changes if not each.new] + find_overridden_copies(stored, new)
     mark = {"deletionTimestamp": format_now()}

@@ -1,4 +1,7 @@
-"""What an operation asks for. A proposal has written nothing, and has passed no check yet."""
+"""The description of a change that an operation, such as a rollback, wants to make.
+
+Building a proposal writes nothing and runs no checks. `plan.review` checks the proposal, and `plan.apply` writes it.
+"""
 
 from __future__ import annotations
 
@@ -19,26 +22,29 @@ from operations.read.objects import StoredZone
 
 _S = TypeVar("_S", bound="Step")
 Wait = Callable[[float], Awaitable[None]]
-"""Waits at most that many seconds until a write is in effect. Raises CommandError if it is not."""
+"""A function that waits until a write is in effect.
+
+It takes a timeout in seconds, and raises CommandError on failure.
+"""
 
 
 class Fate(Enum):
-    """What happens to a Zone object."""
+    """What a proposed change does to the Zone object itself, as opposed to the zone's records."""
 
     KEPT = auto()
     CREATED = auto()
     DELETED = auto()
     RELEASED = auto()
-    """It is deleted, but another server keeps answering with its records."""
+    """The Zone object is deleted, but a server that dns-api no longer manages keeps serving the zone's records."""
 
 
 @dataclass(frozen=True, slots=True)
 class Effect:
-    """What a step does to one zone. The checks see nothing else of a step.
+    """What one step of a proposal does to one zone. The review's checks get only effects, and not the steps.
 
     Attributes:
-        server_group: The group that will serve a new Zone, which has no status to tell that yet.
-        zone_class: The Zone's class afterwards, if a manifest writes the Zone or the class.
+        server_group: The server group that will serve a new Zone. A new Zone has no status to read the group from.
+        zone_class: The ZoneClass that the Zone will have, if a manifest writes the Zone or that ZoneClass.
     """
 
     zone: StoredZone
@@ -50,7 +56,11 @@ class Effect:
 
 @dataclass(frozen=True, slots=True)
 class WriteContext:
-    """The client for a step's writes. `timeout_s` limits each wait that a later write depends on."""
+    """The client and settings with which a step makes its writes.
+
+    Some steps must wait for one write to take effect before they make the next write. `timeout_s` limits each such
+    wait.
+    """
 
     client: Client
     timeout_s: float
@@ -58,11 +68,14 @@ class WriteContext:
 
 
 class Step(ABC):
-    """Writes that belong together. `review` validates a step, and only `apply` writes it."""
+    """One unit of a proposal: a group of writes, such as the RecordSets of an import or a patch of a Zone.
+
+    `plan.review` validates each step without changing anything. Only `plan.apply` makes the step's writes.
+    """
 
     @property
     def is_empty(self) -> bool:
-        """Whether everything already is as the user wants it."""
+        """Whether the step has nothing to do, because the objects are already in the requested state."""
         return False
 
     @abstractmethod
@@ -70,24 +83,29 @@ class Step(ABC):
         """Return what the step does to each zone."""
 
     def sections(self) -> Sequence[Section]:
-        """Return the differences to show."""
+        """Return the old and new values that the plan shows to the user for this step."""
         return ()
 
     def manifests(self) -> Sequence[Manifest]:
-        """Return the objects that the step creates or updates, for a user who commits them instead."""
+        """Return the objects that the step would create or update, for a user who commits manifests to Git instead."""
         return ()
 
     @abstractmethod
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
-        """Let the API server validate and authorize the writes without making them. Raises CommandError or KubeError.
+        """Let the API server validate and authorize the step's writes in a dry run.
 
-        Returns the changes whose acceptance can be predicted, as the API server would store them.
-        Unless `is_thorough`, a sample of similar writes is enough.
+        Return the RecordSet changes for which the review can predict the manager's response, in the form that the API
+        server would store. Without `is_thorough`, a step with many similar writes may validate only a sample.
+
+        Raises CommandError or KubeError.
         """
 
     @abstractmethod
     async def write(self, context: WriteContext) -> Wait | None:
-        """Make the writes, and return how to await their effect. Raises CommandError or KubeError."""
+        """Make the step's writes. Return a function that waits for their effect, or None if there is no need to wait.
+
+        Raises CommandError or KubeError.
+        """
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,13 +113,17 @@ class Proposal:
     """The steps of one operation, in the order of their writes.
 
     Attributes:
-        title: A heading for a change to many records, which also gets totals.
+        title: A heading for a change to many records. A plan with a title also shows totals.
         notes: Sentences that explain the change.
-        warnings: What only this operation can know. A rule about records or zones belongs in `checks.py`.
-        skipped: What the user asked for but will not get, and why.
-        is_linted: The operation has itself reported the mistakes that admission warns about.
-        scope: What the user confirms, if that is not the plan as shown.
-        delay_s: How long the effect is known to take, because resolvers must forget something first.
+        warnings: Warnings that only this operation can give. A general rule about records or zones belongs in
+            `checks.py` instead.
+        skipped: An error for each part of the user's request that the proposal leaves out.
+        is_linted: Whether the operation has already reported likely mistakes in the records, so that the review need
+            not repeat them.
+        scope: If set, the user's confirmation applies to this text instead of the differences shown. An eviction uses
+            this, so that a tenant cannot invalidate the confirmation by editing records.
+        delay_s: How long the change is known to need before it takes effect, because records must first expire from
+            resolvers' caches.
     """
 
     steps: Sequence[Step] = ()
@@ -123,7 +145,10 @@ class Proposal:
 
     @property
     def removed_values(self) -> int:
-        """The number of values that changed and deleted record sets lose. A released zone keeps its values."""
+        """The number of record values that the proposal removes, by editing or deleting record sets.
+
+        The values of a RELEASED zone do not count, because that zone is still served afterwards.
+        """
         effects = [effect for effect in self.effects if effect.fate is not Fate.RELEASED]
         return sum(change.removed_values for effect in effects for change in effect.changes)
 
@@ -136,7 +161,10 @@ class Proposal:
 
 
 def join_proposals(proposals: Sequence[Proposal]) -> Proposal:
-    """Combine the steps and remarks of untitled proposals, to be confirmed together."""
+    """Combine several proposals into one, so that the user confirms them together.
+
+    Only the steps, notes, warnings and skipped parts are kept. Other fields, such as titles, are dropped.
+    """
     return Proposal(
         [step for each in proposals for step in each.steps],
         notes=[note for each in proposals for note in each.notes],

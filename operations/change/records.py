@@ -1,4 +1,9 @@
-"""Building, previewing, applying and awaiting record changes."""
+"""Build changes to the RecordSets of a zone, write them, and wait until they are served.
+
+Suppose that `www` has an A record, and a user sets `www` to a CNAME. `ZoneEditor.set` returns two changes: create the
+CNAME, and delete the A record. `apply_changes` creates the CNAME first. It deletes the A record only after the core
+controller has seen the CNAME, so that the provider can swap the two records without a gap.
+"""
 
 from __future__ import annotations
 
@@ -53,8 +58,11 @@ _INTERCHANGEABLE: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.C
 class Change:
     """The creation (no `old`), update or deletion (no `new`) of one RecordSet.
 
-    `glue` is what the ZoneClass or an included Zone serves at this name and type while there is no RecordSet.
-    If `new` has another key than `old`, it replaces that RecordSet, because an immutable field differs.
+    If `new` has a different key than `old`, then `new` is a separate RecordSet that replaces `old`. That is needed to
+    change an immutable field.
+
+    `glue` has the records that the zone serves at this name and type while there is no RecordSet for them. These are
+    name server addresses from the ZoneClass, or derived records such as the copies from an included Zone.
     """
 
     old: Record | None
@@ -89,7 +97,10 @@ class Change:
         return sum(canonical_rdata(old.type.code, each) not in kept for each in old.rdatas)
 
     def with_ptr_choice(self, choice: PtrChoice | None) -> Change:
-        """Also set whether PTR records should point to the new record. None keeps that. Raises InputError."""
+        """Return this change, with the new record's setting for automatic PTR records replaced by `choice`.
+
+        None keeps the current setting. Raises InputError if the record cannot have automatic PTR records.
+        """
         if choice is None or self.new is None:
             return self
         if choice is not PtrChoice.AUTO and (self.new.type not in ADDRESSES or self.new.alias):
@@ -97,14 +108,15 @@ class Change:
         return replace(self, new=self.new.with_ptr_choice(choice))
 
     def with_comment(self, text: str | None) -> Change:
-        """Also set the comment of the new record. None keeps it, and empty text removes it."""
+        """Return this change with `text` as the new record's comment. None keeps the comment, and "" removes it."""
         return self if text is None or self.new is None else replace(self, new=self.new.with_comment(text))
 
 
 class ZoneEditor:
-    """A builder of changes to one zone. Its methods raise CommandError, and change nothing themselves.
+    """A builder that turns a user's edits of one zone, such as adding a value, into a list of `Change` values.
 
-    New RecordSets go into `namespace`. `force` allows changes to records that a GitOps tool or update key manages.
+    The methods write nothing, and raise CommandError if an edit is not possible. New RecordSets go into `namespace`.
+    `force` allows changes to records that a GitOps tool or update key manages.
     """
 
     def __init__(
@@ -122,7 +134,8 @@ class ZoneEditor:
         self._domain, self._glue = zone.domain, glue or {}
         self._keys = {each.key for each in records}
         self._by_name: dict[str, list[Record]] = {}
-        # A new RecordSet overrides an included or automatic one, so those are not in the way.
+        # Keep included records and automatic PTR records separate. A new RecordSet overrides such a derived record, so
+        # the derived record must not be edited or reported as a conflict.
         self._derived: Glue = {(each.name, each.type): each for each in records if each.is_overridable}
         for each in sorted(records, key=lambda each: (each.disabled, each.is_rejected)):
             if each.is_overridable:
@@ -132,31 +145,51 @@ class ZoneEditor:
 
     @property
     def records(self) -> list[Record]:
-        """The RecordSets, except those that are being deleted and the rejected ones of other namespaces."""
+        """The zone's RecordSets, as far as they matter for an edit.
+
+        Left out are terminating RecordSets, the rejected RecordSets of other namespaces, and derived records that a new
+        RecordSet would override.
+        """
         return [each for records in self._by_name.values() for each in records]
 
     def is_own(self, record: Record) -> bool:
-        """Return whether a record is in the editor's namespace, and nothing else manages it."""
+        """Return whether a record is in the editor's namespace, and no source, tool or controller manages the record.
+        """
         return record.key.namespace == self._namespace and record.owner is None
 
     def derives(self, record: Record) -> bool:
-        """Return whether the manager maintains a record in this zone, or would if its source existed."""
+        """Return whether the manager generates a record like this in this zone, or could generate one.
+
+        That is so if a derived record has the same name and type, if the Zone includes another Zone, or if this is a
+        PTR record in a Zone with automatic PTR records. An import skips such a record if the export marked it as
+        derived.
+        """
         served, spec = self.find_served(record.name, record.type), self._zone.manifest["spec"]
         if served is not None and served.derivation is not None:
             return True
         return "include" in spec or ("reverse" in spec and record.type is RecordType.PTR)
 
     def find_served(self, name: str, kind: RecordType) -> Record | None:
-        """Return the RecordSet, or else the name server addresses from the ZoneClass or the derived records."""
+        """Return the records at a name and type, wherever they come from, or None.
+
+        A RecordSet comes first, then name server addresses from the ZoneClass, and then derived records.
+        """
         return self.find(name, kind) or self._glue.get((name, kind)) or self._derived.get((name, kind))
 
     def find(self, name: str, kind: RecordType) -> Record | None:
-        """Return the RecordSet to edit. A disabled one does not hold its name against another namespace."""
+        """Return the RecordSet that an edit of this name and type should change, or None if a new one is needed.
+
+        A disabled RecordSet of a different namespace is ignored, because a disabled RecordSet does not reserve its
+        name.
+        """
         candidates = (each for each in self._by_name.get(name, ()) if each.type is kind)
         return next((each for each in candidates if not each.disabled or each.key.namespace == self._namespace), None)
 
     def find_published(self, name: str, kind: RecordType) -> Record | None:
-        """Like `find_served`, but look past a disabled RecordSet."""
+        """Return the records that the zone publishes at a name and type, or None.
+
+        If the RecordSet there is disabled, return the name server addresses or derived records that are served instead.
+        """
         found = self.find_served(name, kind)
         if found and found.disabled:
             return self._glue.get((name, kind)) or self._derived.get((name, kind))
@@ -193,7 +226,7 @@ class ZoneEditor:
         ttl: int | None = None,
         routing: RoutingEdit = NO_EDIT,
     ) -> list[Change]:
-        """Add values and keep the existing ones."""
+        """Return the changes that add `values` to the record set at a name and type, and keep its existing values."""
         old = self.find_served(name, kind)
         kept = old.values if old and not old.is_gap_filler else ()
         changes = self.set(name, kind, [*values, *kept], ttl, routing)
@@ -214,7 +247,10 @@ class ZoneEditor:
         ttl: int | None = None,
         routing: RoutingEdit = NO_EDIT,
     ) -> list[Change]:
-        """Replace all values. A CNAME also replaces the addresses at its name, and an address replaces a CNAME."""
+        """Return the changes that make `values` the only values at a name and type.
+
+        Setting a CNAME also deletes the A and AAAA records at the name. Setting an address also deletes a CNAME.
+        """
         require_writable(self._zone)
         self._refuse_setting(name, kind)
         old = self.find(name, kind)
@@ -227,19 +263,25 @@ class ZoneEditor:
         if ttl:
             options = options_for_numeric_ttl(old)
         elif old and not old.alias:
-            ttl = old.ttl  # None keeps an automatic TTL.
+            ttl = old.ttl  # This is None if the provider chooses the TTL, which then stays so.
         else:
             ttl = _inherited_ttl([self.find_served(name, kind), *replaced]) or self.default_ttl_s
         options.pop(ROUTING, None)
         if edited := edit_routing(kind, old.manifest["spec"] if old else None, body, routing):
             options[ROUTING] = edited
         change = self.put(name, kind, {"ttl": ttl, **body, "options": options or None})
-        if replaced and not old:  # The comment usually describes the name rather than the type.
+        # When a CNAME replaces addresses or the reverse, keep the comment. A comment usually describes the name, and
+        # not the record type.
+        if replaced and not old:
             change = change.with_comment(replaced[0].comment)
         return [change, *map(self.remove, replaced)]
 
     def _require_replaceable(self, name: OwnerName, kind: RecordType, others: Sequence[Record]) -> None:
-        """Let a new record displace only those that serve the same purpose, which is to give the name addresses."""
+        """Raise InputError unless a new record of type `kind` may replace the conflicting records `others`.
+
+        A CNAME and A or AAAA records may replace each other, because both give the name its addresses. Other records,
+        such as MX, are never deleted implicitly. Nor can the name of one of the zone's name servers become a CNAME.
+        """
         if kind is RecordType.CNAME and (glue := self._glue_at(name)):
             raise InputError("type", f"{glue[0].fqdn} is a name server of the zone, so it cannot be a CNAME")
         for other in others:
@@ -249,7 +291,10 @@ class ZoneEditor:
     def set_alias(
         self, name: OwnerName, target: str, ttl: int | None = None, kinds: Sequence[RecordType] = ADDRESSES
     ) -> list[Change]:
-        """Make a name answer with the addresses of `target`, replacing its own addresses or CNAME."""
+        """Return the changes that make a name answer with the addresses of `target`.
+
+        The alias replaces any A, AAAA or CNAME records at the name.
+        """
         target = name_text(parse_value(RecordType.CNAME, target, self._domain))
         if target == owner_fqdn(name, self._domain):
             raise InputError("values", f"{target} cannot be an alias of itself")
@@ -261,14 +306,18 @@ class ZoneEditor:
                 raise InputError("ttl", "the provider gives an alias the TTL of its target; omit the TTL")
             wanted[RecordType(fields.pop("type"))] = fields
 
-        # A provider that flattens CNAMEs needs no other kind of alias.
+        # Some providers express an alias as a CNAME, which they flatten into addresses. One CNAME is then enough.
         if RecordType.CNAME in wanted:
             return self.set(name, RecordType.CNAME, [f"{target}."], ttl)
         cnames = [each for each in predecessors if each.type is RecordType.CNAME and not each.disabled]
         return [*(self._put_alias(name, kind, fields) for kind, fields in wanted.items()), *map(self.remove, cnames)]
 
     def _put_alias(self, name: OwnerName, kind: RecordType, fields: Manifest) -> Change:
-        """Keep the options of the existing record, except for weights and health checks of the values that go."""
+        """Return the change that turns the record set at a name and type into an alias with the spec `fields`.
+
+        The existing record's options are kept. But if that record had values of its own, its weights and health checks
+        are dropped with the values.
+        """
         old = self.find(name, kind)
         options = options_without_alias(old) | fields["options"]
         if old and not old.alias:
@@ -276,7 +325,10 @@ class ZoneEditor:
         return self.put(name, kind, fields | {"options": options})
 
     def _build_alias(self, name: OwnerName, kind: RecordType, target: str, ttl: int) -> dict[str, Any]:
-        """Return the spec fields of an alias in the provider's style. An unchanged target keeps its settings."""
+        """Return the spec fields with which the zone's provider expresses an alias to `target`.
+
+        If the name already has an alias to the same target, the settings of that alias are kept.
+        """
         from controllers.providers.shared.record_style import AliasRequest, UnsupportedAliasError
         from operations.read.providers import record_style  # The registry is slow to import.
 
@@ -291,7 +343,7 @@ class ZoneEditor:
             raise InputError("values", str(error)) from error
 
     def add_alias(self, name: OwnerName, target: str, ttl: int | None = None) -> list[Change]:
-        """Create an alias without replacing any other records."""
+        """Return the changes that create an alias. Raises InputError if the alias would replace existing records."""
         changes = self.set_alias(name, target, ttl)
         for each in changes:
             old = each.served_before
@@ -308,7 +360,10 @@ class ZoneEditor:
         return [each for each in self._by_name.get(name, ()) if each.alias]
 
     def delete_alias(self, name: OwnerName, targets: Sequence[str] = ()) -> list[Change]:
-        """Delete the aliases at a name, or only those to one of `targets`."""
+        """Return the changes that delete the aliases at a name.
+
+        With `targets`, delete only aliases to these targets.
+        """
         wanted = {name_text(parse_value(RecordType.CNAME, each, self._domain)) for each in targets}
         aliases = [each for each in self.find_aliases(name) if not wanted or each.alias.removesuffix(".") in wanted]
         if not aliases:
@@ -329,7 +384,9 @@ class ZoneEditor:
         """Return the records of other types that cannot exist together with a record of this name and type."""
         others = [each for each in (*self._by_name.get(name, ()), *self._glue_at(name)) if each.type is not kind]
         excluded = [each for each in others if RecordType.CNAME in (kind, each.type) and not each.disabled]
-        if name == APEX:  # Providers either reject a CNAME here, or flatten it so that only addresses conflict.
+        # A provider either rejects a CNAME at the apex, or flattens the CNAME into addresses. A flattened CNAME
+        # conflicts only with A and AAAA records, and not with MX or TXT.
+        if name == APEX:
             return [each for each in excluded if _are_interchangeable(kind, each.type)]
         return excluded
 
@@ -339,7 +396,7 @@ class ZoneEditor:
     def _build_body(
         self, name: OwnerName, kind: RecordType, values: Sequence[str], old: Record | None
     ) -> Mapping[str, Any]:
-        """Return the spec fields that hold `values`."""
+        """Parse and validate `values`, and return the fields of a RecordSet's spec that store them."""
         rdatas = self._parse(kind, values, old)
         if not rdatas or "" in values:
             raise InputError("values", f"the {kind} record needs a value")
@@ -353,7 +410,7 @@ class ZoneEditor:
         if kind is RecordType.CNAME and name_text(*rdatas) == (fqdn := owner_fqdn(name, self._domain)):
             raise InputError("values", f"{fqdn} cannot be a CNAME to itself; give the name that it should lead to")
         if old and set(old.rdatas) == set(rdatas.values()):
-            # Keep the order and the form that the author chose.
+            # The values have not changed. Keep them in the order and spelling of the stored RecordSet.
             return {field: old.manifest["spec"].get(field) for field in BODY_FIELDS}
         try:
             return decode_rrset(kind, rdatas.values())
@@ -361,7 +418,7 @@ class ZoneEditor:
             raise InputError("values", f"invalid {kind} value: {error}") from error
 
     def delete(self, name: OwnerName, kind: RecordType, values: Sequence[str] = ()) -> list[Change]:
-        """Delete some values, or the whole record set."""
+        """Return the changes that delete `values` from a record set. Without `values`, delete the whole record set."""
         self._refuse_setting(name, kind)
         if (old := self.find_served(name, kind)) is None:
             scope = " that you can read" if not self._zone.is_readable else ""
@@ -376,7 +433,11 @@ class ZoneEditor:
         return self.set(name, kind, kept) if kept else [self.remove(old)]
 
     def put(self, name: OwnerName, kind: RecordType, fields: Mapping[str, Any]) -> Change:
-        """Replace the TTL and body with the spec `fields`, ignoring other types. A value of None removes a field."""
+        """Return the change that creates or updates the RecordSet at a name and type, with the given spec `fields`.
+
+        The old TTL and values are always dropped, and a field whose value is None is removed. Unlike `set`, this does
+        not look for conflicting records of other types.
+        """
         if old := self.find(name, kind):
             spec = {**old.manifest["spec"], **dict.fromkeys(("ttl", *BODY_FIELDS)), **fields}
             manifest = {**old.manifest, "spec": {key: value for key, value in spec.items() if value is not None}}
@@ -386,12 +447,16 @@ class ZoneEditor:
         if zone.namespace != self._namespace:
             manifest["spec"]["zoneRef"]["namespace"] = zone.namespace
         usual, numbers = manifest["metadata"]["name"], count(2)
-        while ObjectKey.parse(manifest) in self._keys:  # Its predecessor may still be terminating.
+        # The usual object name can be in use, for example by a RecordSet that is still terminating. Append a number.
+        while ObjectKey.parse(manifest) in self._keys:
             manifest["metadata"]["name"] = f"{usual}-{next(numbers)}"
         return Change(None, Record(manifest, self._domain), self.find_served(name, kind))
 
     def copy_to(self, name: OwnerName, record: Record) -> Record:
-        """Return a new RecordSet with the content, labels and annotations of `record`, at a name that is free for it."""
+        """Return a new RecordSet at the DNS name `name`, with the content, labels and annotations of `record`.
+
+        Raises InputError if the copy would replace or conflict with a record at that name.
+        """
         require_writable(self._zone)
         self._refuse_setting(name, record.type)
         self._require_free(name, record)
@@ -401,7 +466,8 @@ class ZoneEditor:
             raise InputError("name", f"{record} leads to {fqdn}, so it cannot have that name")
 
         created = self.put(name, record.type, {}).record
-        # The adoption applies to the provider's records at the old name.
+        # Do not copy `adoption`. The user asked to take over the provider's records at the old name, not at the new
+        # name.
         spec = {field: value for field, value in record.manifest["spec"].items() if field != "adoption"}
         annotations = {key: text for key, text in record.meta.annotations.items() if key not in _UNCOPIED_ANNOTATIONS}
         metadata = created.manifest["metadata"] | {"labels": dict(record.meta.labels), "annotations": annotations}
@@ -414,7 +480,7 @@ class ZoneEditor:
             if (set(same_type.rdatas), same_type.alias) == (
                 set(record.rdatas),
                 record.alias,
-            ):  # An interrupted rename leaves both records.
+            ):  # An interrupted rename leaves the same values at both names.
                 fix = f"it has the same values, so to finish a rename, delete {record} once {same_type} is Live"
             raise InputError("name", f"{same_type} already exists", fix)
         derived = (each for each in self._derived.values() if each.name == name)
@@ -424,10 +490,11 @@ class ZoneEditor:
             raise InputError("name", problem, "choose another name")
 
     def set_ttl(self, record: Record, ttl: int) -> Change:
-        """Change only the TTL, also of an alias."""
+        """Return the change that sets a record's TTL and keeps its values. This works for an alias too."""
         spec = record.manifest["spec"] | {"ttl": ttl}
         options = spec.pop("options", {})
-        if kept := {name: value for name, value in options.items() if name != "ttl"}:  # Cloudflare's automatic TTL.
+        # Drop `options.ttl`, which selects Cloudflare's automatic TTL, because the record now has a TTL in seconds.
+        if kept := {name: value for name, value in options.items() if name != "ttl"}:
             spec["options"] = kept
         return self._change(record, replace(record, manifest=record.manifest | {"spec": spec}))
 
@@ -441,14 +508,20 @@ class ZoneEditor:
         return Change(old, new, self._glue.get((old.name, old.type)))
 
     def _parse(self, kind: RecordType, values: Sequence[str], old: Record | None) -> dict[bytes, bytes]:
-        stored = dict(zip(old.values, old.rdatas, strict=True)) if old else {}  # Parsing would change their case.
+        # Reuse the stored form of values that the record already has. Parsing the text again would change their case.
+        stored = dict(zip(old.values, old.rdatas, strict=True)) if old else {}
         wires = [stored.get(each) or parse_value(kind, each, self._domain) for each in values]
         return {canonical_rdata(kind.code, wire): wire for wire in wires}
 
 
 def with_suitable_provider(zone: StoredZone, old: Record | None, new: Record, taken: Container[ObjectKey]) -> Record:
-    """Return `new` or, after a move, a successor if the provider that it names cannot express its content."""
-    # A tenant cannot read the moves, and knows only the active provider.
+    """Return the RecordSet to write for an edit, which is `new` unless the zone has moved to a different provider.
+
+    After a move, `new` can name an earlier provider that cannot express the edited content. The result is then a
+    replacement RecordSet that names a suitable provider, and whose key is not in `taken`.
+    """
+    # A tenant cannot read the Zone's `spec.moves`, and knows only the active provider. For a tenant, a RecordSet that
+    # names a different provider is the only sign of a move.
     has_moved = bool(zone.spec.moves) if zone.is_readable else new.provider_name != zone.spec.provider.name
     if not has_moved:
         return new
@@ -458,7 +531,7 @@ def with_suitable_provider(zone: StoredZone, old: Record | None, new: Record, ta
 
 
 def split_replacements(changes: Sequence[Change]) -> list[Change]:
-    """Return changes that each write one object."""
+    """Split each change that replaces a RecordSet with a differently named one into a creation and a deletion."""
     writes = []
     for each in changes:
         if each.old and each.new and each.old.key != each.new.key:
@@ -497,7 +570,11 @@ def options_for_numeric_ttl(record: Record | None) -> dict[str, Any]:
 
 
 async def _write(client: Client, change: Change, manager: str | None = None, *, dry_run: bool = False) -> Change:
-    """Write one change, provided that only the status has changed since `change.old` was read."""
+    """Write one change, and return the change with the RecordSet as the API server has stored it.
+
+    If the write conflicts with a controller's update of the status, it is retried. If someone has edited the RecordSet
+    since `change.old` was read, raise StalePlanError.
+    """
     record = change.record
     while True:
         try:
@@ -519,7 +596,11 @@ async def _write(client: Client, change: Change, manager: str | None = None, *, 
 
 
 async def _rebase(client: Client, record: Record, old: Record) -> Record | None:
-    """Return `record` with the stored metadata, or None if someone has edited the RecordSet since it was `old`."""
+    """Prepare to retry a write that got a Conflict: return `record` with the RecordSet's current metadata.
+
+    Return None if a retry is not safe, because the RecordSet was recreated or its spec or labels were edited since
+    `old` was read.
+    """
     stored = await client.get(RECORD_SETS, **record.key._asdict())
     rebased = replace(record, manifest=record.manifest | {"metadata": stored["metadata"]})
     read, live = record.meta, rebased.meta
@@ -537,14 +618,17 @@ async def _delete(client: Client, record: Record, manager: str | None, *, dry_ru
     key, version = record.key._asdict(), record.meta.resource_version
     if manager and not dry_run:
         patch = {"metadata": {"resourceVersion": version, "annotations": {DELETED_BY_ANNOTATION: manager}}}
-        with suppress(Forbidden, Invalid, NotFound):  # The history must not block a change.
+        # The annotation only names the author in the zone's history. If it cannot be set, delete anyway.
+        with suppress(Forbidden, Invalid, NotFound):
             version = parse_meta(await client.patch_merge(RECORD_SETS, patch, **key)).resource_version
     with suppress(NotFound):
         await client.delete(RECORD_SETS, **key, resource_version=version, dry_run=dry_run)
 
 
 async def _create(client: Client, manifest: Manifest, manager: str | None, *, dry_run: bool) -> Manifest:
-    if manager == APPLY_MANAGER:  # `dns-api apply` can change only the fields that it applied without --force.
+    # Use server-side apply, so that the field manager of `dns-api apply` owns the fields. A later `dns-api apply` would
+    # otherwise need --force to change them.
+    if manager == APPLY_MANAGER:
         return await client.apply(RECORD_SETS, with_core_finalizer(manifest), manager=manager, dry_run=dry_run)
     return await client.create(RECORD_SETS, manifest, dry_run=dry_run, field_manager=manager)
 
@@ -572,7 +656,8 @@ async def apply_changes(
 ) -> list[Change]:
     """Write changes and return them as stored. Raises StalePlanError after a concurrent edit.
 
-    Deletions come last, so that providers swap a record and its replacement atomically.
+    Deletions come last. If a new CNAME replaces an A record, the CNAME then already exists when the A record is
+    deleted, and the provider can swap the two in one step.
     """
     changes = split_replacements(changes)
     writes = [each for each in changes if each.new]
@@ -584,7 +669,10 @@ async def apply_changes(
 
 
 async def check_changes(client: Client, changes: Sequence[Change], manager: str | None = None) -> list[Change]:
-    """Return changes as the API server would store them. Raises CommandError or KubeError if it would not."""
+    """Send changes to the API server as a dry run, and return them as the API server would store them.
+
+    Raises CommandError or KubeError if the API server would reject a change.
+    """
     check = partial(_write, client, manager=manager, dry_run=True)
     return await map_concurrently(check, split_replacements(changes), MAX_CONCURRENT_WRITES)
 
@@ -592,7 +680,10 @@ async def check_changes(client: Client, changes: Sequence[Change], manager: str 
 async def _delete_predecessors(
     client: Client, deletions: Sequence[Change], created: Sequence[Record], manager: str | None
 ) -> None:
-    """Delete RecordSets once those that were `created` at the same names can replace them."""
+    """Make the `deletions`, after waiting until the `created` RecordSets at the same names are ready to replace them.
+
+    If such a new RecordSet is rejected or not ready in time, keep the old records and raise CommandError.
+    """
     vacated = {each.record.fqdn for each in deletions}
     waiting = [each for each in created if each.fqdn in vacated]
     try:
@@ -603,14 +694,18 @@ async def _delete_predecessors(
             await _write(client, deletion, manager)
             waiting = [each for each in waiting if each.fqdn != deletion.record.fqdn]
     except (CommandError, KubeError):
-        # A RecordSet that is left waiting would take over its name at some later time.
+        # Delete the new RecordSets whose predecessors still exist. Otherwise, such a RecordSet would take over the name
+        # unexpectedly, whenever someone deletes the old records.
         for record in waiting:
             await _write(client, Change(record, None))
         raise
 
 
 async def discard_rejected(client: Client, changes: Sequence[Change]) -> list[Record]:
-    """Delete and return the RecordSets that `changes` created in vain, so that they cannot take effect later."""
+    """Delete and return the RecordSets that `changes` created and that have been rejected.
+
+    A rejected RecordSet that stays could take effect unexpectedly later, for example when a conflict ends.
+    """
     created = [each.record for each in changes if not each.old]
     rejected = []
     for record in created:
@@ -626,16 +721,17 @@ def _can_take_over(obj: Manifest | None) -> WaitState:
 
 
 def is_served(obj: Manifest | None) -> WaitState:
-    """Check that a Zone or RecordSet is programmed. A rejection ends the wait."""
+    """Return the state of a wait for a Zone or RecordSet to be served. A rejection or deletion ends the wait."""
     if obj is None:
         return WaitState(False, "it was deleted", terminal=True)
     status = summarize_status(obj)
     if status == ObjectStatus.DISABLED:
         return WaitState(True)
     reason = next(iter(pending_reasons(obj, plain=True)), status)
-    if status == Reason.NOT_ALLOWED_BY_ZONE:  # A tenant cannot read the Zone's grants.
+    if status == Reason.NOT_ALLOWED_BY_ZONE:  # A tenant cannot look up the grants in the Zone.
         reason += " Ask the Zone's owner which names and types your namespace can use."
-    # An override is in conflict until the manager has deleted the included record's copy.
+    # A RecordSet that overrides an included record is in conflict until the manager has deleted the copy of that
+    # record. This conflict is temporary, so keep waiting.
     is_overriding = status == Reason.RECORD_SET_CONFLICT and f"/{COPY_PREFIX}" in reason
     return WaitState(status == ObjectStatus.LIVE, reason, parse_conditions(obj).is_rejected and not is_overriding)
 
@@ -653,7 +749,7 @@ async def wait_for_changes(
         if obj and _is_unresolved_alias(obj):
             unresolved.append(obj)
             return WaitState(True)
-        # A replacement is in conflict until its predecessor is deleted.
+        # A new RecordSet is in conflict until the RecordSet that it replaces is gone. Keep waiting in that case.
         waiting = (
             obj
             and not vacated.isdisjoint(_name_and_hostnames(obj))
@@ -664,7 +760,8 @@ async def wait_for_changes(
     unserved = await wait_for(
         client, RECORD_SETS, [each.new.manifest for each in changes if each.new], check, timeout_s, on_progress
     )
-    # The target of an alias may have been among the changes. Otherwise it is probably dead, and waiting does not help.
+    # Give the aliases whose target did not resolve a short extra wait, because the target may have been created by the
+    # same changes. If not, the target probably does not exist, and the full timeout would not help.
     unserved += await wait_for(client, RECORD_SETS, unresolved, is_served, min(timeout_s, ALIAS_GRACE_S))
     return unserved or await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
 

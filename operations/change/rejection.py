@@ -1,4 +1,7 @@
-"""The API server's reasons for rejecting a RecordSet, for people who did not write its manifest."""
+"""Reword the API server's validation errors about a RecordSet for users of a command or the console.
+
+These users entered a name and values, and have never seen the manifest whose field paths the errors mention.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,8 @@ _SUBJECTS: Final = {
     "ttl": ("ttl", "the TTL"),
     **dict.fromkeys(BODY_FIELDS, ("values", "the value")),
 }
-"""The form field and the everyday term for each field of the spec."""
+"""For each field of a RecordSet's spec: the input field that the error belongs to, and the term to use in the message.
+"""
 _AT_APEX: Final = {
     "CNAME": "the zone's own name cannot be a CNAME; add A and AAAA records, or use the type ALIAS",
     "DS": "a zone's DS records belong in its parent; enter them at your registrar, or add them to the parent zone",
@@ -26,7 +30,7 @@ _AT_APEX: Final = {
 
 
 def explain_rejection(error: Invalid, record: Record) -> InputError:
-    """Return an error that names the record and, if possible, the next step."""
+    """Turn the API server's rejection of a RecordSet into an error that names the record and, if possible, a fix."""
     reasons = [_explain_cause(each.field, each.message, record) for each in parse_causes(error)]
     field = reasons[0][0] if reasons else ""
     text = "; ".join(dict.fromkeys(text for _, text in reasons)) or error.message
@@ -44,7 +48,10 @@ def _explain_cause(path: str, message: str, record: Record) -> tuple[str, str]:
 
 
 def rephrase(subject: str, message: str) -> str:
-    """Turn the admission message `found X, expected Y` into a sentence about `subject` that says what to do."""
+    """Turn an admission message of the form `found X, expected Y` into `SUBJECT X is not allowed; use Y`.
+
+    Any other message is only prefixed with `subject`.
+    """
     if found := re.fullmatch(r"(?:[\w ]+: )?found (.*?), expected (.*)", message, re.DOTALL):
         return f"{subject} {found[1]} is not allowed; use {found[2]}"
     return f"{subject} {message}"

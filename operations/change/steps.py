@@ -30,11 +30,12 @@ _WRITE_ATTEMPTS: Final = 10
 
 @dataclass(frozen=True, slots=True)
 class WriteRecords(Step):
-    """Create, update and delete RecordSets in one or more zones.
+    """A step that creates, updates and deletes RecordSets in one or more zones.
 
     Attributes:
         manager: The field manager, which the history shows as the author.
-        discards_rejected: Delete new RecordSets again if the manager rejects them, so that they cannot take effect later.
+        discards_rejected: Whether to delete a new RecordSet again if the core controller rejects it. A rejected
+            RecordSet that stays could take effect unexpectedly later, for example when a conflict ends.
     """
 
     edits: Sequence[Effect]
@@ -66,11 +67,13 @@ class WriteRecords(Step):
 
     async def write(self, context: WriteContext) -> Wait:
         client = context.client
-        # Updates and deletions are adjacent, so that the change guard counts them together.
+        # Write the creations first. The updates and deletions then follow each other without a pause, so that the
+        # change guard counts them as one change.
         first, late = split_phases(sorted(self.changes, key=lambda each: each.old is not None))
         written = await apply_changes(client, first, self.manager)
         if late:
-            # With the deletions, the wait outlasts a conflict with a record that is still giving up the hostname.
+            # Wait until the tenants' new records are served. Pass the deletions too: a new record can be in conflict
+            # with a record that is still being deleted, and that conflict must not end the wait.
             created_or_deleted = [each for each in written if not each.old or not each.new]
             await wait_for_changes(client, created_or_deleted, REPLACEMENT_TIMEOUT_S)
             written += await apply_changes(client, late, self.manager)
@@ -82,20 +85,23 @@ class WriteRecords(Step):
             await wait_unless_blocked(client, zone, own, timeout_s, discard=self.discards_rejected)
 
         await wait_for_all([partial(wait_for_zone, each.zone) for each in self.edits])
-        # Only the manager knows which addresses it may check.
+        # Only the manager knows which addresses health checks may contact. So read these warnings from the status of
+        # the RecordSets, now that the manager has processed them.
         for text in await find_health_warnings(client, [each.new.manifest for each in written if each.new]):
             warn(text)
 
 
 def propose_edit(zone: StoredZone, changes: Sequence[Change], manager: str) -> Proposal:
-    """Propose changes from a `ZoneEditor`."""
+    """Return a proposal that writes the changes which a `ZoneEditor` has built for one zone."""
     return Proposal([WriteRecords([Effect(zone, changes)], manager, discards_rejected=len(changes) == 1)])
 
 
 def split_phases(writes: Sequence[Change]) -> tuple[list[Change], list[Change]]:
-    """Return the writes that come first, and those that must wait for them.
+    """Split writes into those to make first, and those that must wait until the first have taken effect.
 
-    The Zone's namespace can add records to a tenant's hostname, but not the other way around.
+    The Zone's namespace can add records to a hostname that a tenant holds, but a tenant cannot add records to a
+    hostname of the Zone's namespace. Suppose that `platform` owns the Zone, and a change creates `www A` in `shop` and
+    `www AAAA` in `platform`. The RecordSet of `platform` must then wait, or the RecordSet of `shop` could be rejected.
     """
     created = [each for each in writes if not each.old]
     of_tenants = {name for each in created if not _is_of_zone_owner(each) for name in _hostnames(each)}
@@ -114,11 +120,12 @@ def _hostnames(change: Change) -> tuple[str, ...]:
 
 @dataclass(frozen=True, slots=True)
 class PatchZone(Step):
-    """Change some fields of a Zone's spec.
+    """A step that changes some fields of a Zone's spec.
 
     Attributes:
-        result: The Zone as it will be.
-        until: Waits for the stored Zone with a timeout in seconds, and returns its problems.
+        result: The Zone as it will be after the patch.
+        until: A function that waits until the patch is in effect. It takes the stored Zone and a timeout in seconds,
+            and returns a message for each remaining problem.
     """
 
     zone: StoredZone
@@ -129,7 +136,10 @@ class PatchZone(Step):
 
     @classmethod
     async def build(cls, client: Client, zone: StoredZone, patch: Manifest, *, force: bool) -> PatchZone:
-        """Prepare a merge patch of the spec. Raises CommandError if a tool manages the Zone, or KubeError."""
+        """Build the step for a merge patch of a Zone's spec, using a dry run to compute the result.
+
+        Raises KubeError, or CommandError if a tool such as a GitOps controller manages the Zone and `force` is not set.
+        """
         result = await client.patch_merge(ZONES, {"spec": patch}, **zone.key._asdict(), dry_run=True)
         step = cls(zone, StoredZone.parse(result), patch)
         if not step.is_empty and (owner := find_owner(zone.manifest)):
@@ -142,7 +152,7 @@ class PatchZone(Step):
         )
 
     def showing(self, label: str, describe: Callable[[StoredZone], str]) -> PatchZone:
-        """Add a row for one setting, if the patch changes it."""
+        """Return this step with a row that shows one setting before and after the patch, if the setting changes."""
         row = Row(label, "", [describe(self.zone)], [describe(self.result)])
         return replace(self, rows=[*self.rows, row]) if row.is_changed else self
 
@@ -160,32 +170,39 @@ class PatchZone(Step):
         return [self.result.manifest]
 
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
-        return ()  # `result` comes from a dry run.
+        return ()  # `build` has already validated the patch in a dry run.
 
     async def write(self, context: WriteContext) -> Wait | None:
         stored = await self.store(context.client)
         return as_wait(partial(self.until, context.client, stored)) if self.until else None
 
     async def store(self, client: Client) -> StoredZone:
-        """Write the patch, as part of this or an enclosing step. Raises StalePlanError if the spec has changed."""
-        # A patch replaces whole lists. Applied to a newer spec, it could restore a grant that was just revoked.
+        """Write the patch and return the stored Zone. A step that contains this step can call this too.
+
+        Raises StalePlanError if someone has changed the Zone's spec since the plan was made.
+        """
+        # A merge patch replaces whole lists. If the patch were applied to a newer spec, it could restore a grant that
+        # someone has just revoked. So patch only while the spec is the one that the plan was made from.
         key = self.zone.key
         for _ in range(_WRITE_ATTEMPTS):
             live = StoredZone.parse(await client.get(ZONES, **key._asdict()))
             if (live.meta.uid, live.spec) != (self.zone.meta.uid, self.zone.spec):
                 break
             patch = {"metadata": {"resourceVersion": live.meta.resource_version}, "spec": self.patch}
-            with suppress(Conflict):  # Its status is written concurrently.
+            with suppress(Conflict):  # A controller may have written the Zone's status in between. Try again.
                 return StoredZone.parse(await client.patch_merge(ZONES, patch, **key._asdict()))
         raise StalePlanError(f"Zone {key} changed after the plan was made", "try again")
 
 
 @dataclass(frozen=True, slots=True)
 class AwaitZone(Step):
-    """Write nothing, and wait until a Zone passes `check`. A repeated command thus ends as the first one would have.
+    """A step that writes nothing, and only waits until a Zone passes `check`.
+
+    Suppose that a user repeats a command whose change is already saved. With this step, the second run still waits for
+    the change to take effect, and so ends like an uninterrupted first run.
 
     Attributes:
-        is_declared: The user asked for this Zone, so it is among the manifests.
+        is_declared: Whether the user asked to create this Zone, so that `manifests` includes the Zone.
     """
 
     zone: StoredZone

@@ -46,7 +46,10 @@ def wait_error(problems: Sequence[str], *, discarded: bool = False) -> CommandEr
 
 
 def as_wait(find_problems: Callable[[float], Awaitable[list[str]]]) -> Wait:
-    """Adapt a function that waits for some seconds, and returns a message for each thing that is not in effect."""
+    """Turn a function that waits and returns a list of problems into a Wait, which raises if there are problems.
+
+    `find_problems` takes a timeout in seconds, and returns a message for each thing that is not in effect.
+    """
 
     async def wait(timeout_s: float) -> None:
         if problems := await find_problems(timeout_s):
@@ -56,7 +59,10 @@ def as_wait(find_problems: Callable[[float], Awaitable[list[str]]]) -> Wait:
 
 
 async def wait_for_all(waits: Sequence[Callable[[], Awaitable[None]]]) -> None:
-    """Let every wait finish, since each takes back its own rejected objects. Then raise their errors as one."""
+    """Run several waits concurrently, and raise their errors as one error after all have finished.
+
+    A failed wait does not cancel the rest, because each wait may still have to delete objects that were rejected.
+    """
 
     async def attempt(wait: Callable[[], Awaitable[None]]) -> CommandError | None:
         try:
@@ -80,9 +86,10 @@ async def wait_unless_blocked(
     discard: bool = False,
     on_progress: ProgressCallback = ignore_progress,
 ) -> None:
-    """Wait until changes are served. Raises CommandError on timeout, or as soon as the change guard blocks them.
+    """Wait until the `written` changes are served.
 
-    With `discard`, new RecordSets that are rejected are deleted again.
+    Raises CommandError on a timeout or rejection, or as soon as the change guard blocks the changes. With `discard`,
+    new RecordSets that the core controller has rejected are deleted again.
     """
     if problems := await unless_blocked(
         client, zone, wait_for_changes(client, written, timeout_s, on_progress), timeout_s
@@ -94,7 +101,10 @@ async def wait_unless_blocked(
 
 
 async def unless_blocked(client: Client, zone: StoredZone, waiting: Awaitable[_T], timeout_s: float) -> _T:
-    """Return the result of `waiting`. Raises NotInEffectError as soon as the zone needs a confirmation."""
+    """Return the result of `waiting`, but stop early if the Zone reports a change that a user must confirm.
+
+    Raises NotInEffectError in that case, with the command that confirms the change.
+    """
     served = asyncio.ensure_future(waiting)
     blocked = asyncio.create_task(_find_block(client, zone, timeout_s))
     try:
@@ -110,7 +120,10 @@ async def unless_blocked(client: Client, zone: StoredZone, waiting: Awaitable[_T
 
 
 async def _find_block(client: Client, zone: StoredZone, timeout_s: float) -> str:
-    """Return the guard's message, or an empty string if there is none or the user cannot watch the Zone."""
+    """Wait until a Zone's status reports a new blocked change, and return the message about that change.
+
+    Return an empty string if nothing is blocked at the end of the wait, or if the user cannot watch the Zone.
+    """
 
     def is_blocked(obj: Manifest | None) -> WaitState:
         if obj is None or not blocks_record_changes(obj):
@@ -122,7 +135,8 @@ async def _find_block(client: Client, zone: StoredZone, timeout_s: float) -> str
     with suppress(Forbidden, NotFound):
         await wait_for(client, ZONES, [zone.manifest], is_blocked, timeout_s)
         seen, current = None, await fetch_zone(client, zone.key)
-        # A new child zone lacks names only for a moment if their RecordSets are on their way.
+        # A new child zone is blocked while it lacks names that its parent has. That ends by itself if the RecordSets
+        # for these names are still being admitted. So report the block only once the status stops changing.
         while lacks_names(current) and current.status.blocked_change != seen:
             seen = current.status.blocked_change
             await asyncio.sleep(_SETTLE_S)
@@ -132,5 +146,5 @@ async def _find_block(client: Client, zone: StoredZone, timeout_s: float) -> str
 
 
 def lacks_names(zone: StoredZone) -> bool:
-    """Return whether a child zone is held back, because it would hide records of its parent."""
+    """Return whether a child zone is blocked because it lacks names that its parent has, and would hide them."""
     return zone.status.blocked_change is not None and zone.status.blocked_change.cause is BlockCause.HIDDEN_NAMES

@@ -1,4 +1,8 @@
-"""The review's checks for `plan`, `apply` and `delete`, which work on objects instead of proposals."""
+"""Run the review's checks for the commands `plan`, `apply` and `delete`.
+
+These commands work on Kubernetes objects and build no Proposal. This module converts their writes into the effects that
+the checks expect.
+"""
 
 from __future__ import annotations
 
@@ -34,9 +38,10 @@ from operations.read.store import Owner, Record, find_owner
 
 
 async def check_writes(reader: Reader, writes: Sequence[Write], prediction: Prediction) -> list[Concern]:
-    """Return what the checks say about writes that `reader` does not see yet.
+    """Run the checks on `writes`, and return the concerns. `reader` must show the objects as they were before.
 
-    This never fails, because a user must be able to repair or delete a malformed object, even without permission to read.
+    If the checks cannot run, the result is empty or a warning, and not an error. A user must be able to repair or
+    delete a malformed object, even without permission to read other objects.
     """
     is_declared = any(each.new for each in writes)
     try:
@@ -50,27 +55,30 @@ async def check_writes(reader: Reader, writes: Sequence[Write], prediction: Pred
 
 
 async def check_applied(client: Client, namespace: str, writes: Sequence[Write]) -> list[Concern]:
-    """Like `check_writes`, for writes that the API server has merged, validated and perhaps stored."""
+    """Run the checks on writes that the API server has already processed, either for real or in a dry run.
+
+    The checks see the previous version of each written Zone and RecordSet, even if the new version is already stored.
+    """
     return await check_writes(_ReaderBeforeWrites(client, namespace, writes), writes, Prediction())
 
 
 async def check_deletions(
     reader: Reader, record_sets: Collection[ObjectKey], zones: Collection[ObjectKey]
 ) -> list[Concern]:
-    """Like `check_writes`, for objects that are about to be deleted."""
+    """Run the checks on the deletion of these RecordSets and Zones, before the objects are deleted."""
     writes: list[Write] = []
     for ref, keys in ((RECORD_SETS, record_sets), (ZONES, zones)):
         namespaces = sorted({key.namespace for key in keys})
         try:
             listed = await reader.list_visible(ref, *namespaces, where=named(key.name for key in keys))
         except KubeError:
-            return []  # The deletion itself reports an outage.
+            return []  # Skip the checks. If the API server is down, the deletion itself reports that.
         writes += (Write(ref, each, None) for each in listed if ObjectKey.parse(each) in keys)
     return await check_writes(reader, writes, Prediction())
 
 
 class _ReaderBeforeWrites(CachingReader):
-    """A reader that lists the previous version of each written object."""
+    """A reader that lists Zones and RecordSets as they were before `writes`, even if the writes are already stored."""
 
     def __init__(self, client: Client, namespace: str, writes: Sequence[Write]) -> None:
         super().__init__(client, namespace)
@@ -91,7 +99,7 @@ def _select(writes: Sequence[Write], ref: ResourceRef) -> dict[ObjectKey, Write]
 
 
 async def _read_effects(reader: Reader, writes: Sequence[Write]) -> list[Effect]:
-    """Return an effect for each Zone that is written, or whose ZoneClass or RecordSets are."""
+    """Group writes by Zone. Return an Effect for each Zone that is written, or whose ZoneClass or RecordSets are."""
     zone_writes = _select(writes, ZONES)
     classes = {key: parse_zone_class(each.manifest) for key, each in _select(writes, ZONE_CLASSES).items()}
     record_writes: dict[ObjectKey, list[Write]] = defaultdict(list)
@@ -136,7 +144,10 @@ def _as_change(write: Write, zone: StoredZone) -> Change:
 
 
 def _find_other_writer(write: Write) -> Owner | None:
-    """Return what may undo an edit. A GitOps tool does not count, because it applies the same manifest."""
+    """Return the source or other writer that manages an edited RecordSet, and may undo the edit.
+
+    A GitOps tool is not returned, because the user is editing the same manifest that the tool applies.
+    """
     if write.old is None or write.new is None:
         return None
     owner = find_owner(write.old)

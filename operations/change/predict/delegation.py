@@ -1,4 +1,7 @@
-"""A preview of the NS and glue records that the manager writes to parent Zones. A new Zone is assumed to go live."""
+"""Predict the NS and glue records that the manager will write to parent Zones after a change.
+
+The real delegation controller waits until a new child Zone is served. The prediction assumes that this will succeed.
+"""
 
 from __future__ import annotations
 
@@ -22,11 +25,14 @@ from zonemodel.name import Fqdn, ancestors
 from zonemodel.records import RecordType
 
 UNKNOWN_SERVER: Final = "unknown-name-server.invalid"
-"""The stand-in for name servers that a provider has yet to assign."""
+"""A placeholder for the name servers of a new zone, which the provider has not assigned yet."""
 
 
 def find_delegated(before: ClusterState, after: ClusterState, plan: DryRunPlan) -> set[ObjectKey]:
-    """Return the namespace and domain of each automatic delegation that a change can affect."""
+    """Return the Zones with `spec.delegation` whose generated delegation a change can affect.
+
+    Each result has the Zone's namespace, and the Zone's domain in place of an object name.
+    """
     changed = {after.zones[each.key].spec.domain_name for each in plan.zones if each.key in after.zones}
     found = set()
     for zone in (*before.zones.values(), *after.zones.values()):
@@ -43,7 +49,10 @@ def find_delegated(before: ClusterState, after: ClusterState, plan: DryRunPlan) 
 def predict_delegations(
     state: ClusterState, domains: Collection[ObjectKey], plan: DryRunPlan | None = None
 ) -> Iterator[tuple[Zone, RecordSet | None, RecordSet | None]]:
-    """Yield the parent and the old and new version of each RecordSet that would change for the `domains`."""
+    """Yield (parent Zone, old RecordSet, new RecordSet) for each delegation record that the manager would change.
+
+    `domains` has the namespace and domain of each child to plan for. None stands for a RecordSet that does not exist.
+    """
     if not domains:
         return
     lookups = _build_lookups(state, plan)
@@ -67,7 +76,10 @@ def predict_delegations(
 
 
 def _find_unused_glue(parent: Zone, written: RecordSet, existing: Sequence[RecordSet]) -> Iterator[RecordSet]:
-    """Yield the glue of the previous name servers, which the manager deletes once new NS records are live."""
+    """Yield the parent's glue RecordSets for name servers that the `written` NS RecordSet no longer lists.
+
+    The manager deletes that glue only later, once the new NS records are live. The prediction shows both steps at once.
+    """
     if written.spec.ns is None:
         return
     for each in existing:
@@ -84,7 +96,8 @@ def _build_lookups(state: ClusterState, plan: DryRunPlan | None) -> Lookups:
         zone, units = stored, units_of[stored.key]
         if units:
             units[0] = _assume_served(state, zone, units[0])
-        if units and not zone.status.conditions:  # Only an accepted Zone gets a ZoneUnit.
+        # A new Zone has no conditions yet. If the plan gives the Zone a ZoneUnit, the Zone would be accepted.
+        if units and not zone.status.conditions:
             accepted = _true(ConditionType.ACCEPTED, Reason.ACCEPTED)
             zone = replace(zone, status=zone.status.model_copy(update={"conditions": (accepted,)}))
         zones_at[zone.spec.domain_name].append(zone)
@@ -101,7 +114,7 @@ def _build_lookups(state: ClusterState, plan: DryRunPlan | None) -> Lookups:
 
 
 def _read_units(state: ClusterState, plan: DryRunPlan | None) -> dict[ObjectKey, list[ZoneUnit]]:
-    """Return each Zone's ZoneUnits in order, with the specs that `plan` would write."""
+    """Return the ZoneUnits of each Zone, sorted by part number, as they would be after `plan` is carried out."""
     units_of: dict[ObjectKey, list[ZoneUnit]] = defaultdict(list)
     for unit in sorted(select_active(state.zone_units.values()), key=lambda each: each.spec.part):
         units_of[unit.spec.zone.ref.key].append(unit)
@@ -117,7 +130,10 @@ def _read_units(state: ClusterState, plan: DryRunPlan | None) -> dict[ObjectKey,
 
 
 def _assume_served(state: ClusterState, zone: Zone, main: ZoneUnit) -> ZoneUnit:
-    """Return a Zone's main ZoneUnit with the status that its provider is expected to report."""
+    """Return part 0 of a Zone's ZoneUnits with the status that the provider is expected to report.
+
+    A new zone is assumed to be Programmed. The name servers of a hosted primary zone are taken from the ZoneClass.
+    """
     status = main.status.zone
     if status is None:
         programmed = _true(ConditionType.PROGRAMMED, Reason.PROGRAMMED)

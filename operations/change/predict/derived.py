@@ -1,4 +1,8 @@
-"""The derived records that follow a planned change, predicted with the planners of the controllers that write them."""
+"""Predict how a change affects derived records, by running the planners of the controllers that write them.
+
+Suppose that the Zone `internal` includes `public`, and a user adds `www` to `public`. The prediction shows that
+`internal` will get a copy of `www`. Automatic PTR records and delegations are predicted in the same way.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,7 @@ _UNKNOWN_NS: Final = re.compile(rf" NS {re.escape(UNKNOWN_SERVER)}\.?$")
 
 @dataclass(frozen=True, slots=True, order=True)
 class DerivedChange:
-    """The lines of a derived record set before and after a change, in the style of a zone file."""
+    """The records that one derived record set loses and gains, as lines in the style of a zone file."""
 
     zone: ObjectKey
     name: str
@@ -47,12 +51,18 @@ class DerivedChange:
 
 
 def can_affect_derived(state: ClusterState, plan: DryRunPlan) -> bool:
-    """Return whether a change can affect derived records. Only then does `predict_derived` need all RecordSets."""
+    """Return whether a change can affect derived records.
+
+    If not, the caller can skip `predict_derived`, which needs every RecordSet to be parsed.
+    """
     return bool(_deriving_zones(state, plan) or find_delegated(state, state, plan))
 
 
 def predict_derived(before: ClusterState, after: ClusterState, plan: DryRunPlan) -> list[DerivedChange]:
-    """Return the changes to derived records that `plan` causes directly, without those that are already due."""
+    """Return the changes to derived records that `plan` causes directly.
+
+    Changes that the manager would make even without `plan`, because it has not caught up yet, are left out.
+    """
     zones = {*_deriving_zones(before, plan), *_deriving_zones(after, plan)}
     domains = find_delegated(before, after, plan)
     changes = set(_predict(after, zones, domains, plan))
@@ -71,6 +81,7 @@ def _predict(
 
 
 def _deriving_zones(state: ClusterState, plan: DryRunPlan) -> list[ObjectKey]:
+    """Return the Zones with included or automatic PTR records in the namespaces of the Zones that `plan` changes."""
     namespaces = {each.key.namespace for each in plan.zones}
     zones = (zone for zone in state.zones.values() if zone.meta.namespace in namespaces)
     return [zone.key for zone in zones if zone.spec.include is not None or zone.spec.reverse is not None]

@@ -1,7 +1,8 @@
 """A local simulation of `dns-api apply` on a copy of the cluster's objects.
 
-Checks run in the API server's order: field ownership, schema, admission. Unlike in a server-side dry run, each
-manifest sees the effects of the previous ones.
+Each manifest is validated in the API server's order: field ownership, schema, admission. Unlike in a server-side dry
+run, each manifest sees the objects of the earlier manifests. So a RecordSet can be checked against a Zone that the same
+run creates.
 """
 
 from __future__ import annotations
@@ -132,7 +133,7 @@ class _ParsedObjects:
 
 
 def parse_state(objects: Mapping[ResourceRef, Iterable[Manifest]]) -> ClusterState:
-    """Parse listed objects. Malformed ones are ignored, as they are by the controllers."""
+    """Parse listed objects into a ClusterState. Skip malformed objects, as the controllers do."""
     parsed = _ParsedObjects()
     for ref, listed in objects.items():
         for obj in listed:
@@ -142,15 +143,16 @@ def parse_state(objects: Mapping[ResourceRef, Iterable[Manifest]]) -> ClusterSta
 
 
 class DryRun:
-    """One simulated apply, with the cluster state `before` and `after` it.
+    """One simulated `dns-api apply`, with the cluster state `before` and `after` the apply.
 
-    `unreadable` lists existing objects that could not be parsed and were ignored. `writes` has the objects that changed.
+    `writes` has the objects that the apply changes. `unreadable` lists the existing objects that could not be parsed,
+    and that the simulation ignores.
     """
 
     def __init__(self, objects: Objects, settings: ApplyOptions, now: str, *, is_filtered: bool = False) -> None:
-        """Start from the listed objects. `now` is the RFC 3339 creation timestamp for new objects.
+        """Start the simulation from the listed objects. `now` is the RFC 3339 creation timestamp for new objects.
 
-        `is_filtered` means that the objects are only those within the user's scope.
+        `is_filtered` means that `objects` covers only the namespaces in which the user has a role.
         """
         self.is_filtered = is_filtered
         self._objects = {ref: dict(objects.get(ref, {})) for ref in PARSERS}
@@ -227,7 +229,10 @@ class DryRun:
     async def _validate(
         self, ref: ResourceRef, content: Manifest, live: Manifest | None
     ) -> tuple[list[str], Manifest | None]:
-        """Return all errors in a manifest, and the merged object."""
+        """Return all errors in a manifest, and the object that applying the manifest to `live` would produce.
+
+        The object is None if the manifest cannot be merged with `live`.
+        """
         schema, hook = _load_schema(ref), self._hooks.get(ref)
         try:
             obj = self._apply(ref, content, live, schema)
@@ -235,7 +240,8 @@ class DryRun:
             causes = tuple(StatusCause(cause["field"], cause["reason"], cause["message"]) for cause in conflict.causes)
             return list(format_api_error(Conflict(conflict.message, causes=causes))), None
         except ApiError as error:
-            # The API server would stop here. Run admission anyway to report all errors at once.
+            # The manifest cannot be merged, and a real API server would report only that. Run admission anyway, so that
+            # the user sees all errors at once.
             undeclared = [each.removeprefix(".") for each in validate_types(derive_merge_schema(schema), content)]
             return merge_errors(undeclared or [error.message], await run_admission(hook, content, live)), None
         found = _validate_object(ref, schema, obj, live)
@@ -270,7 +276,8 @@ class DryRun:
             self.unreadable.append((ref, f"cannot parse {ref.kind} {key}: {' '.join(str(error).split())}"))
             return False
         if isinstance(parsed, ApiObject):
-            # Controllers ignore the annotations of other tools, but a plan shows changes to them.
+            # The controllers' parser drops the annotations of other tools. Keep them here, because a plan shows changes
+            # to any annotation.
             parsed = replace(parsed, meta=ObjectMeta.parse(obj, all_annotations=True))
         self._parsed.by_resource[ref][key] = parsed
         return True

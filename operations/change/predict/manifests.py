@@ -1,4 +1,4 @@
-"""Building the report for a set of manifests."""
+"""Read the cluster's objects and build the report that `dns-api plan` prints for a set of manifests."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ from zonemodel.name import Fqdn
 
 
 async def list_objects(reader: Reader, *, allow_filtered: bool = False) -> Objects:
-    """List every kind that affects zone composition, in all namespaces or, with `allow_filtered`, in the user's."""
+    """List the objects of every kind that affects the composition of zones, in all namespaces.
+
+    With `allow_filtered`, accept a list of only the namespaces in which the user has a role.
+    """
 
     async def one(ref: ResourceRef) -> dict[ObjectKey, dict[str, Any]]:
         if allow_filtered:
@@ -43,9 +46,10 @@ async def list_objects(reader: Reader, *, allow_filtered: bool = False) -> Objec
 
 
 async def list_related(reader: Reader, documents: Sequence[Document], namespace: str) -> Objects:
-    """Like `list_objects`, but read only the zones concerned if all `documents` are RecordSets.
+    """List the objects that a plan for `documents` needs. `namespace` is the default for the documents.
 
-    Other kinds can change what any source publishes. `namespace` is the default for the documents.
+    If all documents are complete RecordSets, read only their zones and the related objects. Otherwise list everything,
+    because a different kind, such as a Zone or a Namespace, can change what any source publishes.
     """
     if not documents or not all(map(_is_whole_record_set, documents)):
         return await list_objects(reader)
@@ -58,20 +62,25 @@ async def list_related(reader: Reader, documents: Sequence[Document], namespace:
 
 
 def _is_whole_record_set(document: Document) -> bool:
-    """A document has not been validated yet, and can leave fields to other field managers."""
+    """Return whether a document is a RecordSet that is complete enough to show which zones and names it affects.
+
+    The document has not been validated yet. It can also omit fields, which server-side apply takes from the live
+    object.
+    """
     if (document.api_version, document.kind) != (RECORD_SETS.api_version, RECORD_SETS.kind):
         return False
     try:
         parsed = parse_record_set(document.content)
     except (ValueError, TypeError, AttributeError):
         return False
-    if parsed.spec.invalid_fields:  # The parser tolerates a malformed body, but its targets cannot be followed.
+    # The parser accepts malformed record values, but the names that such values point to cannot be determined.
+    if parsed.spec.invalid_fields:
         return False
     return _zone_key(document, "") is not None and None not in document.content["spec"].values()
 
 
 async def find_unserved(client: Client, documents: list[Document]) -> AsyncIterator[DocumentError]:
-    """Yield an error for each manifest whose kind is neither served nor defined by a CRD in `documents`."""
+    """Yield an error for each manifest whose kind the API server does not know, and no CRD in `documents` defines."""
     discovery = Discovery(client)
     known: dict[tuple[str, str], ResourceNotServed | None] = {(ref.api_version, ref.kind): None for ref in PARSERS}
     known |= {kind: None for document in documents for kind in _crd_kinds(document)}
@@ -141,7 +150,13 @@ async def build_report(
 
 @dataclass(frozen=True, slots=True)
 class _SourceEffects:
-    """The state once sources have reacted, the source of each RecordSet that changes, and the manifests that none reads."""
+    """The predicted reaction of sources, such as Ingresses, to the applied manifests.
+
+    Attributes:
+        state: The cluster after the RecordSets of the sources have been updated.
+        ignored: The manifests that affect neither zones nor sources.
+        origins: The source of each RecordSet that changes, such as `Ingress shop/web`.
+    """
 
     state: ClusterState
     ignored: Sequence[IgnoredManifest]
@@ -186,7 +201,10 @@ def _name_sources(plan: DryRunPlan, origins: Mapping[ObjectKey, str]) -> DryRunP
 
 
 def _find_unchecked(state: ClusterState, admitted: list[AdmittedManifest]) -> dict[str, ObjectKey]:
-    """Return the Zone of each manifest, by location, whose Zone or ZoneClass is in a namespace that is not visible."""
+    """Find the manifests whose effect cannot be predicted, because the user cannot see their Zone or its ZoneClass.
+
+    Return the key of each such manifest's Zone, by the location of the manifest.
+    """
     unchecked = {}
     for each in admitted:
         key = _zone_key(each.document, each.key.namespace)
@@ -219,7 +237,7 @@ def _assign_to_zones(errors: list[DocumentError], documents: list[Document], nam
 
 
 def _zone_key(document: Document, namespace: str) -> ObjectKey | None:
-    """Return the Zone that a rejected manifest refers to, if that can be determined."""
+    """Return the key of the Zone that a manifest defines or refers to, or None. The manifest may be invalid."""
     metadata, spec = document.content["metadata"], document.content.get("spec")
     own = metadata.get("namespace") or namespace
     if document.kind == ZONES.kind:

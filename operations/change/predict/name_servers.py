@@ -1,4 +1,8 @@
-"""The part of a plan that the core controller cannot predict: record sets that would redirect a name server."""
+"""Predict that the hosted provider rejects a CNAME or DNAME that would redirect one of the zone's name servers.
+
+Suppose that the ZoneClass of example.com has addresses for ns1.example.com, and a manifest adds `ns1 CNAME`. This rule
+belongs to the provider, so a dry run of the core controller alone would show the RecordSet as accepted.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,10 @@ from zonemodel.name import Fqdn
 
 
 def reject_name_server_redirects(plan: DryRunPlan, state: ClusterState) -> DryRunPlan:
-    """Mark the new CNAME and DNAME records that the hosted provider would reject. `state` includes the change."""
+    """Return `plan` with a rejection for each new CNAME at one of the zone's name servers, or DNAME above one.
+
+    The hosted provider would not publish such a record. `state` is the cluster with the change applied.
+    """
     return replace(plan, zones=tuple(_reject_in_zone(each, state) for each in plan.zones))
 
 
@@ -24,7 +31,8 @@ def _reject_in_zone(diff: ZoneDiff, state: ClusterState) -> ZoneDiff:
     forbidden = {(key.name, key.type) for name in servers for key in redirecting_keys(name)}
 
     def check(record: RecordSetDiff) -> RecordSetDiff:
-        # One that was published before the class added the name server takes precedence over it.
+        # Reject only new records. A CNAME or DNAME that was published before the ZoneClass added the name server stays
+        # published.
         if record.action is PlanAction.CREATE and (record.owner, record.type) in forbidden:
             return replace(record, result=CNAME_AT_NAME_SERVER.accepted)
         return record

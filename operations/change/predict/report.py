@@ -111,19 +111,22 @@ class PlanReport:
     ignored: Sequence[IgnoredManifest]
     rejections: Sequence[Rejection]
     replaced_glue: Mapping[ObjectKey, Record] = field(default_factory=dict)
-    """The name server addresses of a ZoneClass that each new RecordSet replaces."""
+    """For each new RecordSet at a name server's name, the addresses from the ZoneClass that the RecordSet replaces."""
     derived: Sequence[DerivedChange] = ()
-    """The changes that the manager makes afterwards. They are not counted."""
+    """The changes to derived records that the manager will make as a result. The totals do not include them."""
     concerns: Sequence[Concern] = ()
-    """What the checks say, except the rejections that `plan` shows beside their RecordSets."""
+    """The warnings and rejections from the checks, except rejections that `plan` already shows at a RecordSet."""
     unchecked: Mapping[str, ObjectKey] = field(default_factory=dict)
-    """By location, the Zone of each manifest whose effect cannot be predicted with the user's access."""
+    """The manifests whose Zone or ZoneClass the user cannot read: the key of the Zone, by the manifest's location."""
     source_notes: Sequence[str] = ()
-    """Why hostnames of sources are missing from the plan."""
+    """Notes on the hostnames of sources that would not be published, would be frozen, or cannot be predicted."""
 
     @property
     def counts(self) -> Counter[str]:
-        """Object counts by outcome. A Zone is counted only if the Zone object itself is affected."""
+        """The number of objects for each outcome, such as create or rejected, for the plan's summary.
+
+        A Zone counts only if the Zone object itself is affected, and not if only its RecordSets change.
+        """
         found = Counter({"rejected": len(self.rejections) + len(self._check_rejections)})
         for zone in self.plan.zones:
             parts: list[ZoneDiff | RecordSetDiff] = [zone, *zone.record_sets]
@@ -210,7 +213,7 @@ class PlanReport:
         return [each.text for each in self.concerns if each.severity is Severity.REJECTION]
 
     def _other_objects(self) -> list[AdmittedManifest]:
-        """Return the admitted objects that are not listed under a zone."""
+        """Return the valid manifests that the report does not list under a zone, such as ZoneClasses."""
         in_zones = (ZONES, RECORD_SETS, RECORD_WITHDRAWALS)
         return [each for each in self.admitted if each.ref not in in_zones or each.document.location in self.unchecked]
 

@@ -1,4 +1,4 @@
-"""The review of a plan: its writes pass the same checks as those of a command."""
+"""Run the checks for `dns-api plan`, so that manifests get the same warnings as the equivalent command."""
 
 from __future__ import annotations
 
@@ -21,9 +21,10 @@ from operations.read.reader import Reader
 async def review_plan(
     reader: Reader, dry_run: DryRun, after: ClusterState, plan: DryRunPlan
 ) -> tuple[DryRunPlan, list[Concern]]:
-    """Run the checks. Return the plan with the RecordSets that they reject, and the concerns that it does not show.
+    """Run the checks on the writes of a dry run.
 
-    `after` includes the RecordSets that sources would write.
+    Return `plan` with the RecordSets that the checks reject marked as rejected. Also return the remaining concerns,
+    which the plan does not show at a RecordSet. `after` includes the RecordSets that sources would write.
     """
     prediction = summarize_plan(plan)
     rejected = {(RECORD_SETS, key) for key in prediction.rejections}
@@ -44,7 +45,11 @@ def _is_rejection(result: ConditionResult | None) -> bool:
 def _list_record_changes(
     before: ClusterState, after: ClusterState, plan: DryRunPlan
 ) -> Iterator[tuple[ObjectKey, Write]]:
-    """Yield each change to published records. Some have no manifest, because they follow from a source or a grant."""
+    """Yield a Write for each RecordSet whose published records `plan` would change.
+
+    That includes RecordSets for which the user applies no manifest, because the change follows from a source or a
+    grant.
+    """
     for diff in (each for zone in plan.zones for each in zone.record_sets):
         old = None if diff.action is PlanAction.CREATE else _as_manifest(before.record_sets.get(diff.key))
         new = None if diff.action is PlanAction.DELETE else _as_manifest(after.record_sets.get(diff.key))
@@ -53,7 +58,11 @@ def _list_record_changes(
 
 
 def _as_manifest(record_set: RecordSet | None) -> Manifest | None:
-    """Leave out the labels, so that a source's own change does not look like an edit that the source would undo."""
+    """Return a RecordSet as a manifest for the checks, without its labels.
+
+    The labels would show that a source manages the RecordSet. A check would then warn that the source may undo the
+    change, even if the change comes from that source.
+    """
     if record_set is None:
         return None
     metadata = {**record_set.key._asdict(), "annotations": dict(record_set.meta.annotations)}
@@ -61,7 +70,10 @@ def _as_manifest(record_set: RecordSet | None) -> Manifest | None:
 
 
 def _with_check_rejections(plan: DryRunPlan, concerns: Sequence[Concern]) -> DryRunPlan:
-    """Mark the changes that the core controller would accept, but the provider would not make."""
+    """Return `plan` with the RecordSets that a check rejects marked as rejected and unchanged.
+
+    The core controller would accept these RecordSets, but the provider would not make the change.
+    """
     messages = {each.rejected: each.text for each in concerns if each.rejected}
 
     def mark(diff: RecordSetDiff) -> RecordSetDiff:

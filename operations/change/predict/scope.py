@@ -1,4 +1,9 @@
-"""Reading only the objects on which the prediction for some RecordSets depends."""
+"""Read only the objects that are needed to predict a change to some RecordSets, instead of the whole cluster.
+
+Suppose that a user changes `www A` in example.com. The prediction needs that Zone, and the Zones at, above and below
+its domain. If a reverse Zone generates PTR records for the addresses, it also needs those PTR records, and the Zones
+with other names for the same addresses.
+"""
 
 from __future__ import annotations
 
@@ -36,10 +41,13 @@ _CUT_TYPES: Final = ("NS", "DNAME")
 
 
 async def read_scope(reader: Reader, changed: Sequence[Manifest], *, with_audit: bool = False) -> Listed:
-    """List what composition and the derived records depend on if the RecordSets `changed` are written or deleted.
+    """List the objects needed to predict composition and derived records when the RecordSets `changed` are written.
 
-    Each must have a namespace, and `zoneRef`, `name` and `type` in its spec. The other Zones in the result can lack
-    their related objects. That does no harm, because a plan shows only what differs before and after the change.
+    `changed` can also have RecordSets that are deleted. Each RecordSet must have a namespace, and `zoneRef`, `name` and
+    `type` in its spec.
+
+    The result also has Zones that the change does not touch, and objects related to those Zones can be missing. That
+    does no harm, because a plan shows only what differs before and after the change.
 
     Raises KubeError, including Forbidden for a user who cannot list all namespaces.
     """
@@ -54,7 +62,7 @@ async def read_scope(reader: Reader, changed: Sequence[Manifest], *, with_audit:
         await near.add_change(stored, changed)
     excerpts = await _add_reverse_zones(near, homes, changed)
 
-    # A Zone that does not exist can still have RecordSets and ZoneUnits.
+    # RecordSets and ZoneUnits can refer to a Zone that does not exist, so list them even if the Zone was not found.
     waiting = await reader.list_objects(RECORD_SETS, where=in_zones(homes - near.zones.keys()))
     keys = {*near.zones, *homes}
     zones, record_sets = list(near.zones.values()), [*near.record_sets.values(), *stored, *waiting]
@@ -78,7 +86,11 @@ async def read_scope(reader: Reader, changed: Sequence[Manifest], *, with_audit:
 
 
 async def _add_stored_versions(near: Neighborhood, changed: Sequence[Manifest]) -> list[Manifest]:
-    """Return the RecordSets that have the keys of `changed`. By mistake, one can belong to another Zone."""
+    """Return the stored versions of the `changed` RecordSets, and add their Zones to `near`.
+
+    A manifest can reuse the name of a RecordSet in a different Zone by mistake, so the search is not limited to the
+    Zones that are already loaded.
+    """
     keys = set(map(ObjectKey.parse, changed))
     stored = [near.record_sets[key] for key in sorted(keys & near.record_sets.keys())]
     unknown = keys - near.record_sets.keys()
@@ -102,7 +114,10 @@ def _class_names(zones: Iterable[Manifest]) -> Iterator[str]:
 
 @dataclass(frozen=True, slots=True)
 class _Excerpt:
-    """What a reverse Zone has at some names. The whole Zone is as large as all its forward zones together."""
+    """The RecordSets and ZoneUnit items of a reverse Zone at only some names.
+
+    A reverse Zone can have a PTR record for every address in all forward zones, so reading all of it would be slow.
+    """
 
     zone: StoredZone
     record_sets: Sequence[Manifest]
@@ -110,7 +125,12 @@ class _Excerpt:
 
 
 async def _add_reverse_zones(near: Neighborhood, homes: set[ObjectKey], changed: Sequence[Manifest]) -> list[_Excerpt]:
-    """Add the Zones that compete for the PTR records of the changed addresses, and return those records."""
+    """Load what is needed to predict the automatic PTR records for the addresses that `changed` affects.
+
+    Add to `near` the forward Zones that have names for these addresses, and return the matching excerpts of the reverse
+    Zones. If excerpts are not enough, for example because a reverse Zone itself is edited, add all Zones to `near`.
+    `homes` are the Zones of the changed RecordSets.
+    """
     reader = near.reader
     followers = await _list_reverse_zones(reader, {each.namespace for each in homes})
     if not followers:
@@ -137,7 +157,7 @@ async def _add_pointers(near: Neighborhood, covering: Sequence[StoredZone], addr
 
 
 async def _list_users(reader: Reader, addresses: set[Address]) -> list[Manifest]:
-    """Return the RecordSets that have one of the addresses."""
+    """Return the A and AAAA RecordSets, in any zone, that contain one of the addresses."""
     types = {"A" if each.version == 4 else "AAAA" for each in addresses}
     listed = await reader.list_objects(RECORD_SETS, where=with_addresses(addresses, among=of_types(types)))
     return [each for each in listed if not addresses.isdisjoint(_parse_addresses(_addresses_in(each)))]
@@ -150,19 +170,25 @@ async def _list_reverse_zones(reader: Reader, namespaces: Collection[str]) -> li
 
 
 def _depends_on_other_addresses(reverse: Sequence[StoredZone], near: Neighborhood) -> bool:
-    """A limit counts all PTR records of a tenant. After a move, any PTR record can keep its forward zone selected."""
+    """Return whether predicting the PTR records for some addresses needs the PTR records of all other addresses too.
+
+    That is so if a grant of a reverse Zone sets `maxRecordSets`, because the limit counts all PTR records of a tenant.
+    It is also so after a zone move, when any existing PTR record can keep its forward zone selected for the reverse
+    Zone.
+    """
     has_limit = any(grant.max_record_sets is not None for each in reverse for grant in each.spec.allowed_record_sets)
     manifests = [*near.zones.values(), *(each.manifest for each in reverse)]
     return has_limit or any(each["spec"].get("moves") for each in manifests)
 
 
 async def _find_addresses(near: Neighborhood, homes: set[ObjectKey], changed: Sequence[Manifest]) -> list[str]:
-    """Return the addresses that the Zones `homes` may start or stop publishing."""
+    """Return the IP addresses that the Zones `homes` may start or stop publishing when `changed` is written."""
     names = {each.name for each in near.read_entries(changed)}
     has_cut = any(each["spec"]["type"] in _CUT_TYPES for each in changed)
     found = [address for each in changed for address in _addresses_in(each)]
     for entry in near.read_entries(each for each in near.record_sets.values() if zone_ref_key(each) in homes):
-        # The change can make room for a record that is not accepted yet.
+        # The change can also affect the addresses of other RecordSets. For example, a deletion can end a conflict, so
+        # that a rejected RecordSet is accepted.
         if has_cut or entry.name in names or summarize_status(entry.manifest) != ObjectStatus.LIVE:
             found += _addresses_in(entry.manifest)
     classes = named(_class_names(near.zones[key] for key in homes & near.zones.keys()))
@@ -173,7 +199,11 @@ async def _find_addresses(near: Neighborhood, homes: set[ObjectKey], changed: Se
 
 
 async def _has_name_server_at(reader: Reader, addresses: set[Address]) -> bool:
-    """Return whether a ZoneClass publishes one of the addresses, which it can do in any of its Zones."""
+    """Return whether a ZoneClass gives one of the addresses to a name server.
+
+    Any Zone of that ZoneClass can then publish the address without a RecordSet, so a search of RecordSets would miss
+    it.
+    """
     if not addresses:
         return False
     servers = _name_servers(await reader.list_objects(ZONE_CLASSES, where=with_addresses(addresses)))
@@ -211,5 +241,5 @@ def _texts(values: Field) -> list[str]:
 
 def _parse_addresses(texts: Iterable[str]) -> Iterator[Address]:
     for text in texts:
-        with suppress(ValueError):  # A Provider can turn off the validation of addresses.
+        with suppress(ValueError):  # Skip malformed addresses. A Provider can turn off their validation.
             yield ip_address(text)

@@ -1,4 +1,7 @@
-"""The changes to the records of sources that follow from applying manifests."""
+"""Predict how applying manifests changes the records of sources, such as Ingresses and Services.
+
+A manifest can be a source itself, or can be a Zone, ZoneClass or Namespace that changes what existing sources publish.
+"""
 
 from __future__ import annotations
 
@@ -28,9 +31,12 @@ from operations.read.switches import read_switches
 async def predict_source_changes(
     client: Client, before: ClusterState, after: ClusterState, documents: Sequence[Document], namespace: str
 ) -> tuple[SourcePrediction, set[str]]:
-    """Return what sources would do that is not already due, and the locations of the `documents` that they read.
+    """Predict the changes to the RecordSets of sources that applying the manifests would cause.
 
-    `namespace` is the default for the documents. Raises KubeError, or CommandError for a malformed source.
+    Changes that the manager would make even without the manifests are left out. Also return the locations of the
+    `documents` whose kinds the source controllers read. `namespace` is the default for the documents.
+
+    Raises KubeError, or CommandError for a malformed source.
     """
     config = await _read_config(client)
     refs = {ENDPOINT_RECORD_SETS, *(ref for each in SOURCES if each.name in config.sources for ref in each.watches)}
@@ -58,7 +64,11 @@ async def predict_source_changes(
 
 
 def _settings_for_sources(state: ClusterState) -> dict[ObjectKey, ZoneSources]:
-    """Return the settings that EndpointRecordSets depend on. Other changes can be predicted without listing sources."""
+    """Return the `spec.sources` of each Zone whose settings affect the content of EndpointRecordSets.
+
+    These are the Zones that select sources by labels or annotations, or that set default targets. If these settings do
+    not change, the prediction can use the stored EndpointRecordSets and need not list every source.
+    """
     found = {}
     for key, zone in state.zones.items():
         sources = zone.spec.sources or ALL_SOURCES
@@ -69,7 +79,7 @@ def _settings_for_sources(state: ClusterState) -> dict[ObjectKey, ZoneSources]:
 
 
 async def _read_config(client: Client) -> AppsConfig:
-    """Return the manager's settings. If they cannot be read, every source counts as enabled."""
+    """Return the manager's settings for sources. If they cannot be read, assume that every kind is enabled."""
     switches = await read_switches(client)
     values = switches.values
     return AppsConfig(
@@ -80,7 +90,10 @@ async def _read_config(client: Client) -> AppsConfig:
 
 
 async def _as_applied(client: Client, ref: ResourceRef, document: Document, namespace: str) -> Manifest:
-    """Return a manifest with the addresses that the cluster has assigned to its object."""
+    """Return a source's manifest with the status and the cluster IP of the live object, if that object exists.
+
+    A manifest lacks the addresses that the cluster assigns, such as a load balancer's, but the records depend on them.
+    """
     obj = dict(document.content)
     obj["metadata"] = {"namespace": namespace if ref.namespaced else "", **obj["metadata"]}
     live: Manifest = {}
@@ -95,7 +108,7 @@ async def _list_endpoints(client: Client) -> Endpoints:
     endpoints = {}
     with suppress(ResourceNotServed):
         for obj in (await client.list(ENDPOINT_RECORD_SETS, allow_filtered=True)).items:
-            with suppress(ValueError):  # The manager ignores it too.
+            with suppress(ValueError):  # Skip a malformed EndpointRecordSet, as the manager does.
                 endpoints[ObjectKey.parse(obj)] = parse_endpoint_record_set(obj)
     return endpoints
 
@@ -108,7 +121,10 @@ async def _predict_edited(
     existing: Endpoints,
     manifests: Sequence[Manifest],
 ) -> Endpoints:
-    """Return the EndpointRecordSets that the manifests change. One that they remove has no hostnames."""
+    """Return the EndpointRecordSets that applying the manifests would create, change or remove.
+
+    A removed EndpointRecordSet is returned with an empty list of hostnames.
+    """
     old = await predict_endpoints(client, config, replace(after, zones=before.zones), existing)
     new = await predict_endpoints(client, config, after, existing, manifests)
     edited = {key: each for key, each in new.items() if each != old.get(key)}
@@ -123,7 +139,11 @@ async def _predict_edited(
 
 
 def _find_affected(before: ClusterState, after: ClusterState, old: Endpoints, edited: Endpoints) -> set[ObjectKey]:
-    """Return the edited endpoints, and those with a hostname that they share or that is in a changed Zone."""
+    """Return the keys of the EndpointRecordSets whose records must be planned again.
+
+    These are the `edited` EndpointRecordSets, plus each EndpointRecordSet with a hostname that an edited one also has
+    or that is in a changed Zone. If a ZoneClass or Namespace changes, all EndpointRecordSets are affected.
+    """
     if (before.zone_classes, before.namespaces) != (after.zone_classes, after.namespaces):
         return {*old, *edited}
     names = {zone.spec.domain_name for key, zone in after.zones.items() if zone != before.zones.get(key)}

@@ -1,4 +1,7 @@
-"""The RecordSets that sources would generate, predicted by the manager's own planners on caches that do not watch."""
+"""Predict the RecordSets that the manager would generate for sources, such as Ingresses.
+
+This runs the manager's own planners. Their informer caches are filled once, and do not watch the API server.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +45,7 @@ Endpoints = Mapping[ObjectKey, EndpointRecordSet]
 
 @dataclass(frozen=True, slots=True, order=True)
 class UnpublishedHostname:
-    """A hostname inside a Zone that a source requests in vain."""
+    """A hostname that a source requests and a Zone contains, but that would not be published, with the reason."""
 
     hostname: str
     source: str
@@ -53,12 +56,13 @@ class UnpublishedHostname:
 
 @dataclass(slots=True)
 class SourcePrediction:
-    """What the endpoint controller would do.
+    """The changes that the endpoint controller would make to the RecordSets of sources.
 
     Attributes:
-        record_sets: Those that it would write. The ones that it would delete are terminating.
-        sources: The object that each of them is generated for, such as `Ingress shop/web`.
-        frozen: Those that it would keep until their deletion is confirmed, because an edit of a Zone leaves them out.
+        record_sets: The RecordSets that the controller would write or delete. A deleted one has a deletionTimestamp.
+        sources: The source that each RecordSet is generated for, such as `Ingress shop/web`.
+        frozen: The RecordSets that an edit of a Zone leaves out. They stay published until a user confirms the
+            deletion.
         outside: The requested hostnames that no Zone contains.
     """
 
@@ -76,10 +80,10 @@ class SourcePrediction:
 async def predict_endpoints(
     client: Client, config: AppsConfig, state: ClusterState, existing: Endpoints, manifests: Sequence[Manifest] = ()
 ) -> dict[ObjectKey, EndpointRecordSet]:
-    """List the objects of the enabled sources, and return the EndpointRecordSets that they would get.
+    """List the objects of the enabled source kinds, and return the EndpointRecordSets that the manager would write.
 
-    `manifests` take the place of the listed objects with their names. Raises KubeError, or CommandError for a
-    malformed manifest.
+    Each of the `manifests` is treated as applied, and replaces a listed object with the same name. Raises KubeError, or
+    CommandError for a malformed manifest.
     """
     context, informers = _build_caches(client, state, existing)
     apps = list(attach_enabled_sources(config, context, informers.endpoints, DeletionDelay(0)))
@@ -98,9 +102,10 @@ async def predict_endpoints(
 async def predict_record_sets(
     client: Client, state: ClusterState, endpoints: Endpoints, keys: Iterable[ObjectKey], namespace: str | None = None
 ) -> SourcePrediction:
-    """Plan the `keys` among `endpoints` against the Zones of `state`, without sending a request.
+    """Predict the RecordSets for the EndpointRecordSets with the given `keys`, using the Zones in `state`.
 
-    `namespace` is the manager's `--endpoint-recordset-namespace`. Only built-in providers are converted.
+    This sends no requests, so it can predict the records only for built-in providers, whose conversion runs in this
+    process. `namespace` is the manager's `--endpoint-recordset-namespace`.
     """
     context, informers = _build_caches(client, state, endpoints)
     conversions = EndpointConversionClient(client, context.clock, local=context.local_conversions)
@@ -161,8 +166,9 @@ def _add_problems(prediction: SourcePrediction, endpoint: EndpointRecordSet, dec
             prediction.sources[key] = source
     for plan in decision.plans:
         if plan.zone is None and decision.frozen:
-            continue  # No Zone selects it, but it stays published.
-        # The Zones can leave out each source for a different reason.
+            continue  # No Zone selects the hostname, but its frozen records stay published. So do not report a failure.
+        # If no Zone publishes the hostname, find the reason for this particular source. Two sources with the same
+        # hostname can be left out for different reasons.
         failure = plan.failure if plan.zone else plan_without_zone(endpoint.key, decision.inputs).failure
         if failure is not None:
             _add_failure(prediction, decision.inputs.hostname, source, failure, plan.zone.key if plan.zone else None)
