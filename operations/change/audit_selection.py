@@ -1,7 +1,7 @@
 """Select the RecordSets that the audit of a change needs, so that a large zone is not parsed and checked in full.
 
-Suppose that `app` is deleted, `www` is a CNAME to `app`, and the MX record points to `mail`. The deletion can break
-`www`, so the audit needs `www` and the records that decide how `www` and `app` resolve. The audit does not need `mail`.
+Suppose that `app` is deleted, and `www` is a CNAME to `app`. The deletion can break `www`, so the audit needs `www` and
+the records that decide how `www` and `app` resolve, such as a wildcard. Most other records of the zone are not needed.
 
 Selecting too much only costs time, but selecting too little would change the findings. So the selection compares only
 names, and ignores views and tenants.

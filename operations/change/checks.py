@@ -1,7 +1,11 @@
-"""The checks that every change passes. To add one, write its function here and list it in `CHECKS`.
+"""The checks that warn about a change, or reject it, before the change is written.
 
-A check looks only at effects, so it cannot tell which operation or front end has proposed them.
-A check that rejects only predicts a rule of a controller, because `kubectl apply` runs no checks.
+Suppose that a change adds `lab NS` to example.com, which already has `www.lab A`. The check `hidden_records` warns that
+the delegation hides `www.lab`. A check sees only the effects of a change. So the warning is the same whether the change
+comes from an import, a rollback or the console.
+
+`kubectl apply` runs none of these checks. So a check may reject a change only to predict a rule that a controller
+enforces. To add a check, write its function here and list the function in `CHECKS`.
 """
 
 from __future__ import annotations
@@ -48,7 +52,13 @@ _RETAINED: Final = "because the zone's record deletion policy is Retain"
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
-    """The input of a check. See `Proposal` for `is_linted`. `is_declared` means that the user edits manifests."""
+    """The input of a check: the effects of the change, and a reader for the current objects.
+
+    Attributes:
+        prediction: The manager's expected response. Empty if the review made no prediction.
+        is_linted: Whether the operation has already reported likely mistakes in the records, as an import does.
+        is_declared: Whether the user applies manifests. The advice must then not be a command that edits records.
+    """
 
     reader: Reader
     effects: Sequence[Effect]
@@ -64,7 +74,10 @@ class Evidence:
         return [change for effect in self.effects for change in effect.changes]
 
     async def read_zones(self, where: Selection) -> list[StoredZone]:
-        """Return the Zones that the user can see. A check must not need more permissions than the change does."""
+        """Return the matching Zones that the user can see, and an empty list if the user may not list Zones.
+
+        A check must not fail for lack of a permission that the change itself does not need.
+        """
         with suppress(Forbidden):
             return await self.reader.list_zones(where)
         return []
@@ -82,7 +95,10 @@ class Evidence:
 
 
 async def retained_records(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report deleted records that the provider goes on serving. To call such a record disabled would be false."""
+    """Warn if the provider will keep serving deleted records, for example because the deletion policy is Retain.
+
+    Disabling a record under that policy is rejected. The record would be shown as disabled while it is still served.
+    """
     for effect in evidence.having(Fate.KEPT, Fate.DELETED):
         removals = _removals(effect)
         if removals and retains_records(await read_standby_class(evidence.reader.client, effect.zone)):
@@ -105,7 +121,11 @@ async def retained_records(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 async def name_server_addresses(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report the addresses that stay because a server such as BIND refuses to leave a name server without any."""
+    """Report the removal of the last address of one of the zone's name servers, in a zone that uses RFC 2136.
+
+    A server such as BIND refuses that update, so the address stays published. Deleting the RecordSet gives a warning,
+    and disabling the RecordSet is rejected.
+    """
     for effect in evidence.having(Fate.KEPT, Fate.DELETED):
         if effect.zone.spec.provider.name != _RFC2136:
             continue
@@ -125,7 +145,11 @@ async def _keeps_address(evidence: Evidence, effect: Effect, name: str) -> bool:
 
 
 def _removals(effect: Effect) -> list[Change]:
-    """Return the changes that delete or disable published records. A type change does remove the old ones."""
+    """Return the changes that delete or disable records without putting other records in their place.
+
+    If a CNAME replaces an A record, the deletion of the A record is left out. The provider does remove replaced
+    records, even if it would keep deleted records.
+    """
     successors: dict[str, set[RecordType]] = defaultdict(set)
     for change in effect.changes:
         if change.new and not change.new.disabled:
@@ -142,7 +166,10 @@ def _list_changes(changes: Sequence[Change]) -> str:
 
 
 async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report the records that will be below a delegation or DNAME of their own zone, or inside a child zone."""
+    """Warn about records that will not be served because a delegation, DNAME or child zone hides them.
+
+    That covers the records that the change writes, and existing records that a new NS or DNAME record hides.
+    """
     for effect in evidence.having(Fate.KEPT, Fate.CREATED):
         if all(each.removes_records for each in effect.changes):
             continue
@@ -155,7 +182,11 @@ async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 async def _read_children(evidence: Evidence, parent: Effect) -> list[StoredZone]:
-    """Return the Zones that contain written names, and that the name servers of their hosted parent have too."""
+    """Return the child Zones that contain a changed name, and that are on the same name servers as a hosted parent.
+
+    These servers answer from the child even without a delegation, so the parent's records at such a name are not
+    served.
+    """
     zone = parent.zone
     if not is_hosted(zone) or not zone.is_readable:
         return []
@@ -176,7 +207,11 @@ async def _read_children(evidence: Evidence, parent: Effect) -> list[StoredZone]
 
 
 async def names_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report the records of a parent zone that a new zone answers for, but does not have."""
+    """Warn about the records of a parent zone that a new child zone would hide.
+
+    Suppose that example.com has `api.shop`, and the change creates shop.example.com without `api`. The name would stop
+    resolving once the child takes over.
+    """
     for child in evidence.having(Fate.CREATED):
         own = (change for each in evidence.effects if each.zone.key == child.zone.key for change in each.changes)
         taken_over = {str(each.new) for each in own if each.new and not each.new.disabled}
@@ -187,7 +222,8 @@ async def names_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
                 problem = f"the new zone {child.zone.domain} hides {format_list(hidden, _MAX_LISTED)}"
                 fix = "it takes over only after you add them to it, or confirm their loss"
                 yield Concern(f"{problem} of Zone {short_name(parent.key)}; {fix}", Severity.OUTAGE)
-            # A command can move records to the new zone, but a manifest can only copy them.
+            # A command moves records from the parent to the new zone. Manifests can only add copies, so remind the user
+            # to delete the originals.
             copied = [each for each in staying if str(each) in taken_over]
             if copied and evidence.is_declared:
                 problem = f"the new zone {child.zone.domain} hides {format_list(copied, _MAX_LISTED)}"
@@ -197,7 +233,10 @@ async def names_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 def _follows_source(record: Record, child: StoredZone) -> bool:
-    """Return whether the manager will publish the record of a source, such as an Ingress, in a new zone too."""
+    """Return whether a parent's record comes from a source, such as an Ingress, and will be published in `child` too.
+
+    That requires the record to be in the child's namespace, or the child to have a grant for the record.
+    """
     from controllers.api.grants import covers  # Loads RE2, which an edit does not need.
 
     name = relative_to(record.fqdn, child.domain)
@@ -205,14 +244,20 @@ def _follows_source(record: Record, child: StoredZone) -> bool:
         return False
     if record.key.namespace == child.key.namespace:
         return True
-    # The user may be unable to read the namespace, and this is the one label that is always set.
+    # The user may not be allowed to read the namespace's labels. So match the grants against the only label that
+    # Kubernetes sets on every namespace.
     labels = {"kubernetes.io/metadata.name": record.key.namespace}
     grants = (each for each in child.spec.allowed_record_sets if each.namespaces.matches(labels))
     return any(covers(each, name, record.type) for grant in grants for each in grant.granted)
 
 
 async def sources_of_other_views(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report the hostnames that another view of the parent domain stops following, because sources use the closest Zones."""
+    """Warn if a new child zone takes the hostnames of sources away from a parent Zone in a different view.
+
+    Sources publish a hostname only in the Zones with the closest domain. Suppose that the public example.com has
+    `app.lab` for an Ingress, and the change creates an internal lab.example.com. The hostname is then published in the
+    child, and the public record is frozen.
+    """
     for child in evidence.having(Fate.CREATED):
         domain = child.zone.domain
         zones = await evidence.read_zones(with_domain(with_ancestors([domain])))
@@ -238,7 +283,10 @@ async def sources_of_other_views(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 def _would_freeze(parent: StoredZone, child: Effect, zones: Sequence[StoredZone], evidence: Evidence) -> bool:
-    """Return whether the clients of `parent` will reach no Zone of a new zone's domain."""
+    """Return whether creating the zone `child` would freeze the records that sources have in `parent` for its domain.
+
+    That happens if the clients of `parent` can reach none of the Zones for the child's domain.
+    """
     domain = child.zone.domain
     existing = [each for each in zones if each.domain == domain and is_usable(each)]
     created = [each for each in evidence.having(Fate.CREATED) if each.zone.domain == domain]
@@ -258,7 +306,11 @@ def _describe_taken(view: StoredZone, domain: str, records: str, *, is_frozen: b
 
 
 async def wildcards_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report a wildcard that stops answering for a new zone's names. Any of those names may be in use."""
+    """Warn if a wildcard in the parent zone will stop answering for the names in a new child zone.
+
+    For example, `*.example.com` answers for app.lab.example.com only until the zone lab.example.com takes over. No
+    record shows which of these names are in use, so the user must add the needed names to the child.
+    """
     for child in evidence.having(Fate.CREATED):
         domain = child.zone.domain
         for parent in await evidence.read_parents(child):
@@ -268,10 +320,14 @@ async def wildcards_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 def find_parents(child: Effect, zones: Sequence[StoredZone]) -> list[StoredZone]:
-    """Return the Zones that answer for a new zone's names, to the clients of its own view, until it exists."""
+    """Return the Zones that now answer for the names of the new zone `child`, for clients in the child's view.
+
+    These are the nearest enclosing Zones in the child's server group. Return no Zones if that group already has a Zone
+    for the child's domain.
+    """
 
     def group_of(zone: StoredZone) -> str | None:
-        # Another team's Zone may be in the same view.
+        # If the user cannot read a Zone, its server group is unknown. Assume that the Zone is in the child's group.
         return servers_of(zone, group_if_unreadable=child.server_group).group
 
     def in_view_at(domain: str) -> list[StoredZone]:
@@ -284,9 +340,10 @@ def find_parents(child: Effect, zones: Sequence[StoredZone]) -> list[StoredZone]
 
 
 async def likely_mistakes(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report what is wrong with a record by itself, or at its provider.
+    """Warn about mistakes that show in a record alone, and about TXT values that the provider will split differently.
 
-    Admission says most of this too, but a client passes that on only once.
+    The admission webhook returns most of these warnings too. This check repeats them because the client passes each of
+    the API server's warnings on only once.
     """
     from controllers.audit.records import record_set_warnings  # Slow to import.
 
@@ -302,7 +359,10 @@ async def likely_mistakes(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 def find_joined_text(records: Iterable[Record], provider: str) -> Iterator[str]:
-    """Yield a warning for each TXT record set whose strings the provider will serve with other boundaries."""
+    """Yield a warning for each TXT record set whose strings the provider will split differently.
+
+    A TXT value consists of strings of up to 255 bytes. Some providers join the strings and split the text again.
+    """
     if not traits_of(provider).joins_txt_strings:
         return
     for record in records:
@@ -314,7 +374,7 @@ def find_joined_text(records: Iterable[Record], provider: str) -> Iterator[str]:
 
 
 async def broken_records(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report what the audit would find afterwards, such as a CNAME whose target is gone."""
+    """Warn about the problems that the audit would find after the change, such as a CNAME whose target is gone."""
     from operations.change.audit import find_change_warnings, find_deletion_warnings, predict_zone  # Slow to import.
 
     effects = evidence.having(Fate.KEPT, Fate.CREATED)
@@ -330,21 +390,24 @@ async def broken_records(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 async def unchecked_health(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report health checks that will not run."""
+    """Warn if written records have health checks that will not run, for example because the feature is turned off."""
     written = [each.new.manifest for each in evidence.changes if each.new]
     for text in await find_health_warnings(evidence.reader.client, written):
         yield Concern(text)
 
 
 async def managed_records(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report the records that a source, a GitOps tool or an update key may write again."""
+    """Warn if the change edits or deletes a record that a source, GitOps tool or update key may write again."""
     for old in (each.old for each in evidence.changes):
         if old and old.owner and old.derivation is None:
             yield Concern(describe_override(str(old), old.owner))
 
 
 async def public_reverse_zones(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report that the default server group still answers for private addresses when an internal view is added."""
+    """Warn that a reverse zone for private addresses is in the default server group, which may be public.
+
+    The warning is given when the change creates a Zone in a different server group, such as an internal view.
+    """
     for group in sorted({each.server_group for each in evidence.having(Fate.CREATED)} - {"", PRIVATE_GROUP}):
         for zone in await evidence.read_zones(below_domains(["arpa"])):
             is_public = is_hosted(zone) and zone.is_readable and not group_in(zone.provider_data)
@@ -354,7 +417,10 @@ async def public_reverse_zones(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 async def rejected_records(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report the RecordSets that the manager would not accept, for example for lack of a grant."""
+    """Report the RecordSets that the manager is predicted to reject, for example for lack of a grant.
+
+    If the change writes such a RecordSet, the change is rejected. Any other such RecordSet gives only a warning.
+    """
     if evidence.prediction.is_denied:
         yield Concern("no permission to check grants and conflicts with other namespaces")
     written = {each.new.key for each in evidence.changes if each.new}
@@ -363,7 +429,7 @@ async def rejected_records(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 async def guarded_zones(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report that the change guard will ask for its own confirmation."""
+    """Warn if the change guard is predicted to block the change until the user confirms it separately."""
     for domain in evidence.prediction.guarded:
         yield Concern(f"the change guard will block this change to {domain} until you confirm it")
 
@@ -390,5 +456,5 @@ async def run_checks(evidence: Evidence) -> list[Concern]:
 
 
 def describe_override(subject: str, owner: Owner) -> str:
-    """Return the warning for a change to an object that something else manages."""
+    """Return the warning for editing an object that `owner`, such as a GitOps tool, manages and may change back."""
     return f"{subject} is managed by {owner.name}, which may undo this change; {owner.hint}"

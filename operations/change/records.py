@@ -153,8 +153,7 @@ class ZoneEditor:
         return [each for records in self._by_name.values() for each in records]
 
     def is_own(self, record: Record) -> bool:
-        """Return whether a record is in the editor's namespace, and no source, tool or controller manages the record.
-        """
+        """Return whether a record is in the editor's namespace, and no source, tool or controller manages it."""
         return record.key.namespace == self._namespace and record.owner is None
 
     def derives(self, record: Record) -> bool:

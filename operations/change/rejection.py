@@ -21,8 +21,7 @@ _SUBJECTS: Final = {
     "ttl": ("ttl", "the TTL"),
     **dict.fromkeys(BODY_FIELDS, ("values", "the value")),
 }
-"""For each field of a RecordSet's spec: the input field that the error belongs to, and the term to use in the message.
-"""
+"""For each field of a RecordSet's spec: the input field to show an error at, and the term to use in the message."""
 _AT_APEX: Final = {
     "CNAME": "the zone's own name cannot be a CNAME; add A and AAAA records, or use the type ALIAS",
     "DS": "a zone's DS records belong in its parent; enter them at your registrar, or add them to the parent zone",

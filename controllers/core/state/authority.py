@@ -1,12 +1,12 @@
 """The authority rule: which namespace may run a zone for a domain, whatever the provider or ZoneClass.
 
 Suppose that `platform` runs example.com. A Zone of `shop` for shop.example.com would take over that subtree, so `shop`
-needs the consent of `platform`.
+needs the consent of `platform`. To consent, `platform` grants the type NS for `shop`, or delegates that name by hand.
 
-A Zone holds a domain from the moment the Zone's ZoneUnit exists. The ZoneUnit records the enclosing Zones of that
-moment, and only the recorded Zones can revoke consent. If `blog` later creates a Zone for `com`, then `blog` gets no
-authority over example.com. Nor can an older, rejected Zone displace the holder by becoming valid. Because the ZoneUnit
-stores the outcome, restarts and restores do not change it. See docs/concepts/multi-tenancy.md.
+A Zone *holds* its domain from the moment that the Zone's ZoneUnit exists. The ZoneUnit records the enclosing Zones of
+that moment in `parentRefs`, and only these Zones can revoke their consent. If `blog` later creates a Zone for `com`,
+then `blog` gets no authority over example.com. Nor can an older, rejected Zone displace the holder by becoming valid.
+Because the ZoneUnit stores the outcome, restarts and restores do not change it. See docs/concepts/multi-tenancy.md.
 """
 
 from __future__ import annotations
@@ -48,13 +48,17 @@ _STALLED: Final = frozenset({Reason.RECONCILE_ERROR, Reason.PROVIDER_CONVERSION_
 
 @dataclass(frozen=True, slots=True)
 class AuthorityResult:
-    """Whether a Zone may claim its domain, given the Zones that overlap it.
+    """Whether a Zone may use its domain, and how the Zone relates to the Zones at, above and below that domain.
 
-    `parent_refs`, `moved_from` and `replaces` are stored in the ZoneUnit.
-    `inherited_names` has the tenants of each name in a Zone that this one is about to replace.
-    `children` maps the relative name of each direct child zone to its namespace. `earlier_children` are those of other
-    namespaces that never accepted this Zone's namespace as their parent, because they existed first.
-    `relatives` is None if the Zone has neither a parent nor a child.
+    Attributes:
+        parent_refs: The enclosing Zones at the time when this Zone was first accepted. Stored in the ZoneUnit.
+        children: The namespace of each direct child zone, by the child's relative name.
+        moved_from: The Zone in another namespace that is passing the domain to this Zone. Stored in the ZoneUnit.
+        earlier_children: The child zones of other namespaces that existed first, and so never accepted this Zone's
+            namespace as their parent.
+        replaces: The hosted Zones that this Zone takes over from, most recent first. Stored in the ZoneUnit.
+        inherited_names: The tenants of each name in the Zone that this Zone is about to replace.
+        relatives: The parent and child zones, for checking new items. None if the Zone has neither.
     """
 
     result: ConditionResult = ACCEPTED
@@ -67,18 +71,22 @@ class AuthorityResult:
     relatives: Relatives | None = field(default=None, compare=False)
 
     def is_needed_in_parent(self, item: UnitRecordSet) -> bool:
-        """Return whether a new item continues a name that its tenant holds in a terminating or undelegated child."""
+        """Return whether this zone must publish a new item, although the item's name is inside a child zone.
+
+        That is so if the item's tenant holds the name in the child, and the child is terminating or not delegated.
+        """
         return self.relatives is not None and self.relatives.is_needed_in_parent(item)
 
     def check_inherited(self, item: UnitRecordSet, zone: Zone) -> ConditionResult:
         """Reject an item whose name another tenant holds in the Zone that this Zone replaces.
 
         Suppose that the Zone `old` is renamed to `new`, and `shop` holds `www` in `old`. `new` starts empty, so `blog`
-        could otherwise get `www` by asking first.
+        could otherwise get `www` by creating a RecordSet first.
         """
         if not self.inherited_names or item.tenant == zone.meta.namespace:
             return ACCEPTED
-        # `cert-manager` keeps `_acme-challenge.www`, although `shop` holds the hostname `www`.
+        # A tenant that has this exact name and type in the old Zone may have it here too. For example, `cert-manager`
+        # keeps `_acme-challenge.www`, although `shop` holds the hostname `www`.
         if item.tenant in self.inherited_names.get(f"{item.name} {item.type}", ()):
             return ACCEPTED
         for name in claimed_names(item.name, item.type):
@@ -90,18 +98,25 @@ class AuthorityResult:
 
 
 def domain_keys(domain: str) -> list[str]:
-    """Return the index keys of an object: `example.com` finds that domain, and `.example.com` every domain below it."""
+    """Return the keys under which a Zone or ZoneUnit for `domain` is indexed.
+
+    For shop.example.com, these include `shop.example.com` and `.example.com`. So a lookup of a domain finds the objects
+    for exactly that domain, and a lookup with a leading dot finds the objects below the domain.
+    """
     return [domain, *(f".{name}" for name in ancestors(domain))]
 
 
 def overlap_keys(domain: str) -> list[str]:
-    """Return the index keys that find every object at, above or below a domain."""
+    """Return the keys to look up in the domain index to find every Zone or ZoneUnit at, above or below a domain."""
     return [domain, *ancestors(domain), f".{domain}"]
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneDirectory:
-    """Cluster-wide lookups for the authority rule; `zones_at` and `units_at` are indexed by `domain_keys`."""
+    """Lookups of the Zones in all namespaces, and the rule that decides whether a Zone may use its domain.
+
+    `zones_at` and `units_at` take a domain, or a domain with a leading dot to find everything below that domain.
+    """
 
     zones_at: Callable[[str], Sequence[Zone]]
     units_at: Callable[[str], Sequence[ZoneUnit]]
@@ -111,7 +126,11 @@ class ZoneDirectory:
     namespace: Callable[[ObjectKey], ObjectMeta | None]
 
     def evaluate(self, zone: Zone | None) -> AuthorityResult:
-        """Evaluate the authority rule for a Zone."""
+        """Decide whether a Zone may use its domain, and find the Zone's parents, children and predecessor.
+
+        A Zone without a ZoneUnit must pass every check for a new Zone. A Zone that has a ZoneUnit only needs the
+        continued consent of the parents that the ZoneUnit records.
+        """
         if zone is None:
             return AuthorityResult()
         domain = zone.spec.domain_name
@@ -125,7 +144,8 @@ class ZoneDirectory:
         return self._with_predecessor(result, zone, unit)
 
     def _find_relatives(self, zone: Zone, refs: Sequence[FullRef], children: Mapping[str, str]) -> Relatives | None:
-        # Another tenant can create an enclosing Zone later, which must not affect who holds this Zone's names.
+        # Use only the parents that this Zone trusts. If `blog` creates a Zone for example.com after `shop` has
+        # shop.example.com, the records of `blog` must not affect who holds the names in shop.example.com.
         above = (unit for domain in ancestors(zone.spec.domain_name) for unit in self.units_at(domain))
         parents = [unit for unit in above if trusts(zone.meta.namespace, refs, unit.meta.namespace)]
         parents = [unit for unit in parents if not covers_child(self.zone(_zone_key(unit)), zone)]
@@ -134,13 +154,17 @@ class ZoneDirectory:
         return Relatives(zone, self._servers_of(zone), parents, children, self.units_at, self.zone, self.record_set)
 
     def _with_predecessor(self, result: AuthorityResult, zone: Zone, unit: ZoneUnit | None) -> AuthorityResult:
-        """Add what a Zone inherits from the one that its name servers served when it was admitted."""
+        """Add `replaces` and `inherited_names` to `result`, if the Zone replaces a hosted Zone, as in a rename.
+
+        The predecessor is the Zone that the same name servers served for the domain when this Zone was first accepted.
+        """
         replaces = (unit.spec.zone.replaces or ()) if unit is not None else self._find_replaced(zone)
         if not replaces:
             return result
         names: dict[str, set[str]] = {}
         predecessor = self._units(zone.spec.domain_name).get(replaces[0].key)
-        # A Zone that gets its old name back is the successor, although its name is listed.
+        # Suppose that `old` is renamed to `new` and then back. The ZoneUnit of `new` still lists `old` as replaced, but
+        # the Zone that now has that name is newer. `new` must not inherit names from its own successor.
         is_successor = predecessor and unit and predecessor.meta.creation_timestamp > unit.meta.creation_timestamp
         for item in self._items(predecessor) if predecessor is not None and not is_successor else ():
             for name in claimed_names(item.name, item.type):
@@ -148,7 +172,11 @@ class ZoneDirectory:
         return replace(result, replaces=replaces, inherited_names=names)
 
     def _find_replaced(self, zone: Zone) -> tuple[FullRef, ...]:
-        """Return the hosted Zone that has a new Zone's domain and servers, followed by those that it replaced."""
+        """Return the Zones that a new hosted Zone replaces, as in a rename.
+
+        The first result is the Zone that has the same domain on the same name servers. The rest are that Zone's
+        predecessors.
+        """
         zone_class = self.zone_class(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
         if zone_class is None or not traits_of(zone.spec.provider.name).has_server_groups:
             return ()
@@ -158,15 +186,18 @@ class ZoneDirectory:
         return ()
 
     def is_denied(self, zone: Zone) -> bool:
-        """Return whether a Zone cannot acquire its domain, even if its status does not report that yet."""
+        """Return whether a Zone has no ZoneUnit and may not use its domain. The Zone's status may not show that yet."""
         return self.unit_of(zone) is None and self.evaluate(zone).result.status is ConditionStatus.FALSE
 
     def children_in_other_views(self, zone: Zone) -> list[Zone]:
-        """Return the Zones below a Zone that take its sources' hostnames, although its clients cannot get to them.
+        """Return the child Zones that take the hostnames of sources from `zone`, but that its clients cannot reach.
 
-        Suppose that example.com is public, and that an internal lab.example.com is added. Sources now publish
-        `app.lab` only in the child, so public clients would lose that name. The parent therefore freezes the name.
-        A domain is left out if it also has a Zone that the parent leads to, or if the parent covers its Zones.
+        Suppose that example.com is public, and that an internal lab.example.com is added. Sources now publish `app.lab`
+        only in the child, so public clients would lose that name. The parent's records for that name are therefore
+        frozen.
+
+        A child's domain is left out if the domain also has a Zone that the parent's clients can reach. The domain is
+        also left out if the parent's `coverChildZones` setting makes the parent publish the hostnames itself.
         """
         servers = self._servers_of(zone)
         by_domain: dict[str, list[Zone]] = {}
@@ -186,13 +217,14 @@ class ZoneDirectory:
         return sorted(found, key=lambda each: each.key)
 
     def _takes_hostnames(self, child: Zone) -> bool:
-        """Return whether the hostnames in a Zone's domain stay out of its parents."""
+        """Return whether sources publish the hostnames inside a child Zone only in that child, and not in a parent."""
         if is_usable(child):
             return True
         if child.deleting or self.unit_of(child) is None:
             return False
-        # A rejected Zone keeps serving its records, and may be accepted again. But an owner who revokes the consent
-        # to a tenant's Zone wants the names back.
+        # A rejected Zone with a ZoneUnit keeps serving its records and may be accepted again, so it keeps the
+        # hostnames. The exception is a child whose parent has revoked its consent, because the parent's owner wants the
+        # names back.
         return self.evaluate(child).result.status is not ConditionStatus.FALSE
 
     def _is_admitted_below(self, child: Zone, parent: Zone) -> bool:
@@ -214,19 +246,24 @@ class ZoneDirectory:
         return source if source is not None and source.spec.domain_name == zone.spec.domain_name else None
 
     def unit_of(self, zone: Zone) -> ZoneUnit | None:
-        """Return the first ZoneUnit of a Zone, or None if the Zone does not hold its domain."""
+        """Return a Zone's ZoneUnit with the lowest part number, or None if the Zone has no ZoneUnit for its domain."""
         units = self.units_at(zone.spec.domain_name)
         key = zone.key
-        # Part 0 is usually near the start, so a large zone needs no scan.
+        # Look for part 0 first. It is usually near the start of the list, which avoids sorting all parts of a large
+        # zone.
         main = next((unit for unit in units if unit.spec.part == 0 and _zone_key(unit) == key), None)
         return main or self._units(zone.spec.domain_name).get(key)
 
     def _admission_errors(self, zone: Zone, refs: Sequence[FullRef]) -> Iterator[ConditionResult]:
-        """Yield the reasons why a Zone without a ZoneUnit cannot acquire its domain, the most final one first."""
+        """Yield the reasons why a new Zone, which has no ZoneUnit yet, cannot use its domain.
+
+        The caller reports only the first reason, so permanent reasons come before reasons that end by themselves.
+        """
         domain = zone.spec.domain_name
         holders = self._holders(domain)
         if not holders and not refs and _was_denied(zone):
-            # Otherwise a denied Zone would take the name as soon as the owner deletes its Zone in order to re-create it.
+            # Suppose that a Zone of `blog` was denied because `shop` has the domain, and `shop` deletes its Zone in
+            # order to recreate it. The Zone of `blog` must stay denied, or it would take the domain in between.
             yield _denied(
                 f"The Zone that held {domain} was deleted. To claim the domain, delete and re-create this Zone."
             )
@@ -257,7 +294,11 @@ class ZoneDirectory:
         return f"Grant {name} to namespace {item.record_set_namespace} in this Zone's spec.allowedRecordSets"
 
     def _missing_move_consent(self, zone: Zone, holder: ZoneUnit) -> Iterator[ConditionResult]:
-        """Check that the holder's Zone names `zone` as successor, and is terminating, which makes the consent final."""
+        """Yield an error unless the Zone that holds the domain in another namespace is passing the domain to `zone`.
+
+        The holder must name `zone` in its move annotation. The holder must also be terminating, so that its owner can
+        no longer take the decision back.
+        """
         key, domain = _zone_key(holder), zone.spec.domain_name
         old = self.zone(key)
         if old is None or not is_moving_to(old, zone):
@@ -269,7 +310,7 @@ class ZoneDirectory:
             yield _denied(f"Zone {key} holds {domain} until its owner deletes it, which starts the move to this Zone.")
 
     def _moved_from(self, zone: Zone) -> FullRef | None:
-        """Return the terminating Zone in another namespace that passes its domain to this one, if any."""
+        """Return the terminating Zone in another namespace that is passing its domain to `zone`, or None."""
         namespace = zone.meta.namespace
         if all(unit.meta.namespace == namespace for unit in self.units_at(zone.spec.domain_name)):
             return None
@@ -280,7 +321,10 @@ class ZoneDirectory:
         return None
 
     def _older_overlapping_zones(self, zone: Zone) -> Iterator[Zone]:
-        """Yield other namespaces' overlapping Zones that are about to be admitted before this one."""
+        """Yield the new Zones of other namespaces, at, above or below the domain, that must be decided before `zone`.
+
+        Without this order, `zone` could get the domain ahead of an older Zone only because `zone` is reconciled first.
+        """
         for key in overlap_keys(zone.spec.domain_name):
             for other in self.zones_at(key):
                 if other.meta.namespace == zone.meta.namespace:
@@ -289,7 +333,10 @@ class ZoneDirectory:
                     yield other
 
     def _missing_consent(self, zone: Zone, refs: Sequence[FullRef]) -> Iterator[ConditionResult]:
-        """Check every link between a Zone and its topmost recorded ancestor."""
+        """Yield an error for each parent that does not consent to its child, from `zone` up to the topmost parent.
+
+        So if example.com revokes its consent to shop.example.com, then eu.shop.example.com gets an error too.
+        """
         links, seen = [(zone, refs)], set()
         while links:
             child, child_refs = links.pop()
@@ -297,27 +344,36 @@ class ZoneDirectory:
                 if not (result := self._consent(child, parent)).accepted:
                     yield result
                 if parent.key in seen:
-                    continue  # A domain can have several Zones, so several links can lead to one ancestor.
+                    # A domain can have several Zones, so this parent may have been reached through a different child.
+                    continue
                 seen.add(parent.key)
                 if (parent_zone := self.zone(_zone_key(parent))) is not None:
                     links.append((parent_zone, parent.spec.zone.parent_refs or ()))
 
     def _consent(self, child: Zone, parent: ZoneUnit) -> ConditionResult:
+        """Check that a parent zone consents to a child Zone.
+
+        A child in the parent's namespace needs no consent. Any other child needs a grant of type NS for the child's
+        name, or a hand-written delegation in the parent that points to the child's name servers.
+        """
         namespace, name = child.meta.namespace, _relative(child.spec.domain_name, parent.spec.zone.domain_name)
         if namespace == parent.meta.namespace:
             return ACCEPTED
         zone, unit = self.zone(_zone_key(parent)), self.unit_of(child)
-        # The included Zone's grant counts too: the tenant could delegate the name there, and the parent would copy that.
+        # A grant in the Zone that the parent includes counts too. With that grant, the tenant could delegate the name
+        # in the included Zone, and the parent would copy the delegation.
         if any(self._grants(each, namespace, name, RecordType.NS) for each in (zone, self.included_zone(zone))):
             return ACCEPTED
-        # A delegation to third-party servers is not consent: our servers would answer from the child instead of
-        # referring.
+        # Collect the name servers that a delegation may point to in order to count as consent. A delegation to
+        # third-party servers is not consent: our servers would answer from the new child instead of sending resolvers
+        # to the third party.
         servers = _name_servers(unit)
         if child.status.move is not None and child.status.move.standby is not None:
             servers.update(child.status.move.standby.name_servers)
         if child.spec.provider.name == parent.spec.provider.name:
             servers |= _name_servers(parent)
-        # A delegation does not identify a namespace, so it must not override a grant to a specific namespace.
+        # NS records do not say which namespace they are meant for. So if the parent grants type NS for the name to
+        # `shop`, a new Zone of `blog` cannot use a delegation as consent.
         reserved = unit is None and zone is not None and is_granted_to_anyone(zone, name, RecordType.NS)
         delegation = None if reserved else self._delegation(parent, name)
         if delegation is not None and delegation.ns is not None and servers.issuperset(delegation.ns.name_servers):
@@ -342,12 +398,18 @@ class ZoneDirectory:
             return []
         cut = _relative(child.spec.domain_name, zone.spec.domain_name)
         if self._delegation(parent, cut) is not None:
-            return []  # The owner has given these names away. A broad grant does not show that intent.
+            # The parent's owner has delegated these names by hand, and so has given them away on purpose. A grant is
+            # not enough, because a broad grant can cover a name server by accident.
+            return []
         zone_class = self.zone_class(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
         return [name for name in name_server_names(zone, zone_class) if is_at_or_below(name, cut)]
 
     def _conflicting_items(self, child: Zone, parent: ZoneUnit) -> Iterator[UnitRecordSet]:
-        """Yield other namespaces' records that the child would hide, and their delegations that it would bypass."""
+        """Yield the parent's items that prevent a new child Zone, because they belong to a different namespace.
+
+        These are records that the child would hide, such as the `www.eu` of `blog` for a child eu.example.com of
+        `shop`. They also include NS and DNAME records above the child, which the child would bypass.
+        """
         if covers_child(self.zone(_zone_key(parent)), child):
             return
         name = _relative(child.spec.domain_name, parent.spec.zone.domain_name)
@@ -356,7 +418,7 @@ class ZoneDirectory:
         refused = self._refused_keys(parent) if owns_parent else set()
         for item in self._items(parent):
             if item.key in refused:
-                continue  # It has no records, and reserves nothing.
+                continue  # The provider has not published this item because of a conflict, so the child hides nothing.
             if child.meta.namespace in (item.tenant, item.record_set_namespace):
                 continue
             if owns_parent and not item.allowed:
@@ -364,12 +426,15 @@ class ZoneDirectory:
             if item.type in (RecordType.NS, RecordType.DNAME) and item.name in (*ancestors(name), APEX):
                 yield item
             if is_delegated or not is_at_or_below(item.name, name):
-                continue  # The record is hidden already, or the child does not cover it.
+                continue  # A delegation already hides the record, or the record is outside the child's domain.
             if not owns_parent or not self._will_move(item, child, name):
                 yield item
 
     def _will_move(self, item: UnitRecordSet, child: Zone, cut: str) -> bool:
-        """Return whether the endpoint controller will recreate a record in the child zone."""
+        """Return whether the endpoint controller will recreate a parent's item in the new child zone.
+
+        That is so if the item was generated for a source, and the child grants the name to the RecordSet's namespace.
+        """
         name = _relative(item.name, cut)
         return self._is_from_source(item) and self._grants(child, item.record_set_namespace, name, item.type)
 
@@ -382,7 +447,10 @@ class ZoneDirectory:
         return {result.key for part in parts for result in part.status.record_sets if result.is_refused}
 
     def _is_pending(self, zone: Zone) -> bool:
-        """Return whether a Zone is about to acquire its domain. One that cannot be accepted reserves nothing."""
+        """Return whether a Zone has no ZoneUnit yet, but is expected to be accepted soon.
+
+        Newer Zones that overlap such a Zone must wait. A Zone that is rejected or stuck must not delay other Zones.
+        """
         zone_class = self.zone_class(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
         if zone.deleting or zone_class is None or self.unit_of(zone) is not None:
             return False
@@ -394,14 +462,21 @@ class ZoneDirectory:
         return ready is not None and ready.status is ConditionStatus.TRUE and allowed.accepted
 
     def _ancestor_refs(self, domain: str) -> tuple[FullRef, ...]:
-        """Return the ancestors of a new Zone: the nearest holders and the ancestors in the holders' ZoneUnits."""
+        """Return the enclosing Zones to record in the ZoneUnit of a new Zone for `domain`.
+
+        These are the nearest Zones above the domain, followed by the parents that those Zones have recorded. If the
+        domain itself already has a Zone, the new Zone gets the same recorded parents as that Zone.
+        """
         nearest = next(filter(None, map(self._holders, (domain, *ancestors(domain)))), [])
         refs = [unit.spec.zone.ref for unit in nearest if unit.spec.zone.domain_name != domain]
         refs += [ref for unit in nearest for ref in unit.spec.zone.parent_refs or ()]
         return tuple({ref.key: ref for ref in refs}.values())
 
     def _parents(self, domain: str, refs: Sequence[FullRef]) -> list[ZoneUnit]:
-        """Return the nearest recorded ancestors that still exist, or the Zones that have replaced them."""
+        """Return the ZoneUnits of the nearest Zones in `refs`, a child's recorded parents, that still exist.
+
+        If a recorded parent was replaced by a different Zone, as in a rename, return the ZoneUnit of the replacement.
+        """
         for ancestor in ancestors(domain):
             units = self._units(ancestor)
             if matches := [units[ref.key] for ref in refs if ref.key in units]:
@@ -420,7 +495,11 @@ class ZoneDirectory:
         return {_relative(name, domain): self._holders(name)[0].meta.namespace for name in direct}
 
     def _is_parent_of(self, zone: Zone, moved_from: FullRef | None, child_domain: str) -> bool:
-        """Return whether the holder of a domain was admitted below a Zone of this Zone's namespace, or is in it."""
+        """Return whether the Zone that holds `child_domain` accepts the namespace of `zone` as its parent.
+
+        That is so if the child is in the same namespace, or has recorded a parent in that namespace. While `zone` takes
+        over from a Zone in another namespace, the namespace of that Zone (`moved_from`) counts too.
+        """
         owners = {zone.meta.namespace, (moved_from or zone.meta).namespace}
         for child in self._holders(child_domain):
             if any(trusts(child.meta.namespace, child.spec.zone.parent_refs, owner) for owner in owners):
@@ -428,7 +507,11 @@ class ZoneDirectory:
         return False
 
     def _holders(self, domain: str) -> list[ZoneUnit]:
-        """Return the Zones that hold a domain. The Go dns-api admits several namespaces; the first one counts."""
+        """Return one ZoneUnit for each Zone that holds a domain, oldest first.
+
+        Only one namespace can hold a domain. The Go implementation of dns-api allowed several, so such ZoneUnits can
+        exist. The namespace with the oldest ZoneUnit then counts as the holder.
+        """
         units = sorted(self._units(domain).values(), key=lambda unit: (unit.meta.creation_timestamp, unit.key))
         return [unit for unit in units if unit.meta.namespace == units[0].meta.namespace]
 
@@ -441,7 +524,11 @@ class ZoneDirectory:
                 yield from part.spec.record_sets
 
     def _delegation(self, parent: ZoneUnit, name: str) -> UnitRecordSet | None:
-        """Return the NS record set that the parent's own namespace has at a name. A generated one is no consent."""
+        """Return the hand-written NS item that the parent's own namespace has at `name`, or None.
+
+        Generated NS records are ignored. The child Zone itself requests them, so they do not show that the parent
+        consents.
+        """
         cuts = (item for item in self._items(parent) if item.name == name and item.type is RecordType.NS)
         matches = (
             item for item in cuts if not is_generated_delegation(item.record_set_name, self.record_set(item.key))
@@ -464,12 +551,18 @@ def is_moving_to(old: Zone, new: Zone) -> bool:
 
 
 def admission_order(zone: Zone) -> tuple[str, int, ObjectKey]:
-    """Return the sort key of Zones that have no ZoneUnit yet: oldest first, and parents first within one second."""
+    """Return the key that orders new Zones whose domains overlap: the oldest Zone is decided first.
+
+    Creation timestamps have a resolution of one second. Within one second, a parent comes before its children.
+    """
     return zone.meta.creation_timestamp, zone.spec.domain_name.count("."), zone.key
 
 
 def consent_inputs(unit: ZoneUnit) -> tuple[set[str], list[UnitRecordSet]]:
-    """Return the ZoneUnit fields that determine whether existing child Zones are still allowed."""
+    """Return the name servers and NS items of a ZoneUnit, which decide whether a parent consents to a child Zone.
+
+    When these values change, the core controller reconciles the Zones at, above and below the domain again.
+    """
     return _name_servers(unit), [item for item in unit.spec.record_sets if item.type is RecordType.NS]
 
 

@@ -621,7 +621,7 @@ def resolve_withdrawal_versions(
 
 
 def place_revision(place: ZoneInputs | None) -> tuple[object, ...]:
-    """Return a cache key for the results that say whether a moving zone's other place can publish a record.
+    """Return a cache key for the checks of whether a moving zone's other place can publish a record.
 
     The key changes when the place gets a different number, ZoneClass spec or Provider version, or is being deleted.
     """
