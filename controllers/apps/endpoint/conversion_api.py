@@ -1,7 +1,11 @@
-"""The endpoint conversion APIs, served through the Kubernetes aggregation layer.
+"""Serve the endpoint conversion APIs through the Kubernetes aggregation layer.
 
-kube-apiserver authenticates and authorizes callers, so only requests from its front proxy are accepted. All
-requests are rejected until the front-proxy configuration has been read. Conversion objects are never stored.
+A conversion API turns a hostname's targets into the records that suit one provider, such as a CNAME or an alias. A
+client creates a conversion object and gets the result in the response. The object is never stored.
+
+kube-apiserver authenticates and authorizes the client, and then forwards the request as a *front proxy*. So these
+handlers accept only requests with the front proxy's client certificate. They reject all requests until the front
+proxy's configuration has been read.
 """
 
 from __future__ import annotations
@@ -43,8 +47,9 @@ AUTH_CONFIG_KEY: Final = ObjectKey(AUTH_CONFIG_NAMESPACE, AUTH_CONFIG_NAME)
 
 @dataclass(frozen=True, slots=True)
 class FrontProxy:
-    """Front-proxy authentication settings. If `common_names` is empty, any certificate signed by `ca_pem` is
-    accepted.
+    """The settings by which requests that kube-apiserver forwards to an aggregated API are authenticated.
+
+    If `common_names` is empty, any client certificate that is signed by `ca_pem` is accepted.
     """
 
     ca_pem: str

@@ -1,6 +1,7 @@
-"""Client for endpoint conversion APIs, with response validation and caching.
+"""Call the endpoint conversion APIs, validate their responses, and cache the results.
 
-Backoff is shared per API, so that endpoints do not each wait for an unavailable API to time out.
+When an API is unavailable, all hostnames share one backoff for that API. Otherwise, each hostname would wait for its
+own request to time out.
 """
 
 from __future__ import annotations
@@ -98,7 +99,10 @@ def _validate_fragments(fragments: tuple[Fragment, ...], name: str) -> str | Non
 
 
 def _validate_fragment_body(fragment: Fragment) -> str | None:
-    """Check that the record data matches the type. Provider options, such as an alias, may replace the data."""
+    """Return an error message if a converted RecordSet has the record data of another type, or lacks its own.
+
+    The data may be missing if the RecordSet has provider options, because an alias has its target in the options.
+    """
     own = fragment.type.field
     others = [each.field for each in CONVERTED_TYPES if each.field != own and getattr(fragment, each.field) is not None]
     if others:
@@ -127,7 +131,10 @@ _log = structlog.get_logger(__name__)
 CONVERSION_TIMEOUT_S: Final = 5.0
 MAX_CONCURRENT_REQUESTS: Final = 16
 MAX_CACHE_KIB: Final = 20_000
-"""The limit on the JSON of the cached inputs and fragments. An ordinary conversion counts as 1 KiB."""
+"""The size limit of the conversion cache, measured as the JSON of the inputs and results, in KiB.
+
+Each entry is rounded up, so an ordinary conversion counts as 1 KiB.
+"""
 CACHE_TTL_S: Final = 600.0
 BACKOFF: Final = Backoff(first_s=1.0, base_s=2.0, cap_s=30.0)
 
@@ -147,9 +154,9 @@ class _CachedConversion:
 
 
 class EndpointConversionClient:
-    """A caching conversion client. Create one for each leader term.
+    """A client for the endpoint conversion APIs that caches successful results. Create one for each leader term.
 
-    Requests for the `local` conversions never leave the process, so they need no APIService.
+    The conversions in `local` are called directly in this process, so they need no APIService.
     """
 
     def __init__(
@@ -213,13 +220,18 @@ class EndpointConversionClient:
         self._outages.pop(api, None)
         if isinstance(result, EndpointFailure):
             return
-        # One input can have a hundred routing sets with a hundred targets each, so a count would not bound the memory.
+        # Limit the cache by size, and not by the number of entries. One input can have a hundred routing sets with a
+        # hundred targets each.
         size_kib = math.ceil(sum(len(each.model_dump_json()) for each in (conversion_input, *result)) / 1024)
         if size_kib <= self._cache.maxsize:
             self._cache[api, conversion_input] = _CachedConversion(result, size_kib)
 
     def _record_outage(self, api: ResourceRef, result: EndpointFailure, started: float) -> None:
-        """Extend the API's backoff. Requests that were in flight together count as one failure."""
+        """Start or extend the backoff of an unavailable API.
+
+        A request that began before the last recorded failure is ignored, so that concurrent requests count as one
+        failure.
+        """
         before, now = self._outages.get(api), self._clock()
         if before is not None and started < before.since:
             return

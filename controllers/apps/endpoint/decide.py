@@ -1,4 +1,4 @@
-"""The decision about one hostname, which the controller applies and `dns-api plan` predicts."""
+"""Decide which RecordSets a hostname should have. The controller applies the result, and `dns-api plan` shows it."""
 
 from __future__ import annotations
 
@@ -22,14 +22,19 @@ from controllers.apps.shared.deletion_delay import DeletionDelay
 
 
 async def decide(inputs: HostnameInputs, convert: Converter, delay: DeletionDelay) -> Decision:
-    """Plan a hostname in every Zone, and decide which of its other RecordSets stay. Only `convert` sends requests."""
+    """Plan a hostname's RecordSets in every Zone, and decide which of the unplanned RecordSets are kept.
+
+    The only I/O is in `convert`, which calls the providers' conversion APIs.
+    """
     if not inputs.sources:
         return Decision.from_plans(inputs, [], delay)
     first, *others = [await _plan(each, inputs, convert) for each in build_requests(inputs)]
     previous: list[GeneratedRecordSet] = []
     for zone in previous_zones(first, inputs):
         old = await _plan(build_request(inputs.placement(zone), inputs), inputs, convert)
-        # A parent can answer for an undelegated child indefinitely, so it must get new types too.
+        # In a Zone that the hostname is leaving, normally only existing RecordSets are updated. But a parent answers
+        # for its child until the child is delegated, which may never happen. Such a parent also gets new RecordSets,
+        # for example when the source gains an IPv6 address.
         is_answering = awaits_delegation(first.zone, zone, inputs)
         previous += (each for each in old.desired if each.existing is not None or is_answering)
     return Decision.from_plans(inputs, [replace(first, previous=tuple(previous)), *others], delay)

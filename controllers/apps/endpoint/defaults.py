@@ -1,4 +1,4 @@
-"""The application of a Zone's `spec.sources.defaults` to what its sources request."""
+"""Apply a Zone's `spec.sources.defaults`, such as a TTL, to the hostnames that sources request in that Zone."""
 
 from __future__ import annotations
 
@@ -37,11 +37,15 @@ def _parse_target(value: str) -> EndpointTarget:
 
 
 def apply_defaults(spec: HostnameSpec, zone: Zone) -> HostnameSpec:
-    """Return a hostname with the Zone's settings wherever none of its sources has one."""
+    """Return `spec` with the Zone's default for each option that none of the hostname's sources has set.
+
+    Backup addresses of a family that the Zone's defaults do not allow are removed as well.
+    """
     defaults = defaults_of(zone)
     if defaults is NO_DEFAULTS:
         return spec
-    # The apex cannot have a CNAME, so there the provider's choice stays.
+    # Do not apply the default for `alias` at the apex. The apex cannot have a CNAME, so the provider's conversion
+    # chooses the record type there.
     takes_alias = spec.hostname != zone.spec.domain_name and not (defaults.alias and spec.options.ignore_default_alias)
     options = fill_options(
         spec.options, ttl=defaults.ttl, alias=defaults.alias if takes_alias else None, alias_type=_alias_type(defaults)
@@ -59,9 +63,10 @@ def is_of_allowed_family(target: EndpointTarget, defaults: SourceDefaults) -> bo
 
 
 def fill_options(options: EndpointOptions, **values: Any) -> EndpointOptions:
-    """Set the fields that have no value, in the options and in their routing sets."""
+    """Fill the unset fields of `options` from `values`, also in routing sets that have their own options."""
     routing = options.routing
-    # Sets without any settings of their own inherit the endpoint's.
+    # If no routing set has options of its own, the conversion gives all sets the hostname's options, so the sets need
+    # no change. Otherwise, the conversion uses only each set's options, so the values must be filled in there too.
     if routing is not None and routing.sets and has_own_options(routing.sets):
         routing = routing.model_copy(update={"sets": tuple(_fill(each, values) for each in routing.sets)})
     return _fill(options, values).model_copy(update={"routing": routing})
@@ -79,9 +84,13 @@ def _alias_type(defaults: SourceDefaults) -> str | None:
 
 
 def _can_be_proxied(spec: HostnameSpec) -> bool:
+    """Return whether a Zone's default `proxied: true` applies to a hostname."""
     if any(label.startswith("_") for label in spec.hostname.split(".")):
-        return False  # Clients look for other types behind such a CNAME, for example a DKIM key.
-    # One public target is enough. It is better that Cloudflare refuses a mix than that we expose the origin.
+        # A name such as `s1._domainkey` is a CNAME to a record of another type, here a DKIM key. Cloudflare's proxy
+        # would answer with its own addresses instead.
+        return False
+    # Cloudflare cannot proxy private addresses. If public and private targets are mixed, ask for the proxy anyway. An
+    # error from Cloudflare is better than publishing a public address that the proxy was meant to hide.
     return any(
         each.type is TargetType.HOSTNAME or not is_in_networks(each.value, PRIVATE_NETWORKS)
         for each in spec.targets or ()

@@ -1,4 +1,9 @@
-"""A hostname as it would be without `target` annotations, for the Zones with `spec.sources.ignoreTargetAnnotations`."""
+"""Replace the targets from a `target` annotation with the source's own addresses.
+
+Suppose that an Ingress has the address 10.0.0.5 in its status, and a `target` annotation that leads to a Cloudflare
+Tunnel. The EndpointRecordSet has the tunnel as its target, and records 10.0.0.5 as the origin's `discovered` address.
+An internal Zone with `spec.sources.ignoreTargetAnnotations` publishes 10.0.0.5 instead of the tunnel.
+"""
 
 from __future__ import annotations
 
@@ -9,11 +14,15 @@ from controllers.api.endpoint import EndpointTarget, HostnameSpec, Origin
 from controllers.api.zone_sources import SourceKind
 
 _WITHOUT_ANNOTATION: Final = frozenset({SourceKind.DNS_ENDPOINT, SourceKind.ENDPOINT_RECORD_SET})
-"""The kinds that declare their targets in their spec."""
+"""The kinds of source that declare targets in their spec, and not in a `target` annotation.
+"""
 
 
 def own_targets(origin: Origin, targets: tuple[EndpointTarget, ...]) -> tuple[EndpointTarget, ...]:
-    """Return those of a hostname's targets that belong to one of its origins."""
+    """Return the targets that belong to one origin of a hostname, such as one Gateway of a route.
+
+    An origin that lists no target values has all of the hostname's targets.
+    """
     if origin.targets is None:
         return targets
     values = set(origin.targets)
@@ -21,7 +30,10 @@ def own_targets(origin: Origin, targets: tuple[EndpointTarget, ...]) -> tuple[En
 
 
 def is_discovery_unknown(spec: HostnameSpec, origins: Sequence[Origin]) -> bool:
-    """Return whether a source has recorded its annotation but not its addresses, as an earlier version did."""
+    """Return whether the targets may come from a `target` annotation, and the source's own addresses are unknown.
+
+    That is the case in an EndpointRecordSet from an earlier version of dns-api, which did not record `discovered`.
+    """
     if not origins:
         return bool(spec.targets)
     annotated = (each for each in origins if not each.inferred and each.kind not in _WITHOUT_ANNOTATION)
@@ -29,7 +41,7 @@ def is_discovery_unknown(spec: HostnameSpec, origins: Sequence[Origin]) -> bool:
 
 
 def with_discovered_targets(spec: HostnameSpec) -> HostnameSpec:
-    """Return a hostname whose origins have their discovered addresses in place of annotated targets."""
+    """Return `spec` with the source's own addresses in place of the targets that come from a `target` annotation."""
     if all(each.discovered is None for each in spec.origins or ()):
         return spec
     origins = []

@@ -1,7 +1,15 @@
-"""The generated RecordSets that stay, because only an edit of a Zone, or a new Zone, has left their names out.
+"""Keep the generated RecordSets that a change to the Zones has left out, although the sources have not changed.
 
-Kubernetes cannot cancel a deletion, so this is decided before a RecordSet is deleted. Undoing the edit then needs no
-write to DNS.
+Suppose that the Zone example.com publishes all sources, and that its owner adds a selector for the Ingress class
+`public`. The Ingress for `www` has the class `nginx`, so the Zone now leaves `www` out. The edit may be a mistake, so
+the RecordSet of `www` is frozen: it stays published until the edit is undone, or until the removal is confirmed with
+`dns-api zone confirm`. A new view, or a new child Zone in another view, can freeze names in the same way.
+
+To tell this from a change of the source, `find_frozen` evaluates the current sources against the earlier settings that
+selected the RecordSet. If the earlier settings would leave the source out too, the RecordSet is not frozen.
+
+This is decided before the RecordSet is deleted, because Kubernetes cannot cancel a deletion. Undoing the edit then
+needs no write to DNS.
 """
 
 from __future__ import annotations
@@ -25,11 +33,11 @@ from zonemodel.records import RecordType
 
 @dataclass(frozen=True, slots=True)
 class FrozenRecordSet:
-    """A RecordSet that keeps its records until the edit is undone or confirmed.
+    """A generated RecordSet that stays published until an edit of a Zone is undone or confirmed.
 
     Attributes:
         settings: The Zone's current settings, which leave the records out.
-        endpoints: The endpoints that the earlier settings would publish in the Zone.
+        endpoints: The EndpointRecordSets that the Zone would publish with the earlier settings.
     """
 
     record_set: RecordSet
@@ -40,18 +48,22 @@ class FrozenRecordSet:
 
 
 Annotations = Mapping[str, str | None]
-"""Annotations to set. None removes one."""
+"""A patch of a RecordSet's annotations. The value None removes an annotation."""
 
 
 def find_outdated_annotations(
     plans: Plans, frozen: Iterable[FrozenRecordSet]
 ) -> Iterator[tuple[RecordSet, Annotations]]:
-    """Yield the RecordSets that keep their records, but are now frozen or selected by other settings."""
+    """Yield each RecordSet that needs only a new frozen-by or selected-by annotation, with the patch for it.
+
+    A frozen RecordSet gets the digest of the settings that leave it out. A planned RecordSet whose spec is up to date
+    gets the digest of the settings that select it now, and loses any frozen-by annotation.
+    """
     wanted: list[tuple[RecordSet, Annotations]] = []
     for each in frozen:
         wanted.append((each.record_set, {FROZEN_BY_ANNOTATION: each.settings.digest}))
     for desired in chain.from_iterable(plan.desired for plan in plans):
-        # The other RecordSets get their annotations together with their new spec.
+        # A RecordSet that is missing or out of date needs no patch, because the write of its spec sets the annotations.
         if desired.existing is not None and desired.up_to_date:
             wanted.append((desired.existing, {SELECTED_BY_ANNOTATION: desired.selected_by, FROZEN_BY_ANNOTATION: None}))
     for existing, values in wanted:
@@ -60,13 +72,16 @@ def find_outdated_annotations(
 
 
 def find_frozen(existing: RecordSet, plans: Plans, inputs: HostnameInputs) -> FrozenRecordSet | None:
-    """Return how a RecordSet that no plan wants is frozen, if its sources still ask for the same."""
+    """Return the details of an unplanned RecordSet if only a change to the Zones has left it out, and otherwise None.
+
+    The result is also None once the Zone's owner has confirmed the removal.
+    """
     zone = inputs.zone_for(existing)
     if not inputs.sources or zone is None or not is_usable(zone):
         return None
     has_same_settings = selected_by(existing) == inputs.settings_of(zone).digest
     if has_same_settings and inputs.find_child_in_other_view(zone) is None:
-        return None  # No Zone has changed, so the source has.
+        return None  # The Zones are as they were when they selected the RecordSet, so the source must have changed.
     current = inputs.removing_settings_of(zone)
     if is_removal_confirmed(zone, current):
         return None
@@ -76,13 +91,15 @@ def find_frozen(existing: RecordSet, plans: Plans, inputs: HostnameInputs) -> Fr
 
     before = _place_with(earlier, zone, inputs) if earlier is not None else None
     if before is None or before.blocked_by is not None:
-        # If it is unclear whether the source has changed too, a user decides.
+        # The earlier settings are no longer stored, or cannot be evaluated, so it is unknown whether the source has
+        # changed too. Freeze the RecordSet for all sources, and leave the decision to the Zone's owner.
         endpoints = frozenset(each.key for each in inputs.sources)
     elif _would_keep(before, inputs.placement(zone), existing):
         endpoints = frozenset(key for key, each in before.verdicts.items() if each.reason in PUBLISHED)
     else:
         return None
-    # A RecordSet that only waits for the name has no records to keep, and must not inherit the name.
+    # Do not freeze a RecordSet that has no records, for example because another namespace holds the name. If it stayed,
+    # it could get the name later, although the Zone now leaves its source out.
     if not inputs.is_published(existing) or inputs.context.is_refused(existing):
         return None
     return FrozenRecordSet(existing, inputs.hostname, zone, current, endpoints)
@@ -91,16 +108,21 @@ def find_frozen(existing: RecordSet, plans: Plans, inputs: HostnameInputs) -> Fr
 def _is_removed(
     existing: RecordSet, zone: Zone, earlier: SourceSettings | None, plans: Plans, inputs: HostnameInputs
 ) -> bool:
-    """Return whether the plans delete a RecordSet without a successor, either at its name or in a child Zone."""
+    """Return whether deleting an unplanned RecordSet would take records away from the clients of its Zone.
+
+    Nothing is taken away if a planned RecordSet replaces it at the same name, or if the hostname moves to a child Zone
+    that the same clients reach.
+    """
     for plan in plans:
         if plan.zone is not None and plan.zone.key == zone.key:
             return plan.resolved and not any(_displaces(each.spec.type, existing.spec.type) for each in plan.desired)
     if inputs.find_child_in_other_view(zone) is not None:
-        return True  # The child does not answer this Zone's clients, so it is no successor.
+        return True  # The hostname moves to a child Zone in another view, which this Zone's clients cannot reach.
     is_deciding = any(each.zone.key == zone.key for each in inputs.placements())
     if is_deciding or not is_replaced(existing, zone, plans, inputs):
         return inputs.is_unwanted(existing)
-    # A child Zone serves the name. That is no hand-over if the child belongs to another view, which this Zone covered.
+    # A child Zone now serves the hostname. That is an ordinary move, unless the earlier settings had `coverChildZones`
+    # for that child. In that case, this Zone published the hostname because the child is in another view.
     return earlier is not None and _would_decide(_with_sources(zone, earlier.sources), inputs)
 
 
@@ -111,6 +133,8 @@ def _displaces(new: RecordType, old: RecordType) -> bool:
 
 
 def _would_decide(zone: Zone, inputs: HostnameInputs) -> bool:
+    """Return whether `zone`, which has other settings than the cached Zone, would be among the hostname's Zones."""
+
     def zones_for_domain(domain: str) -> list[Zone]:
         return [zone if each.key == zone.key else each for each in inputs.zones_for_domain(domain)]
 
@@ -118,7 +142,7 @@ def _would_decide(zone: Zone, inputs: HostnameInputs) -> bool:
 
 
 def _place_with(settings: SourceSettings, zone: Zone, inputs: HostnameInputs) -> Placement:
-    """Return what a Zone would publish for the sources as they are now, if it still had these settings."""
+    """Return what a Zone would publish for the current sources if the Zone still had the earlier `settings`."""
     views = [_with_sources(zone, settings.sources)]
     if settings.selected_elsewhere:
         views.append(_with_sources(zone, ZoneSources(select=settings.selected_elsewhere)))
@@ -130,7 +154,11 @@ def _with_sources(zone: Zone, sources: ZoneSources | None) -> Zone:
 
 
 def _would_keep(before: Placement, now: Placement, existing: RecordSet) -> bool:
-    """Return whether the hostname would still have a RecordSet, or something in its place, under the earlier settings."""
+    """Return whether the Zone's earlier settings would still publish a RecordSet, or a replacement for it.
+
+    `before` is the result of the earlier settings for the current sources, and `now` is the result of the current
+    settings.
+    """
     if before.spec is None:
         return False
     if existing.spec.type not in CONVERTED_TYPES:
@@ -138,7 +166,8 @@ def _would_keep(before: Placement, now: Placement, existing: RecordSet) -> bool:
     has_other_family = now.spec is not None and bool(now.spec.targets)
     if has_other_family:
         return existing.spec.type in _address_types(before.spec)
-    # These records are the hostname's only answer, even if the source has another kind of target by now.
+    # The current settings publish no targets at all, so deleting this RecordSet would stop the hostname from resolving.
+    # Any target under the earlier settings counts, even if the source has since changed from an address to a hostname.
     return bool(before.spec.targets)
 
 

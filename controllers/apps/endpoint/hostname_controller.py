@@ -1,6 +1,7 @@
-"""The controller that keeps the RecordSets of each hostname of each namespace.
+"""The controller that writes the generated RecordSets. One reconcile handles one hostname of one namespace.
 
-`decide.py` says which RecordSets a hostname should have, and `retention.py` when the others are deleted.
+`decide.py` plans the RecordSets that the hostname should have. `retention.py` decides when the hostname's other
+RecordSets are deleted.
 """
 
 from __future__ import annotations
@@ -50,11 +51,14 @@ DENIED_RETRY_S: Final = 60.0
 FAILED_RETRY_S: Final = 600.0
 REJECTED_RETRY_S: Final = 60.0
 REJECTION_REASONS: Final = frozenset({EndpointReason.RECORD_SET_REJECTED, EndpointReason.RECORD_SET_NOT_OWNED})
-"""Failures that can clear without a watch event, and so are retried on a timer."""
+"""The failures that can end without a watch event for the hostname, so that the hostname is requeued on a timer."""
 
 
 class HostnameController:
-    """The writer of generated RecordSets, in `namespace` or else beside their sources. Create one for each term."""
+    """The controller that generates RecordSets from EndpointRecordSets. Create one for each leader term.
+
+    RecordSets are written to `namespace`, or to the namespace of their sources if `namespace` is None.
+    """
 
     def __init__(
         self,
@@ -99,16 +103,18 @@ class HostnameController:
         self._watches.watch(context.namespaces, affected.by_namespace, self.controller)
         self._watches.watch(context.withdrawals, retirement.observe_withdrawal, self.controller)
         for key in affected.at_start():
-            self.controller.queue.add(key)  # Ahead of the initial pass.
+            # Reconcile the hostnames that changed while no controller ran before the initial pass checks all the
+            # others.
+            self.controller.queue.add(key)
 
     def close(self) -> None:
-        """Unsubscribe from the informers, and forget the timers."""
+        """Unsubscribe from the informers, and reset the deletion delay of every hostname."""
         self._watches.close()
         self.statuses.close()
         self._delay.clear()
 
     async def reconcile(self, key: HostnameKey) -> Requeue | None:
-        """Gather a hostname's inputs, decide, write its RecordSets, and report to each of its sources."""
+        """Plan and write a hostname's RecordSets, and pass the result for each source to the status controller."""
         delays_s: list[float] = []
         self._unfinished.add(key)
         async with self._context.scheduler.turn(group=key.namespace, member=key.name) as turn:
@@ -133,6 +139,7 @@ class HostnameController:
         return Requeue(min(delays_s)) if delays_s else None
 
     def _will_report(self, key: ObjectKey) -> bool:
+        """Return whether a hostname is queued or has an unfinished reconcile, so that a newer report will follow."""
         return key in self._unfinished or self.controller.queue.is_waiting(HostnameKey(*key))
 
     def _admit(self, inputs: HostnameInputs) -> bool:
@@ -142,7 +149,12 @@ class HostnameController:
         return fits
 
     def _awaits_other_sources(self, inputs: HostnameInputs) -> bool:
-        """Return whether a new hostname could replace imported records with the targets of only some of its sources."""
+        """Return whether a new hostname must wait until all sources of its namespace have been read.
+
+        This applies in a zone that imports records from external-dns. Suppose that external-dns published the addresses
+        of two Services for `www`, and that only one Service has been read so far. A RecordSet written now would take
+        over the record, and remove the address of the other Service.
+        """
         if inputs.record_sets or not inputs.sources:
             return False
         zones = deciding_zones(inputs.hostname, inputs.zones_for_domain)
@@ -157,7 +169,10 @@ class HostnameController:
     async def _convert(
         self, turn: Turn, delays_s: list[float], request: EndpointConversionRequest
     ) -> EndpointConversionResult:
-        """Convert a hostname's targets. Conversion APIs cannot be watched, so a failure adds a retry to `delays_s`."""
+        """Call the conversion API for a hostname's targets, and let other hostnames use the CPU during the call.
+
+        No watch event shows that a conversion API has recovered, so a failure appends a requeue delay to `delays_s`.
+        """
         if request.input is None:
             return ()
         async with turn.pause():
@@ -172,7 +187,11 @@ class HostnameController:
         return converted
 
     async def _validate_in_turn(self, ref: ResourceRef, manifest: Mapping[str, Any]) -> None:
-        """Validate a RecordSet. Without turns, all concurrent writes would do that in one iteration of the event loop."""
+        """Run the admission checks for a RecordSet, once the scheduler gives the source's namespace a turn on the CPU.
+
+        Without the scheduler, all concurrent writes would be validated in one iteration of the event loop, and block
+        it.
+        """
         labels = manifest["metadata"]["labels"]
         async with self._context.scheduler.turn(group=labels[OWNER_NAMESPACE_LABEL], member=labels[OWNER_NAME_LABEL]):
             await self._context.admit(ref, manifest)

@@ -1,4 +1,4 @@
-"""The cached objects that decide the RecordSets of one hostname."""
+"""Read from the informer caches the objects that determine the RecordSets of one hostname."""
 
 from __future__ import annotations
 
@@ -52,16 +52,19 @@ RECORD_KEY_INDEX: Final = "endpoint/record-key"
 SUFFIX_INDEX: Final = "endpoint/suffix"
 NAMESPACE_INDEX: Final = "endpoint/namespace"
 HOSTNAME_INDEX: Final = "endpoint/hostname"
-"""Index of endpoints and their RecordSets by (endpoint namespace, hostname)."""
+"""Index of EndpointRecordSets and of generated RecordSets, by the source's namespace and the hostname."""
 REQUEST_INDEX: Final = "endpoint/request"
-"""Index of the endpoints of all namespaces by hostname."""
+"""Index of the EndpointRecordSets of all namespaces, by each hostname in their spec."""
 WEIGHTED_INDEX: Final = "endpoint/weighted"
-"""Index of endpoints by the hostnames for which they have weighted members."""
+"""Index of EndpointRecordSets by each hostname for which they request weighted routing."""
 CAPABILITY_INDEX: Final = "endpoint/provider"
 
 
 class HostnameKey(ObjectKey):
-    """The namespace of a hostname's sources, and the hostname. As an ObjectKey, it shares a work queue by namespace."""
+    """The key of one reconcile: `namespace` is the namespace of the sources, and `name` is the hostname.
+
+    It is an ObjectKey because the work queue limits how many ObjectKeys of one namespace are processed at a time.
+    """
 
     __slots__ = ()
 
@@ -93,13 +96,15 @@ class EndpointInformers:
 
 @dataclass(frozen=True, slots=True)
 class HostnameInputs:
-    """A hostname of one namespace, and the objects that its RecordSets depend on.
+    """The cached objects for one reconcile of a hostname, as requested by the sources of one namespace.
 
     Attributes:
-        sources: The EndpointRecordSets that list the hostname and are not terminating. They share its RecordSets.
-        record_sets: The generated RecordSets, in all Zones.
-        namespace: Where new RecordSets are created.
-        grantees: The labels of each namespace that needs a grant, or None if the Namespace is not cached yet.
+        sources: The EndpointRecordSets that list the hostname and are not terminating. They share one set of
+            RecordSets.
+        record_sets: The RecordSets that were generated for this hostname and these sources' namespace, in all Zones.
+        namespace: The namespace in which new RecordSets are created.
+        grantees: The labels of the sources' namespace and of `namespace`, both of which need a grant from the Zone. The
+            value is None for a Namespace that is not cached yet.
     """
 
     key: HostnameKey
@@ -121,11 +126,14 @@ class HostnameInputs:
 
     @property
     def owner(self) -> EndpointRecordSet:
-        """The source that the RecordSets' labels are to name. When it leaves, they are relabeled, not deleted."""
+        """The EndpointRecordSet that the owner labels of the hostname's RecordSets should name.
+
+        If that object stops listing the hostname while another source remains, the RecordSets only get new labels.
+        """
         return self.sources[0]
 
     def labeled_owner(self, record_set: RecordSet) -> EndpointRecordSet | None:
-        """Return the source that a RecordSet's labels name now. It may no longer list the hostname."""
+        """Return the EndpointRecordSet that a RecordSet's owner labels name, even if it has dropped the hostname."""
         key = owner_key(record_set)
         return self.informers.endpoints.get(key) if key is not None else None
 
@@ -133,36 +141,43 @@ class HostnameInputs:
         return default_ttl_s(self.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace)))
 
     def servers_of(self, zone: Zone) -> Servers:
-        """Return who serves a Zone. The server group is unknown while the Zone's class is missing."""
+        """Return which name servers serve a Zone. The server group is unknown while the Zone's ZoneClass is missing."""
         zone_class = self.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
         return Servers.of_zone(zone, group_of_class(zone_class) if zone_class is not None else None)
 
     def parameters_of(self, zone: Zone) -> Mapping[str, Any]:
-        """Return the parameters of a Zone's class, or none if that is missing."""
+        """Return `spec.parameters` of a Zone's ZoneClass, or an empty mapping if the ZoneClass is missing."""
         zone_class = self.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
         return (zone_class.spec.parameters if zone_class is not None else None) or {}
 
     def is_published(self, record_set: RecordSet) -> bool:
-        """Return whether a RecordSet has records in its ZoneUnit. The result stays the same for the whole reconcile."""
+        """Return whether a RecordSet has an item in its zone's ZoneUnit. The result is cached for this reconcile."""
         if record_set.key not in self.seen_published:
             self.seen_published[record_set.key] = self.context.is_published(record_set)
         return self.seen_published[record_set.key]
 
     def is_requested(self) -> bool:
-        """Return whether a source in this namespace asks for the hostname, even if it has no address for it."""
+        """Return whether any source in this namespace still requests the hostname.
+
+        A hostname also counts if the source controller had to skip it, for example because the source has no address.
+        """
         for owner in filter(None, map(self.labeled_owner, self.record_sets)):
             if not owner.deleting and len(read_skipped_hostnames(owner)) == MAX_SKIPPED_HOSTNAMES:
-                return True  # The list may be cut off.
+                # The annotation that lists the skipped hostnames is full, so this hostname may have been cut off.
+                return True
         nearby = self.informers.endpoints.by_index(SUFFIX_INDEX, self.hostname.removeprefix("*."))
         live = (each for each in nearby if each.meta.namespace == self.key.namespace and not each.deleting)
         return any(self.hostname in _requested_hostnames(each) for each in live)
 
     def may_have_unread_source(self) -> bool:
-        """Return whether a source in this namespace has not been read yet, and may turn out to request the hostname."""
+        """Return whether a source object in this namespace may request the hostname, but has not been processed yet.
+
+        The EndpointRecordSet of such an object can be missing or out of date, so `sources` may be incomplete.
+        """
         return any(each.may_request(self.key.namespace, [self.hostname]) for each in self.context.backlogs)
 
     def placements(self) -> list[Placement]:
-        """Return the decisions of the Zones that may publish the hostname, nearest and oldest first."""
+        """Evaluate the sources in each Zone that may publish the hostname, the nearest and oldest Zone first."""
         return [self.placement(zone) for zone in deciding_zones(self.hostname, self.zones_for_domain)]
 
     def placement(self, zone: Zone) -> Placement:
@@ -177,11 +192,16 @@ class HostnameInputs:
         return self.placed[zone.key]
 
     def find_child_in_other_view(self, zone: Zone) -> Zone | None:
-        """Return the Zone that has taken the hostname from `zone`, if the clients of `zone` cannot get to it."""
+        """Return the child Zone that the hostname belongs to, if that child is in another view than `zone`.
+
+        For example, `app.lab.example.com` belongs to an internal Zone lab.example.com. The clients of the public Zone
+        example.com cannot reach that child.
+        """
         deciding = deciding_zones(self.hostname, self.zones_for_domain)
         is_deciding = any(each.key == zone.key for each in deciding)
         candidates = [] if is_deciding else deciding
-        # A parent decides in place of a rejected child, but must not publish the addresses of the child's view.
+        # When a child Zone is rejected, its hostnames normally fall to the parent. Consider rejected children too, so
+        # that the rejection of an internal child does not put internal addresses into a public parent.
         candidates += self._rejected_below(zone)
         if not candidates:
             return None
@@ -202,11 +222,18 @@ class HostnameInputs:
         return [SourceRequest.of(each, self.hostname) for each in self.sources]
 
     def settings_of(self, zone: Zone) -> SourceSettings:
-        """Return the settings by which a Zone selects sources."""
+        """Return the settings that decide which sources a Zone publishes.
+
+        These are the Zone's `spec.sources` and, if the Zone has no selector, the selectors of the domain's other views.
+        """
         return current_settings(zone, self.zones_for_domain(zone.spec.domain_name))
 
     def removing_settings_of(self, zone: Zone) -> SourceSettings:
-        """Return all settings that can take names from a Zone. This scans the Zones below it."""
+        """Return all settings that can remove hostnames from a Zone.
+
+        These are the Zone's source settings, and the domains of child Zones in other views. Finding those children
+        scans all Zones below this Zone.
+        """
         views = self.zones_for_domain(zone.spec.domain_name)
         return current_settings(zone, views, self._children_in_other_views(zone))
 
@@ -215,23 +242,28 @@ class HostnameInputs:
         return {key.namespace for key in self.informers.endpoints.keys_by_index(WEIGHTED_INDEX, self.hostname)}
 
     def placement_for(self, namespace: str, zone: Zone) -> Placement:
-        """Return what another namespace requests for the hostname in a Zone."""
+        """Return what a Zone would publish for the hostname if only the sources of another namespace requested it."""
         endpoints = self.informers.endpoints.by_index(HOSTNAME_INDEX, (namespace, self.hostname))
         oldest_first = sorted(endpoints, key=lambda each: (each.meta.creation_timestamp, each.key))
         requests = [SourceRequest.of(each, self.hostname) for each in oldest_first]
         return place(zone, self.zones_for_domain(zone.spec.domain_name), requests)
 
     def is_unwanted(self, record_set: RecordSet) -> bool:
-        """Return whether no source lists the hostname, or the RecordSet's Zone takes nothing from those that do."""
+        """Return whether this namespace certainly needs no records for the hostname in a RecordSet's Zone.
+
+        That is so if no source lists the hostname, or if the Zone is usable and leaves out all sources that list it.
+        """
         if not self.sources:
             return True
         zone = self.zone_for(record_set)
         return zone is not None and is_usable(zone) and self.placement(zone).is_vacant
 
     def zones_for_domain(self, domain: str) -> list[Zone]:
-        """Return the allowed Zones of a domain as this reconcile first saw them.
+        """Return the Zones that are allowed to use a domain. The result is cached for this reconcile.
 
-        Otherwise a RecordSet could be annotated with the settings of a new view, as if those had selected it.
+        If a new view appeared in the middle of a reconcile, a RecordSet could be planned without that view, but be
+        annotated with a digest that includes the view's selectors. The digest would name settings that never selected
+        the RecordSet.
         """
         if domain not in self.seen_domains:
             zones = (self.zone(each.key) for each in allowed_zones(self.context, domain))
@@ -249,8 +281,9 @@ class HostnameInputs:
     def zone(self, key: ObjectKey) -> Zone | None:
         """Return a Zone as this reconcile first saw it.
 
-        The cache can change between planning and deleting. A Zone that is accepted in the meantime has no plan, so its
-        RecordSets would appear to have moved elsewhere.
+        The informer cache can change between planning and deleting. Suppose that a Zone is rejected during planning,
+        and so gets no plan, and is accepted a moment later. With the newer Zone, the RecordSets in that Zone would
+        appear to have moved elsewhere, and could be deleted.
         """
         if key not in self.seen_zones:
             self.seen_zones[key] = self.context.zones.get(key)
@@ -260,7 +293,11 @@ class HostnameInputs:
         return self.zone(record_set.spec.zone_ref.resolve_key(record_set.meta.namespace))
 
     def find_invalid_zone(self) -> ObjectKey | None:
-        """Return a Zone that cannot be decoded, and has the records of the hostname or would get its first ones."""
+        """Return the key of a Zone that cannot be decoded, if the hostname depends on that Zone.
+
+        A hostname with RecordSets depends on the Zones of those RecordSets. A hostname without RecordSets depends on
+        the Zone with the longest matching domain.
+        """
         if not self.context.zones.undecodable:
             return None
         if self.record_sets:
@@ -275,7 +312,7 @@ class HostnameInputs:
         return None
 
     def record_set(self, name: str) -> RecordSet | None:
-        """Look up a RecordSet in the target namespace, regardless of its owner."""
+        """Return the RecordSet with this name in the namespace for generated RecordSets, whoever created it."""
         return self.context.record_sets.get(ObjectKey(self.namespace, name))
 
 
@@ -292,7 +329,11 @@ def gather(
 
 
 def _find_labeled(context: AppContext, key: HostnameKey) -> list[RecordSet]:
-    """Look a hostname's RecordSets up by their annotation and by their Zone, because either can be missing."""
+    """Return the RecordSets whose owner labels say that they were generated for a namespace's hostname.
+
+    Search by the hostname annotation, and also by Zone and record name. The annotation may have been removed, or the
+    Zone may have been deleted.
+    """
     candidates = context.record_sets.by_index(HOSTNAME_INDEX, key)
     for domain in (key.name, *ancestors(key.name)):
         name = "@" if key.name == domain else key.name.removesuffix(f".{domain}")
@@ -303,20 +344,28 @@ def _find_labeled(context: AppContext, key: HostnameKey) -> list[RecordSet]:
 
 
 def is_trusted(record_set: RecordSet, context: AppContext, namespace: str | None) -> bool:
-    """Anyone can forge the owner labels. A RecordSet elsewhere matters only if it is left from an earlier `namespace`."""
+    """Return whether to believe the owner labels of a RecordSet, which anyone can put on their own RecordSets.
+
+    The labels are believed in the source's namespace, and in `namespace`, the shared namespace for generated
+    RecordSets. A RecordSet elsewhere may be left from an earlier setting of the shared namespace. It counts only if it
+    is published.
+    """
     expected = (record_set.meta.labels[OWNER_NAMESPACE_LABEL], namespace)
     return record_set.meta.namespace in expected or context.is_published(record_set)
 
 
 def allowed_zones(context: AppContext, domain: str) -> list[Zone]:
-    """Return the Zones of a domain, except those that the authority rule denies."""
+    """Return the Zones of a domain, except for the Zones that are forbidden to use that domain."""
     return [each for each in context.zones.by_index(DOMAIN_INDEX, domain) if not context.is_denied(each)]
 
 
 def _order_sources(
     context: AppContext, endpoints: Iterable[EndpointRecordSet], generated: Iterable[RecordSet], target_namespace: str
 ) -> list[EndpointRecordSet]:
-    """Put the endpoint that already owns a hostname's records first, so that they keep their owner, then the oldest."""
+    """Sort the EndpointRecordSets of a hostname: first the current owner of the RecordSets, and then by age.
+
+    The first EndpointRecordSet becomes the owner. This order keeps the owner the same when another source is added.
+    """
     owners = {
         owner_key(each)
         for each in generated
@@ -326,7 +375,11 @@ def _order_sources(
 
 
 def hostname_key(record_set: RecordSet, context: AppContext) -> HostnameKey | None:
-    """Return the key of a generated RecordSet. Its name is empty if both the Zone and the annotation are missing."""
+    """Return the source namespace and hostname that a RecordSet was generated for, or None if it was not generated.
+
+    The hostname is taken from the RecordSet's Zone and name, or else from an annotation. If both the Zone and the
+    annotation are missing, the hostname is the empty string.
+    """
     owner = owner_key(record_set)
     if owner is None:
         return None
@@ -368,12 +421,12 @@ def generated_hostnames(record_set: RecordSet) -> list[tuple[str, str]]:
 
 
 def lost_conflict(existing: RecordSet, context: AppContext) -> bool:
-    """Return whether the RecordSet was never published because another one owns its name."""
+    """Return whether a RecordSet is unpublished, and reports that another RecordSet has its name."""
     return has_conflict(existing) and not context.is_published(existing)
 
 
 def waiting_for(record_set: RecordSet, context: AppContext) -> list[RecordSet]:
-    """Return the other RecordSets with the same name in the Zone that report a conflict."""
+    """Return the other RecordSets with the same Zone and name as `record_set` that report RecordSetConflict."""
     others = context.record_sets.by_index(RECORD_KEY_INDEX, record_key(record_set))
     return [each for each in others if each.key != record_set.key and has_conflict(each)]
 
@@ -383,7 +436,10 @@ def has_conflict(record_set: RecordSet) -> bool:
 
 
 def _requested_hostnames(endpoint: EndpointRecordSet) -> list[str]:
-    """Include the skipped hostnames, which have a state only while a Zone contains them."""
+    """Return the hostnames in an EndpointRecordSet's spec, and the hostnames that its source controller has skipped.
+
+    A skipped hostname has a state in the status only while some Zone contains it, so it must be indexed by domain too.
+    """
     return [*endpoint.spec.hostnames, *(each.hostname for each in read_skipped_hostnames(endpoint))]
 
 

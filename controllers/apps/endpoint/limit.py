@@ -1,7 +1,11 @@
-"""The limit on the hostnames that one namespace can have planned.
+"""Limit the number of hostnames that the endpoint controller plans for one namespace.
 
-An Ingress of 18 KB can ask for 500 hostnames with 100 addresses each. A grant's `maxRecordSets` and a ResourceQuota act
-only on the RecordSets, after the manager has done that work.
+An Ingress of 18 KB can request 500 hostnames with 100 addresses each. A grant's `maxRecordSets` and a ResourceQuota do
+not protect the manager from that, because they apply to the RecordSets, after the work of planning is done.
+
+A hostname counts once for every 10 targets or records, or once for every 2 sources, whichever is more. So that Ingress
+counts as 5,000 hostnames, which is the default limit. A further hostname in the same namespace then reports
+TooManyHostnames, until the namespace requests less.
 """
 
 from __future__ import annotations
@@ -23,17 +27,25 @@ from zonemodel.records.structured import RecordsBody
 MAX_HOSTNAMES_PER_NAMESPACE: Final = 5000
 VALUES_PER_HOSTNAME: Final = 10
 SOURCES_PER_HOSTNAME: Final = 2
-"""Every source gets a status entry, so it must count. The second is free, for a canary or a change of the source."""
+"""The number of sources that may share a hostname before the hostname counts twice against the limit.
+
+Sources must count, because each source gets a status entry for the hostname. Two are allowed so that a canary, or a
+change from one source to another, works at the limit.
+"""
 
 
 class HostnameLimit:
-    """What each hostname counts against its namespace's limit. Create one for each leader term.
+    """A count of each namespace's hostnames, in which large ones count more. Create one for each leader term.
 
-    A hostname can always keep its count, and can raise it only into free room.
+    A hostname that was admitted can always keep its count. The count can grow only as far as the namespace's total
+    stays within the limit.
     """
 
     def __init__(self, maximum: int, published: Iterable[HostnameInputs]) -> None:
-        """`published` are the hostnames that have RecordSets. They keep their counts even if `maximum` is now lower."""
+        """Restore the counts of the `published` hostnames, which already have RecordSets.
+
+        Those hostnames keep their counts even if the total exceeds `maximum`, for example after the limit was lowered.
+        """
         self.failure = EndpointFailure(
             EndpointReason.TOO_MANY_HOSTNAMES,
             f"The namespace has reached its limit of {maximum:,} hostnames. A hostname counts once for every "
@@ -43,13 +55,13 @@ class HostnameLimit:
         self._counts: Counter[HostnameKey] = Counter()
         self._totals: Counter[str] = Counter()
         self._refused: dict[str, dict[int, set[HostnameKey]]] = {}
-        """By namespace, and then by the room that they need."""
+        """The hostnames that did not fit, by namespace and then by how much their count would have to grow."""
         admitted_by: dict[ObjectKey, set[str]] = {}
         for inputs in published:
             self._set_count(inputs.key, _count_before_restart(inputs, admitted_by))
 
     def admit(self, inputs: HostnameInputs) -> bool:
-        """Update a hostname's count, and return whether it can have what its sources ask for."""
+        """Return whether a hostname's current requests fit into its namespace's limit. If they do, update the count."""
         key, counted = inputs.key, self._counts[inputs.key]
         for refused in self._refused.get(key.namespace, {}).values():
             refused.discard(key)
@@ -57,13 +69,17 @@ class HostnameLimit:
         if requested - counted > self._remaining(key.namespace):
             self._refused.setdefault(key.namespace, {}).setdefault(requested - counted, set()).add(key)
             return False
-        # A smaller request frees nothing while a failure or a deletion leaves the larger RecordSets in place.
+        # When the sources request less, lower the count only as far as the RecordSets have shrunk. The larger
+        # RecordSets can stay for a while, because the plan has failed or their deletion is not finished.
         still_used = min(counted, _count_generated(inputs))
         self._set_count(key, max(requested, still_used))
         return True
 
     def pop_next(self, namespace: str) -> HostnameKey | None:
-        """Return a refused hostname that would fit now. Call this after each `admit`, so that each wakes the next."""
+        """Return one hostname of the namespace that was over the limit and would fit now, and forget that hostname.
+
+        Call this after each `admit`, and enqueue the result. The reconcile of that hostname then enqueues the next one.
+        """
         by_need = self._refused.get(namespace, {})
         for needed, refused in by_need.items():
             if refused and needed <= self._remaining(namespace):
@@ -84,7 +100,11 @@ class HostnameLimit:
 
 
 def _count_before_restart(inputs: HostnameInputs, admitted_by: dict[ObjectKey, set[str]]) -> int:
-    """Return what the last leader admitted. RecordSets do not show how many sources they have, but the statuses do."""
+    """Estimate the count at which the previous leader admitted a hostname.
+
+    The RecordSets show the number of records, but not the number of sources. So this also counts each source whose
+    status lists the hostname without TooManyHostnames. `admitted_by` caches those hostnames for each source.
+    """
     generated = _count_generated(inputs)
     values = []
     for source in inputs.sources:
@@ -110,10 +130,14 @@ def _requested_values(source: EndpointRecordSet, hostname: str) -> int:
 
 
 def _count_generated(inputs: HostnameInputs) -> int:
-    """Return the count in the Zone that has most of the hostname's records, or 0 without RecordSets."""
+    """Return how much a hostname's existing RecordSets count against the limit, or 0 if there are none.
+
+    If the hostname is published in several Zones, only the Zone with the most records counts.
+    """
     by_zone: Counter[ObjectKey] = Counter()
     for each in inputs.record_sets:
-        # A RecordSet in another namespace may have forged labels. It must not use up this namespace's room.
+        # Count only the RecordSets in the namespace that the controller writes to. Otherwise, another tenant could use
+        # up this namespace's limit by forging owner labels.
         if each.meta.namespace == inputs.namespace:
             in_members, backups = _count_routed_values(each.spec)
             by_zone[record_key(each)[0]] += max(_count_records(each.spec), in_members) + backups
@@ -121,7 +145,10 @@ def _count_generated(inputs: HostnameInputs) -> int:
 
 
 def _count_records(spec: RecordSetSpec) -> int:
-    """Count without parsing the records, which is slow and fails for a RecordSet that has bypassed admission."""
+    """Return the number of records in a RecordSet.
+
+    The records are not parsed, because that is slow, and can fail for a RecordSet that was stored without admission.
+    """
     if spec.rdata is not None:
         return len(spec.rdata)
     body = getattr(spec, body_field(spec.type, spec))
@@ -129,12 +156,16 @@ def _count_records(spec: RecordSetSpec) -> int:
 
 
 def _count_routed_values(spec: RecordSetSpec) -> tuple[int, int]:
-    """Return the number of values in the members of any routing policy, and of backups. The options may be malformed."""
+    """Return the number of values in all members of a RecordSet's routing policy, and the number of backup values.
+
+    The options have not been validated, so anything that is malformed is skipped.
+    """
     routing = (spec.options or {}).get(ROUTING)
     if not isinstance(routing, dict):
         return 0, 0
     members = (each for policy in routing.values() for each in _items(policy) if isinstance(each, dict))
-    in_members = sum(len(_items(each.get("values"))) or 1 for each in members)  # An alias has no values.
+    # An alias member has no values, and counts as 1.
+    in_members = sum(len(_items(each.get("values"))) or 1 for each in members)
     return in_members, len(_items(routing.get("backup")))
 
 

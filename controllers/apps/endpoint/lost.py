@@ -1,11 +1,12 @@
-"""The lost targets that a Zone stops publishing before their grace period is over.
+"""Decide when a Zone stops publishing a lost target before the target's grace period is over.
 
-A source keeps a lost address for a grace period, so that its hostname does not vanish while a load balancer controller
-restarts. That reason is gone once something else serves the hostname.
+When a source loses its address, the source controller keeps the address for a grace period as a *lost target*. The
+hostname then goes on resolving while a load balancer controller restarts. That is no longer needed once another Gateway
+or source serves the hostname.
 
-Suppose that a route for `www` has the Gateways `blue` and `green`, and that `blue` is deleted. The route's source
-controller keeps the origin `blue` and sets its `lostAt`. A Zone that publishes both Gateways switches to `green` at
-once. A Zone that selects only `blue` keeps that address until the grace period ends.
+Suppose that a route for `www` has the Gateways `blue` and `green`, and that `blue` is deleted. The source controller
+keeps the origin for `blue` in the EndpointRecordSet, and sets its `lostAt`. A Zone that publishes both Gateways
+switches to `green` at once. A Zone that selects only `blue` keeps the address of `blue` until the grace period ends.
 """
 
 from __future__ import annotations
@@ -27,7 +28,12 @@ class _TargetKind(Enum):
 
 
 class _Role(NamedTuple):
-    """The properties of a target that decide which lost targets it can replace."""
+    """The properties that decide whether a working target can replace a target that a source has lost.
+
+    Attributes:
+        set_identifiers: The identifiers of the source's routing sets. A weighted member replaces only the same member.
+        is_fallback: Whether the source matches only the Zone's `spec.sources.fallback`.
+    """
 
     set_identifiers: frozenset[str | None]
     kind: _TargetKind
@@ -36,22 +42,26 @@ class _Role(NamedTuple):
 
 @dataclass(slots=True)
 class Replacements:
-    """The targets that one Zone publishes for a hostname, as far as they can replace lost ones.
+    """The kinds of target that serve a hostname in one Zone, and so can replace targets that sources have lost.
 
-    A target that is itself lost still replaces one that was lost earlier. Otherwise a hostname would return to the
-    deleted Gateway `blue` as soon as the controller of `green` restarts.
+    A target that is itself lost still replaces a target that was lost earlier. Suppose that the Gateway `blue` was
+    deleted, and that `green` then loses its address while its controller restarts. The hostname must stay with `green`,
+    and must not return to `blue`.
     """
 
     _served_until: dict[_Role, float] = field(default_factory=dict)
 
     def add(self, spec: HostnameSpec, origin: Origin, targets: Iterable[EndpointTarget], *, is_fallback: bool) -> None:
-        """Record that the Zone publishes some of an origin's own targets."""
+        """Record that the Zone publishes `targets` for an origin. They can replace other origins' lost targets."""
         for kind in set(map(_kind_of, targets)):
             role = _Role(_set_identifiers(spec), kind, is_fallback)
             self._served_until[role] = max(_served_until(origin), self._served_until.get(role, -math.inf))
 
     def find_kept(self, spec: HostnameSpec, origin: Origin, *, is_fallback: bool) -> list[EndpointTarget]:
-        """Return the targets of `spec` that its only origin has not lost, or that nothing has replaced."""
+        """Return the targets of one origin that should stay published. `spec` must have only that origin's targets.
+
+        A target is dropped only if the origin has lost it, and a suitable target still works or was lost later.
+        """
         lost_at, set_identifiers = _served_until(origin), _set_identifiers(spec)
         replaced = []
         for kind in _TargetKind:
@@ -62,12 +72,18 @@ class Replacements:
 
 
 def _replacing_roles(lost: _Role) -> Iterator[_Role]:
-    """Yield the roles of the targets that serve all clients of a lost target."""
-    # The addresses behind a lost hostname are unknown. Nearly all load balancers have IPv4 clients.
+    """Yield the kinds of target that can replace a lost target without cutting off any of its clients.
+
+    An address is replaced by an address of the same family, or by a hostname. An IPv6 address, for example, does not
+    replace an IPv4 address.
+    """
+    # If the lost target is a hostname, the address families behind it are unknown. Assume IPv4, because nearly all load
+    # balancers have IPv4 clients.
     family = _TargetKind.IPV4 if lost.kind is _TargetKind.HOSTNAME else lost.kind
     for kind in (family, _TargetKind.HOSTNAME):
         yield _Role(lost.set_identifiers, kind, is_fallback=False)
-        # A Zone uses a fallback only for hostnames without a selected source, and the selected source may come back.
+        # A fallback source can replace only another fallback source. The Zone prefers a source that it selects, and
+        # that source may get its address back within the grace period.
         if lost.is_fallback:
             yield _Role(lost.set_identifiers, kind, is_fallback=True)
 

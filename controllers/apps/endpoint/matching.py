@@ -1,7 +1,12 @@
-"""The evaluation of a Zone's source selectors and hostname patterns.
+"""Evaluate the selectors in a Zone's `spec.sources` for one source.
 
-Labels and annotations can be large or secret, and can change often, so an EndpointRecordSet has no copy of them. Its
-source evaluates the Zones' label selectors and records only the results. A missing result is unknown, never a mismatch.
+An EndpointRecordSet has no copy of its source's labels and annotations, which can be large or secret, and can change
+often. Instead, the source controller evaluates the Zones' label selectors, and stores the results in
+`spec.selectorResults`.
+
+Suppose that a Zone is edited to select the label `expose=public`. Until the source controller has evaluated the new
+selector for an Ingress, the EndpointRecordSet has no result for that selector. The match is then UNKNOWN. If it were
+NO, the Ingress would count as left out although it may have the label.
 """
 
 from __future__ import annotations
@@ -18,11 +23,14 @@ from controllers.api.zone_sources import ANY, SourceSelector
 
 LABELS: Final = "labels"
 ANNOTATIONS: Final = "annotations"
-"""The subjects of a label selector. The subject for a Gateway's labels is its namespace/name."""
+"""LABELS and ANNOTATIONS are *subjects*: they name the metadata of the source that a label selector is applied to.
+
+To select by the labels of a route's Gateway, the subject is the Gateway's `namespace/name`.
+"""
 
 
 class Match(IntEnum):
-    """The result of a selector. `min` combines requirements, and `max` alternatives."""
+    """The result of evaluating a selector. The values are ordered so that `min` acts as AND, and `max` acts as OR."""
 
     NO = 0
     UNKNOWN = 1
@@ -31,7 +39,13 @@ class Match(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class SourceMetadata:
-    """What is known of a source's metadata. `labels` is set if the EndpointRecordSet is its own source."""
+    """The data against which label selectors are evaluated for one source.
+
+    Attributes:
+        results: The results that the source controller has stored in `spec.selectorResults`.
+        labels: The labels of a hand-written EndpointRecordSet, which has no source controller. If they are set,
+            selectors are evaluated directly against these labels.
+    """
 
     namespace: str
     results: Mapping[str, bool]
@@ -48,14 +62,20 @@ class SourceMetadata:
 
 
 def result_key(subject: str, selector: LabelSelector) -> str:
-    """Return the key in `spec.selectorResults`. It changes with the selector, so an old result is never applied."""
+    """Return the key under which `spec.selectorResults` stores the result of a label selector.
+
+    The key has a hash of the selector. So after an edit of the selector, the result for the old selector is not found.
+    """
     expressions = [(each.key, each.operator.value, each.values) for each in selector.match_expressions]
     text = repr((sorted(selector.match_labels.items()), expressions))
     return f"{subject}:{hashlib.sha256(text.encode()).hexdigest()[:20]}"
 
 
 def label_selectors(selector: SourceSelector, gateways: Iterable[str]) -> Iterator[tuple[str, LabelSelector]]:
-    """Yield the subjects and label selectors that apply to a source with these Gateways."""
+    """Yield each label selector within `selector`, with the name of the metadata that it is to be applied to.
+
+    That name is LABELS or ANNOTATIONS for the source's own metadata, or the `namespace/name` of one of `gateways`.
+    """
     if selector.labels is not None:
         yield LABELS, selector.labels
     if selector.annotations is not None:
@@ -65,7 +85,7 @@ def label_selectors(selector: SourceSelector, gateways: Iterable[str]) -> Iterat
 
 
 def match_origin(selector: SourceSelector, zone_namespace: str, origin: Origin, metadata: SourceMetadata) -> Match:
-    """Evaluate one selector for a source, or for one Gateway of a route."""
+    """Return whether a source, or one Gateway of a route, meets all requirements of one selector in `spec.sources`."""
     listed = (
         (selector.kinds, origin.kind),
         (selector.namespaces, metadata.namespace),

@@ -1,4 +1,14 @@
-"""Pure planning of the RecordSets that a hostname should have in a Zone, and of its moves between Zones."""
+"""Plan the RecordSets that a hostname should have in each Zone. Nothing here does I/O.
+
+Suppose that an Ingress in namespace `shop` requests `www.example.com` with an IPv4 and an IPv6 address.
+`build_requests` prepares a request to the conversion API of the Zone's provider. The API returns two *fragments*, each
+with the content of one RecordSet: here an A and an AAAA. `plan_hostname` checks that the Zone grants both to `shop`,
+and returns a plan with two RecordSets. If a step fails, the plan has a failure and no RecordSets.
+
+This module also decides when a hostname has finished moving between Zones. If the Zone eu.example.com is created,
+`api.eu.example.com` is planned in that child Zone. The old RecordSet in example.com counts as replaced only once the
+new RecordSet is Programmed, and resolvers get from the parent to the child.
+"""
 
 from __future__ import annotations
 
@@ -74,14 +84,17 @@ from zonemodel.records import RecordType
 ALTERNATE_NAMES: Final = 8
 COPIED_ANNOTATIONS: Final = (RETIREMENT_ANNOTATION, PTR_ANNOTATION)
 OPTIONAL_ANNOTATIONS: Final = (*COPIED_ANNOTATIONS, LEAVING_ANNOTATION, SELECTED_ANNOTATION)
-"""Annotations that are removed from a RecordSet unless its plan has them."""
+"""The annotations that the controller removes from an existing RecordSet when the desired RecordSet lacks them."""
 
 
 @dataclass(frozen=True, slots=True)
 class EndpointConversionRequest:
-    """A conversion request for one hostname, with its Zone and the API to call. Without targets, `input` is None.
+    """A prepared call to the API that converts a hostname's targets into records for a Zone's provider.
 
-    `omits_own_targets` is set if `spec` has only the weighted members of other namespaces.
+    Attributes:
+        input: The body of the call. None if the hostname has no targets, in which case no call is needed.
+        omits_own_targets: Whether this namespace's targets could not join a weighted name, so that `spec` has only the
+            weighted members of other namespaces.
     """
 
     zone: Zone
@@ -93,10 +106,13 @@ class EndpointConversionRequest:
 
 @dataclass(frozen=True, slots=True)
 class GeneratedRecordSet:
-    """A desired RecordSet. `existing` is the cached object of the same name, if any.
+    """A RecordSet as the plan for a hostname requires it.
 
-    `selected_by` is the annotation of that name. It is not among `annotations`, because the records are as they should be
-    without it.
+    Attributes:
+        existing: The cached RecordSet with the same key, if there is one.
+        selected_by: The value of the selected-by annotation, a digest of the Zone's source settings. It is kept apart
+            from `annotations` so that a RecordSet with the right records counts as up to date even if its digest is
+            old.
     """
 
     key: ObjectKey
@@ -126,7 +142,7 @@ class GeneratedRecordSet:
 
     @property
     def is_settled(self) -> bool:
-        """Whether the RecordSet is Programmed, or will not be without someone's help."""
+        """Whether waiting is pointless: the RecordSet is either Programmed, or Stalled until a person intervenes."""
         is_stalled = self.existing is not None and is_condition_true(self.existing.status.conditions, STALLED)
         return self.programmed or is_stalled
 
@@ -148,10 +164,13 @@ class GeneratedRecordSet:
 
 @dataclass(frozen=True, slots=True)
 class HostnamePlan:
-    """The desired RecordSets of a hostname in one Zone, or the failure that prevents publishing it.
+    """The desired RecordSets of a hostname in one Zone, or the failure that prevents publishing the hostname there.
 
-    `previous` holds the desired state of its RecordSets in Zones that it is moving out of. `omits_own_targets` is as
-    in EndpointConversionRequest.
+    Attributes:
+        previous: The desired RecordSets in the Zones that the hostname is moving out of, such as the parent of a new
+            child Zone. Resolvers may still get those records, so they are kept up to date.
+        omits_own_targets: Whether this namespace's targets could not join a weighted name, so that `desired` has only
+            the weighted members of other namespaces.
     """
 
     zone: Zone | None
@@ -175,7 +194,10 @@ class HostnamePlan:
 
 
 Plans = Sequence[HostnamePlan]
-"""A plan for each Zone that publishes a hostname, or else one failed plan without a Zone. Empty without sources."""
+"""The plans of one hostname, with one plan for each Zone that publishes the hostname.
+
+If no Zone does, there is a single failed plan without a Zone. If no source lists the hostname, there is no plan.
+"""
 
 _FAILURE_REASONS: Final = {
     PlacementReason.AMBIGUOUS: EndpointReason.AMBIGUOUS_ZONE,
@@ -185,7 +207,10 @@ _FAILURE_REASONS: Final = {
 
 
 def build_requests(inputs: HostnameInputs) -> list[EndpointConversionRequest | HostnamePlan]:
-    """Return a conversion request or a failed plan for each Zone that publishes a hostname."""
+    """Return a conversion request for each Zone that publishes a hostname, or a failed plan where none can be made.
+
+    If no Zone publishes the hostname, return one failed plan that explains why.
+    """
     if invalid := _explain_invalid(inputs):
         return [invalid]
     occupied = [each for each in inputs.placements() if not each.is_vacant]
@@ -196,13 +221,17 @@ def _explain_invalid(inputs: HostnameInputs) -> HostnamePlan | None:
     if error := validate_absolute_name(inputs.hostname):
         return _failed_plan(None, EndpointReason.INVALID_HOSTNAME, f"The hostname {error}.")
     if invalid := inputs.find_invalid_zone():
-        # A parent Zone must not take the hostname over as if this one had been deleted.
+        # The hostname's Zone exists, but cannot be decoded. Fail here, or the hostname would move to a parent Zone as
+        # if the invalid Zone had been deleted.
         return _failed_plan(None, EndpointReason.ZONE_NOT_ACCEPTED, f"Zone {invalid} is invalid.")
     return None
 
 
 def build_request(placement: Placement, inputs: HostnameInputs) -> EndpointConversionRequest | HostnamePlan:
-    """Return the conversion request for a hostname in one Zone, or a plan that writes nothing."""
+    """Return the conversion request for a hostname in one Zone.
+
+    Return a plan without RecordSets instead if the placement is blocked or empty, or if no conversion API is found.
+    """
     zone, spec = placement.zone, placement.spec
     if placement.blocked_by is not None:
         return _failed_plan(zone, _FAILURE_REASONS[placement.blocked_by.reason], placement.blocked_by.message)
@@ -215,7 +244,10 @@ def build_request(placement: Placement, inputs: HostnameInputs) -> EndpointConve
 
 
 def _find_conversion_api(provider: ProviderRef, inputs: HostnameInputs) -> ResourceRef | EndpointFailure:
-    """Return the API that a provider's capability names, or else that of its conversion in this process."""
+    """Return the conversion API that a provider's EndpointProviderCapability names.
+
+    A built-in provider without that object can have a conversion that runs in this process, which is used instead.
+    """
     label = f"{provider.name}/{provider.version}"
     capabilities = inputs.capabilities_for(provider)
     if len(capabilities) > 1:
@@ -238,7 +270,7 @@ def _find_conversion_api(provider: ProviderRef, inputs: HostnameInputs) -> Resou
 def plan_hostname(
     request: EndpointConversionRequest, converted: EndpointConversionResult, inputs: HostnameInputs
 ) -> HostnamePlan:
-    """Plan a hostname's RecordSets from its conversion result."""
+    """Plan a hostname's RecordSets in one Zone, from the conversion API's result and the source's literal records."""
     zone = request.zone
     if isinstance(converted, EndpointFailure):
         return HostnamePlan(zone, failure=converted)
@@ -258,9 +290,13 @@ def plan_hostname(
 def _plan_fragments(
     request: EndpointConversionRequest, fragments: Sequence[Fragment], inputs: HostnameInputs
 ) -> HostnamePlan:
-    """Plan one RecordSet for each fragment. If one of them fails, the whole hostname does."""
+    """Plan one RecordSet for each converted or literal record type.
+
+    If any type is not granted or is invalid, or if the name of its RecordSet is in use, the plan fails for all types.
+    """
     zone = request.zone
-    # Check the grants before parsing any record data, so that a namespace without one cannot cause that work.
+    # Parsing record data is expensive. Check the grants first, so that a namespace without a grant cannot cause that
+    # work.
     for fragment in fragments:
         if failure := _check_grant(zone, fragment, inputs):
             return HostnamePlan(zone, failure=failure)
@@ -280,7 +316,11 @@ def _plan_fragments(
 
 
 def report_unused_targets(plan: HostnamePlan, source: ObjectKey, inputs: HostnameInputs) -> HostnamePlan:
-    """Mark the plan as failed if merging dropped any of a source's targets."""
+    """Mark the plan as failed for the status of one source, if the plan lacks some of that source's targets.
+
+    For example, if two Ingresses request different CNAME targets for `www`, only the first target is published. The
+    second Ingress then reports TargetConflict.
+    """
     if plan.zone is None:
         return plan
     if plan.omits_own_targets:
@@ -301,7 +341,10 @@ def report_unused_targets(plan: HostnamePlan, source: ObjectKey, inputs: Hostnam
 
 
 def _is_shared(existing: RecordSet, inputs: HostnameInputs) -> bool:
-    """Return whether the RecordSet was generated for the owner, or for the same hostname in its namespace."""
+    """Return whether the controller may overwrite an existing RecordSet that has the name of a planned RecordSet.
+
+    It may if the RecordSet was generated for the same EndpointRecordSet, or for the same hostname and namespace.
+    """
     return owner_key(existing) == inputs.owner.key or inputs.key in generated_hostnames(existing)
 
 
@@ -319,7 +362,8 @@ def relative_name(hostname: str, zone: Zone) -> str:
 def _conversion_input(spec: HostnameSpec, zone: Zone, default_ttl_s: int) -> ConversionInput | None:
     if not spec.targets:
         return None
-    # Unless the ZoneClass has a default of its own, the choice stays with the provider.
+    # Pass a default TTL only if the ZoneClass sets a different default than the standard one. Otherwise, the provider's
+    # conversion chooses the TTL for a source that has none.
     options = spec.options if default_ttl_s == DEFAULT_TTL_S else fill_options(spec.options, ttl=default_ttl_s)
     return ConversionInput(
         hostname=spec.hostname,
@@ -331,7 +375,10 @@ def _conversion_input(spec: HostnameSpec, zone: Zone, default_ttl_s: int) -> Con
 
 
 def _literal_fragments(spec: HostnameSpec, zone: Zone, default_ttl_s: int) -> Iterator[Fragment]:
-    """Yield a fragment without record data for each type in `spec.records`."""
+    """Yield the name, type and TTL of a RecordSet for each type in `spec.records`, such as TXT or MX.
+
+    These records need no conversion. Their data is added later, after the grants have been checked.
+    """
     name = relative_name(spec.hostname, zone)
     for kind in sorted({each.type for each in spec.records}):
         ttl_s = min(each.ttl or defaults_of(zone).ttl or default_ttl_s for each in spec.records if each.type == kind)
@@ -345,7 +392,8 @@ def _parse_literal_records(spec: HostnameSpec, inputs: HostnameInputs) -> dict[R
     """Return the RecordSet spec fields for each type in `spec.records`. Raises ValueError."""
     if not spec.records:
         return {}
-    # Admission enforces the limit for each object, but objects that bypassed it and merged ones can exceed it.
+    # Admission limits the size of the records in each EndpointRecordSet. Check again, because an object may have been
+    # stored without admission, and because the merged records of several objects can exceed the limit.
     any_member_too_large = any(each.spec.has_oversized_records for each in inputs.sources)
     if any_member_too_large or are_too_large(spec.records):
         raise ValueError(f"expected {EXPECTED_RECORDS_SIZE}")
@@ -396,9 +444,10 @@ def _explain_verdicts(placements: Sequence[Placement], endpoint: ObjectKey) -> H
 def _check_grant(
     zone: Zone, fragment: Fragment, inputs: HostnameInputs, *, adopts: bool = False
 ) -> EndpointFailure | None:
-    """Check that the Zone grants the record to both the endpoint's namespace and the RecordSet's namespace.
+    """Return a failure unless the Zone grants the record to both the source's namespace and the RecordSet's namespace.
 
-    Checking both prevents a tenant from borrowing the grants of a shared RecordSet namespace.
+    The two differ if the manager writes all generated RecordSets to one shared namespace. If only the RecordSet's
+    namespace were checked, every tenant could use the grants of the shared namespace.
     """
     for namespace, labels in inputs.grantees.items():
         if namespace == zone.meta.namespace:
@@ -448,20 +497,31 @@ def _build_record_set(
 
 
 def _selected_by(zone: Zone, existing: RecordSet | None, inputs: HostnameInputs) -> str | None:
+    """Return the value of a RecordSet's selected-by annotation, or None if the RecordSet needs no such annotation."""
     digest = inputs.settings_of(zone).digest
     is_moving_out = all(each.zone.key != zone.key for each in inputs.placements())
     if existing is not None and is_moving_out:
-        digest = selected_by(existing)  # The current settings may be the reason, if they no longer cover a child Zone.
+        # Keep the old digest. The hostname may be leaving only because `coverChildZones` was turned off, and
+        # `freezing.py` needs the earlier settings to detect that.
+        digest = selected_by(existing)
     return None if digest == NO_SETTINGS.digest else digest
 
 
 def _selected_annotation(placement: Placement, owner: ObjectKey) -> dict[str, str]:
+    """Return an annotation that names a source that the Zone publishes, if the Zone does not publish `owner`.
+
+    The owner labels name the same EndpointRecordSet in all views. The annotation shows users which source to edit.
+    """
     published = [key for key, each in placement.verdicts.items() if each.reason in PUBLISHED]
     return {SELECTED_ANNOTATION: published[0].name} if published and owner not in published else {}
 
 
 def _find_editable(zone: Zone, spec: RecordSetSpec, inputs: HostnameInputs) -> RecordSet | None:
-    """Return the RecordSet that already holds these records, unless it cannot be edited into `spec`."""
+    """Return the hostname's existing RecordSet with the Zone, name and type of `spec`, to be edited in place.
+
+    A RecordSet's provider is immutable. So after a zone move, a RecordSet qualifies only if the provider that it names
+    can express `spec`. Among several, a RecordSet that has lost a conflict comes last, and otherwise the oldest wins.
+    """
     identity = (inputs.namespace, (zone.key, spec.name), spec.type)
     candidates = []
     for each in inputs.record_sets:
@@ -475,10 +535,14 @@ def _find_editable(zone: Zone, spec: RecordSetSpec, inputs: HostnameInputs) -> R
 
 
 def _new_name(zone: Zone, fragment: Fragment, inputs: HostnameInputs) -> str:
-    """Return the name for a new RecordSet.
+    """Return the object name for a new RecordSet.
 
-    An alternate name is used if a type change or a deletion at the provider is undone while the usual one is
-    terminating. Waiting for it to become free would leave the hostname without records.
+    The usual name is deterministic, so a terminating RecordSet may still have it. Normally the controller waits until
+    that RecordSet is gone. In two cases, waiting would leave the hostname without records, so an alternate name is
+    used:
+
+    - A change of type is undone, for example from A to CNAME and back to A.
+    - The provider has already been asked to delete the records of the terminating RecordSet.
     """
     usual = record_set_name(inputs.owner.key, inputs.hostname, zone, fragment)
     existing = inputs.record_set(usual)
@@ -495,12 +559,17 @@ def _new_name(zone: Zone, fragment: Fragment, inputs: HostnameInputs) -> str:
 def _adoption(zone: Zone, fragment: Fragment, inputs: HostnameInputs) -> dict[str, Any] | None:
     adoption = generated_adoption(zone, inputs.provider_version(zone.spec.provider))
     if adoption is not None and _check_grant(zone, fragment, inputs, adopts=True):
-        return None  # The namespace may still have the name if it is unused.
+        # The grant does not allow adoption. Request the record without adoption, which still succeeds if the name is
+        # unused at the provider.
+        return None
     return adoption
 
 
 def record_set_name(owner: ObjectKey, hostname: str, zone: Zone, fragment: Fragment) -> str:
-    """Return a deterministic RecordSet name that changes whenever an immutable field does."""
+    """Return the usual object name of a generated RecordSet.
+
+    The name has a hash of the RecordSet's immutable fields, so a change to such a field leads to a new RecordSet.
+    """
     provider = zone.spec.provider
     identity = (str(owner), hostname, str(zone.key), provider.name, provider.version, fragment.name, fragment.type)
     return hashed_name(f"{owner.name}-{fragment.type.lower()}", identity)
@@ -519,7 +588,11 @@ def is_programmed(record_set: RecordSet) -> bool:
 
 
 def previous_zones(plan: HostnamePlan, inputs: HostnameInputs) -> list[Zone]:
-    """Return the Zones that a hostname is moving out of: they have its RecordSets, and are not terminating."""
+    """Return the Zones that a hostname is moving out of, except for terminating Zones.
+
+    These Zones no longer decide about the hostname, usually because a child Zone was created. Either they still have
+    RecordSets of this namespace for the hostname, or they are parents that still answer for another namespace.
+    """
     current = {each.zone.key for each in inputs.placements()}
     occupied = filter(None, (inputs.zone_for(each) for each in inputs.record_sets if not each.deleting))
     zones = {zone.key: zone for zone in chain(_answering_parents(plan, inputs), occupied)}
@@ -527,7 +600,12 @@ def previous_zones(plan: HostnamePlan, inputs: HostnameInputs) -> list[Zone]:
 
 
 def _answering_parents(plan: HostnamePlan, inputs: HostnameInputs) -> Iterator[Zone]:
-    """Yield the parents that still answer for the hostname's holder. A request must wait there too, to inherit it."""
+    """Yield the parent Zones that still answer for the hostname, if this namespace's RecordSet has a conflict.
+
+    Suppose that `shop` holds `api.eu.example.com`, and that the new Zone eu.example.com is not delegated yet. If `blog`
+    now requests the hostname, `blog` needs a waiting RecordSet in example.com as well as in the child. Otherwise, the
+    parent would have no records for the hostname after `shop` has left.
+    """
     if not any(each.existing is not None and has_conflict(each.existing) for each in plan.desired):
         return
     for zone in chain.from_iterable(map(inputs.zones_for_domain, ancestors(inputs.hostname))):
@@ -541,7 +619,11 @@ def _answering_parents(plan: HostnamePlan, inputs: HostnameInputs) -> Iterator[Z
 
 
 def is_replaced(existing: RecordSet, zone: Zone | None, plans: Plans, inputs: HostnameInputs) -> bool:
-    """Return whether the plans have taken the place of a RecordSet, in its own Zone or in others."""
+    """Return whether the planned RecordSets make an existing, unplanned RecordSet in `zone` unnecessary.
+
+    If there is a plan for the same Zone, it is enough that this plan has not failed. If the hostname moves to other
+    Zones, the new RecordSets must normally be Programmed, and resolvers must be able to reach the new Zones.
+    """
     for plan in plans:
         if zone is not None and plan.zone is not None and plan.zone.key == zone.key:
             return plan.resolved
@@ -550,24 +632,31 @@ def is_replaced(existing: RecordSet, zone: Zone | None, plans: Plans, inputs: Ho
     if not all(plan.resolved for plan in plans):
         return False
     if zone is not None and find_zone_rejection(zone) is not None:
-        # A rejected Zone keeps serving the records that it already has, and may be accepted again.
+        # A rejected Zone keeps serving its records, and may be accepted again. So a published RecordSet stays there.
         return not inputs.is_published(existing)
     if all(_obstructs_delegation(existing, plan, inputs) for plan in plans):
-        return True  # The delegation is generated once the child has the name, and replaces it in one step.
+        # This RecordSet blocks the child's NS records, so waiting for the delegation would never end. The NS RecordSet
+        # is generated only once the child has the hostname, and replaces this RecordSet in one step.
+        return True
     return all(plan.programmed and not awaits_delegation(plan.zone, zone, inputs) for plan in plans)
 
 
 def _has_dropped_type(existing: RecordSet, plans: Plans) -> bool:
-    """Return whether other types have taken the place of a RecordSet in a Zone that its hostname is moving out of."""
+    """Return whether a RecordSet's type is no longer needed in a Zone that the hostname is moving out of.
+
+    For example, the source changes from an address to a hostname while the parent Zone still answers. The A RecordSet
+    in the parent can be deleted once the CNAME RecordSet has been written there.
+    """
     wanted = [each for plan in plans for each in plan.previous if each.spec.zone_ref == existing.spec.zone_ref]
     return bool(wanted) and all(each.up_to_date and each.spec.type != existing.spec.type for each in wanted)
 
 
 def awaits_delegation(new: Zone | None, old: Zone | None, inputs: HostnameInputs) -> bool:
-    """Return whether `new` is a child zone whose names are still answered from its parent `old`."""
+    """Return whether `new` is a child of the Zone `old`, and resolvers still get the child's names from `old`."""
     if new is None or old is None or old.spec.domain_name not in ancestors(new.spec.domain_name):
         return False
-    # If the domain has an internal and a public Zone, only the public one decides when a public parent is done.
+    # The child's domain can have several views. If the parent does not lead to `new`, as with a public parent and an
+    # internal child, check the views that the parent does lead to. If there are none, the parent goes on answering.
     of_domain = filter(is_usable, inputs.zones_for_domain(new.spec.domain_name))
     reachable = [each for each in of_domain if _link_to(each, old, inputs) is not Link.NONE]
     if any(each.key == new.key for each in reachable):
@@ -580,20 +669,25 @@ def _link_to(child: Zone, parent: Zone, inputs: HostnameInputs) -> Link:
 
 
 def _lacks_delegation(new: Zone, old: Zone, inputs: HostnameInputs) -> bool:
-    """Return whether the parent `old` needs a delegation to lead to its child `new`, and does not have one yet."""
+    """Return whether resolvers need NS records to get from the parent `old` to its child `new`, and lack them."""
     if is_condition_true(new.status.conditions, AdvisoryType.DELEGATED):
         return False
     if new.spec.delegation is not None:
         return True
     if _link_to(new, old, inputs) is Link.SAME_SERVERS:
         return False
-    # If the parent cannot have an NS RecordSet, its delegation would never be seen.
+    # If the parent's provider does not support NS RecordSets, the Delegated condition would never become True. Do not
+    # wait for the condition in that case.
     version = inputs.provider_version(old.spec.provider)
     return version is None or version.record_set.supports(RecordType.NS)
 
 
 def _obstructs_delegation(existing: RecordSet, plan: HostnamePlan, inputs: HostnameInputs) -> bool:
-    """Return whether only the hostname's RecordSets, such as a CNAME, keep their name from being delegated to its Zone."""
+    """Return whether the hostname's own RecordSets in a parent Zone are all that blocks the delegation to a child Zone.
+
+    Suppose that a source has a CNAME at `eu` in example.com, and that the Zone eu.example.com is created. The hostname
+    is now the child's apex. The NS RecordSet for `eu` reports a conflict until the CNAME is deleted from the parent.
+    """
     if plan.zone is None or inputs.hostname != plan.zone.spec.domain_name:
         return False
     at_cut = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))

@@ -1,4 +1,10 @@
-"""The form of a hostname's records while its zone moves, when two providers must be able to express them."""
+"""Choose records for a hostname that both providers can publish while a zone moves from one provider to another.
+
+Suppose that a zone moves from Route 53 to Cloudflare, and that `www` points to an AWS load balancer. The usual
+conversion for Route 53 gives an alias. During the move, the same RecordSets are published at both providers. So this
+module converts the hostname for each provider, with and without aliases, and picks a result that both providers can
+express exactly, such as a CNAME.
+"""
 
 from __future__ import annotations
 
@@ -23,9 +29,10 @@ Converter = Callable[[EndpointConversionRequest], Awaitable[EndpointConversionRe
 async def convert_for_all_places(
     request: EndpointConversionRequest, convert: Converter, inputs: HostnameInputs
 ) -> tuple[EndpointConversionRequest, EndpointConversionResult]:
-    """Convert a hostname, and return the result with the request in whose provider's terms it is.
+    """Convert a hostname's targets into records for the Zone's provider or, during a move, for both providers.
 
-    If no form suits both places, this is the usual one, and the Zone's status reports that it cannot move.
+    Returns the records with the conversion request whose provider the RecordSets must name. If no records suit both
+    providers, this returns the usual conversion, and the Zone's status reports that the zone cannot move.
     """
     usual = await convert(request)
     zone, other = request.zone, other_place(request.zone)
@@ -40,7 +47,8 @@ async def convert_for_all_places(
         if isinstance(fragments, EndpointFailure):
             continue
         if _can_translate(fragments, each.zone.spec.provider, (zone.spec.provider, other.provider)):
-            # The move can be cancelled, so a RecordSet names the other provider only if it needs its options.
+            # The move can still be canceled, and a RecordSet's provider is immutable. So name the other provider in the
+            # RecordSets only if the records need that provider's options.
             has_options = any(fragment.options for fragment in fragments)
             forms.append((each if has_options else request, fragments))
     return min(forms, key=lambda form: _drawbacks(form[1], request.spec.options), default=(request, usual))
@@ -49,7 +57,10 @@ async def convert_for_all_places(
 def _alternatives(
     request: EndpointConversionRequest, other: Place, inputs: HostnameInputs
 ) -> Iterator[EndpointConversionRequest]:
-    """Yield the requests to both providers, with and without aliases."""
+    """Yield two conversion requests for each provider of a moving zone: one as requested, and one without aliases.
+
+    A request is left out if its provider has no conversion API.
+    """
     plain = request.spec.model_copy(update={"options": _without_aliases(request.spec.options)})
     for zone in (request.zone, replace(request.zone, spec=request.zone.spec.at(other))):
         for spec in (request.spec, plain):
@@ -73,7 +84,11 @@ def _can_translate(fragments: Sequence[Fragment], source: ProviderRef, providers
 
 
 def _drawbacks(fragments: Sequence[Fragment], wanted: EndpointOptions) -> tuple[bool, bool]:
-    """Prefer a CNAME unless the source asks for an alias, and then a TTL that one of the providers has adjusted."""
+    """Return a sort key for one way to publish a hostname. The lowest key is the best.
+
+    Records are best if they are an alias exactly when the source asks for an alias. Among equals, records whose TTL
+    every built-in provider accepts come first.
+    """
     is_alias = any("alias" in (each.options or {}) for each in fragments)
     has_extreme_ttl = any(each.ttl is not None and each.ttl not in PORTABLE_TTLS_S for each in fragments)
     return is_alias != bool(wanted.alias), has_extreme_ttl

@@ -46,7 +46,10 @@ from zonemodel.name import validate_absolute_name, validate_domain_name
 from zonemodel.records.rdata import is_too_large
 
 MAX_OVERRIDE_TARGETS: Final = 10_000
-"""Bounds the time that admission takes. A headless Service needs two targets for each Pod."""
+"""The most targets in all `spec.overrides` of an EndpointRecordSet, which bounds the time that admission takes.
+
+The limit is high because a headless Service needs two targets for each Pod.
+"""
 EXPECTED_HOSTNAME: Final = "an absolute name: lowercase, no trailing dot, xn-- for IDN; the first label may be *"
 EXPECTED_ADDRESS: Final = "an IPv4 or IPv6 address in canonical form (RFC 5952 for IPv6), without a scope ID"
 EXPECTED_TARGET_NAME: Final = "an absolute name: lowercase, no trailing dot"
@@ -61,7 +64,7 @@ ENDPOINT_KIND: Final = KindDefinition(
         PrinterColumn("Hostnames", ".status.hostnameCount", "integer"),
         PrinterColumn("State", ".status.state"),
         PrinterColumn("Reason", ".status.reason"),
-        # While these two differ, a change is in progress, and the state is the one before it.
+        # While Generation and Observed differ, a change is in progress, and State describes the time before the change.
         PrinterColumn("Generation", ".metadata.generation", "integer"),
         PrinterColumn("Observed", ".status.observedGeneration", "integer"),
         AGE,
@@ -90,7 +93,8 @@ def validate_endpoint(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> li
     spec = root.child("spec")
     errors = list(_validate_name(root.at("metadata.name"))) if old is None else []
     hostnames, targets = spec.child("hostnames"), spec.child("targets")
-    # A source that can publish nothing still has an object, whose status says why.
+    # Allow an empty spec if the source controller has skipped all hostnames. The object exists so that its status can
+    # say why nothing is published.
     has_skipped_hostnames = root.at("metadata.annotations").child(OMITTED_HOSTNAMES_ANNOTATION).present
     if has_skipped_hostnames and hostnames.value == [] and not targets.value and not spec.child("overrides").value:
         return errors
@@ -100,7 +104,7 @@ def validate_endpoint(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> li
     errors += validate_unique(list(hostnames.items()), lambda item: item.text, "hostname")
     names = {item.text for item in hostnames.items()}
     overrides = spec.child("overrides")
-    # A source without an address can get the default targets of a Zone.
+    # An object with origins may lack targets, because a source without an address can get a Zone's default targets.
     needs_targets = not spec.child("origins").value
     errors += _validate_overrides(overrides, names, needs_targets=needs_targets)
     errors += _validate_targets(targets, required=needs_targets and _needs_shared_targets(overrides, names))
@@ -136,7 +140,7 @@ def _rdata_texts(overrides: Iterable[Field]) -> list[str]:
 
 
 def _needs_shared_targets(overrides: Field, hostnames: Set[str | None]) -> bool:
-    """Return whether any hostname has neither targets nor records of its own."""
+    """Return whether `spec.targets` is needed, because some hostname has no override with targets or records."""
     self_contained = {
         item.child("hostname").text
         for item in overrides.items()
@@ -172,7 +176,7 @@ def validate_endpoint_status(new: ReadOnlyManifest, old: ReadOnlyManifest | None
 
 
 def validate_capability(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> list[FieldError]:
-    """Validate an EndpointProviderCapability. Duplicates are detected later, by the controller."""
+    """Validate an EndpointProviderCapability. The endpoint controller detects if two of them name the same provider."""
     spec = Field("", new).child("spec")
     errors = list(require_object(spec.child("provider"), "an object with the name and version of a Provider"))
     errors += require_object_name(spec.at("provider.name"))

@@ -1,7 +1,17 @@
-"""When a generated RecordSet is deleted: no plan wants it, and none of the `RULES` keeps it.
+"""Decide whether a generated RecordSet that is in no plan is deleted or kept.
 
-A plan that cannot be made wants nothing, so every protection against a wrong deletion is a rule here.
-*Unwanted* is stronger than unplanned: no source lists the hostname, or the Zone takes nothing from those that do.
+Such a RecordSet is called *unplanned*. It is deleted unless one of the `RULES` keeps it. A failed plan normally has no
+RecordSets, so being unplanned does not show that a RecordSet is obsolete. Every protection against a wrong deletion is
+therefore a rule in this module.
+
+Suppose that an Ingress in namespace `shop` has published `www`:
+
+- If the Zone's owner revokes the grant of `shop`, the plan fails, and `failed_plan` keeps the RecordSet.
+- If the Ingress is deleted, there is no plan. `deletion_delay` keeps the RecordSet for a few seconds, in case another
+  source takes over the hostname. After that no rule applies, and the RecordSet is deleted.
+
+Only in the second case is the RecordSet also *unwanted*: no source lists the hostname, or the Zone leaves out all
+sources that do.
 """
 
 from __future__ import annotations
@@ -26,7 +36,10 @@ UNREADABLE_RETRY_S: Final = 60.0
 
 @dataclass(frozen=True, slots=True)
 class Keep:
-    """Why a RecordSet stays. `recheck_s` is set if that can end without a watch event."""
+    """The reason why an unplanned RecordSet is not deleted.
+
+    `recheck_s` is the time until the next reconcile. It is set if the reason can end without a watch event.
+    """
 
     cause: str
     recheck_s: float | None = None
@@ -34,12 +47,15 @@ class Keep:
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """What happens to a hostname's RecordSets. `kept` and `deleted` follow from the fields, also if `plans` is replaced.
+    """The plans for a hostname, and what happens to the hostname's RecordSets that are in no plan.
+
+    `kept` and `deleted` are computed on each access. So if the writer replaces a plan with a failed plan after a
+    rejected write, both reflect the failure.
 
     Attributes:
-        unplanned: The RecordSets that no plan wants and that are not terminating yet.
-        frozen: Those of them that only an edit of a Zone has left out.
-        delay_s: What remains of the hostname's deletion delay.
+        unplanned: The existing RecordSets that are in no plan and are not terminating yet.
+        frozen: The unplanned RecordSets that only a change to the Zones has left out.
+        delay_s: The remaining time of the hostname's deletion delay, or 0.
     """
 
     inputs: HostnameInputs
@@ -71,7 +87,10 @@ class Decision:
 
     @property
     def previous(self) -> list[GeneratedRecordSet]:
-        """The RecordSets in Zones that the hostname is moving out of. They follow its targets for as long as they stay."""
+        """The desired RecordSets in Zones that the hostname is moving out of, except those that are being deleted.
+
+        Resolvers may still get these records, so the writer keeps them up to date with the sources' targets.
+        """
         deleted = {each.key for each in self.deleted}
         staying = (each for plan in self.plans for each in plan.previous if each.key not in deleted)
         return [each for each in staying if each.existing is None or not each.existing.deleting]
@@ -81,14 +100,18 @@ class Decision:
 
 
 def unreadable_source(existing: RecordSet, decision: Decision) -> Keep | None:
-    """An object that cannot be decoded still exists, and may ask for anything."""
+    """Keep a RecordSet whose EndpointRecordSet cannot be decoded, because that object may still list the hostname."""
     if owner_key(existing) in decision.inputs.informers.endpoints.undecodable:
         return Keep("Its EndpointRecordSet cannot be read.", UNREADABLE_RETRY_S)
     return None
 
 
 def unknown_hostname(existing: RecordSet, decision: Decision) -> Keep | None:
-    """A RecordSet that could be for any hostname of its source stays for as long as that source does."""
+    """Keep a RecordSet whose hostname is unknown, until its EndpointRecordSet is deleted.
+
+    The hostname is unknown if both the Zone and the hostname annotation are missing. The RecordSet could then belong to
+    any hostname that the EndpointRecordSet still lists.
+    """
     owner = decision.inputs.labeled_owner(existing)
     if not decision.inputs.hostname and owner is not None and not owner.deleting:
         return Keep("Its Zone and its hostname annotation are both missing.")
@@ -96,25 +119,40 @@ def unknown_hostname(existing: RecordSet, decision: Decision) -> Keep | None:
 
 
 def frozen_by_settings(existing: RecordSet, decision: Decision) -> Keep | None:
-    """Published records that a source still asks for outlast an edit of `spec.sources`, until that is confirmed."""
+    """Keep a published RecordSet that only a change to the Zones has left out, such as an edit of `spec.sources`.
+
+    The edit may be a mistake, so the records stay until the Zone's owner confirms their removal.
+    """
     return Keep("Only an edit of a Zone leaves it out.") if existing.key in decision.frozen else None
 
 
 def deletion_delay(existing: RecordSet, decision: Decision) -> Keep | None:
-    """A published hostname stays briefly after its last source has left a Zone. A replaced record type does not."""
+    """Keep a RecordSet for a few seconds after the last source of its hostname has left the Zone.
+
+    When an Ingress is replaced by a route, for example, the Ingress may be deleted just before the route appears. The
+    delay does not apply when a source only changes the record type, such as from A to CNAME.
+    """
     if decision.delay_s and decision.inputs.is_unwanted(existing):
         return Keep("Another source may take the hostname over.", decision.delay_s)
     return None
 
 
 def terminating_zone(existing: RecordSet, decision: Decision) -> Keep | None:
-    """While a source lists the hostname, its RecordSet holds the name in a terminating Zone until the parent has it."""
+    """Keep a RecordSet in a Zone that is being deleted, while a source still lists the hostname.
+
+    Suppose that eu.example.com is deleted, so that `api.eu.example.com` of namespace `shop` returns to example.com. The
+    RecordSet in the child shows that `shop` holds the hostname, so no other namespace can take it in the parent. The
+    RecordSet stays while the child accepts it, unless the provider is to keep the zone's records. After that, a
+    published RecordSet stays until the RecordSets in the parent are Programmed or cannot make progress.
+    """
     inputs, plans = decision.inputs, decision.plans
     zone = inputs.zone_for(existing)
     if not inputs.sources or zone is None or not zone.deleting:
         return None
     if zone.spec.domain_name in _planned_domains(plans):
-        return None  # The core controller keeps the records until the Zone's successor serves them.
+        # Another Zone for the same domain replaces this Zone. The RecordSet can be deleted, because the core controller
+        # keeps the records published until the new Zone serves them.
+        return None
     accepted = find_condition(existing.status.conditions, ConditionType.ACCEPTED)
     provider_keeps_records = zone.meta.annotations.get(KEEP_RECORDS) == zone.meta.uid
     is_released = provider_keeps_records or accepted is None or accepted.status is ConditionStatus.FALSE
@@ -126,7 +164,11 @@ def terminating_zone(existing: RecordSet, decision: Decision) -> Keep | None:
 
 
 def served_by_child(existing: RecordSet, decision: Decision) -> Keep | None:
-    """A missing child Zone whose ZoneUnits have the records is being undeleted or restored. Resolvers still ask it."""
+    """Keep a published RecordSet of a child Zone whose Zone object is missing, but whose ZoneUnits still exist.
+
+    That happens while the child is undeleted or restored from a backup. The hostname is planned in the parent Zone for
+    that time, but resolvers still query the child's name servers, so deleting the RecordSet would break the hostname.
+    """
     inputs = decision.inputs
     units = inputs.context.units_of(record_key(existing)[0])
     if inputs.zone_for(existing) is not None or not units:
@@ -136,7 +178,10 @@ def served_by_child(existing: RecordSet, decision: Decision) -> Keep | None:
 
 
 def failed_plan(existing: RecordSet, decision: Decision) -> Keep | None:
-    """A revoked grant, a failed conversion, a rejected write and the limit on hostnames all delete nothing."""
+    """Keep a RecordSet while a plan for its hostname has failed, and nothing has replaced the RecordSet.
+
+    So published records survive a revoked grant, a failed conversion, a rejected write and the limit on hostnames.
+    """
     failure = next((plan.failure for plan in decision.plans if plan.failure is not None), None)
     if failure is not None and _lacks_successor(existing, decision):
         return Keep(f"The hostname has failed with {failure.reason}.")
@@ -144,7 +189,10 @@ def failed_plan(existing: RecordSet, decision: Decision) -> Keep | None:
 
 
 def awaits_successor(existing: RecordSet, decision: Decision) -> Keep | None:
-    """A hostname that moves to another Zone stays in the old one until the new one is Programmed and delegated."""
+    """Keep the old RecordSet of a hostname that moves to another Zone, until the new Zone serves the hostname.
+
+    The new RecordSets must be Programmed and, if the new Zone is a child of the old Zone, the child must be delegated.
+    """
     return Keep("No other Zone has taken its place yet.") if _lacks_successor(existing, decision) else None
 
 
@@ -158,26 +206,36 @@ RULES: Final[Sequence[Callable[[RecordSet, Decision], Keep | None]]] = (
     failed_plan,
     awaits_successor,
 )
-"""Any one rule keeps a RecordSet. The first that applies gives the cause and the time of the next check."""
+"""The rules that can keep an unplanned RecordSet from being deleted. One rule that returns a Keep is enough.
+
+The first such rule determines the logged cause and the time of the next check.
+"""
 
 
 def _starts_delay(existing: RecordSet, inputs: HostnameInputs) -> bool:
-    """Return whether deleting an unplanned RecordSet could cost its namespace the hostname."""
+    """Return whether an unplanned RecordSet needs the deletion delay.
+
+    It does if the sources have left the Zone, and the namespace has published records there for the hostname. Deleting
+    those records would free the hostname for other namespaces.
+    """
     zone = inputs.zone_for(existing)
     if zone is None or zone.deleting or not inputs.is_unwanted(existing):
         return False
-    # Just after a change of type, the new RecordSet is not published yet, and the ZoneUnit still has the terminating
-    # one that it replaces. A namespace that only waits for the hostname has no published RecordSet, and nothing to keep.
+    # Look at all of the namespace's RecordSets at this name. Just after a change from A to CNAME, the CNAME is not
+    # published yet, but the ZoneUnit still has the terminating A. If none is published, the namespace was only waiting
+    # for the hostname, and a delay would protect nothing.
     in_zone = (each for each in inputs.record_sets if record_key(each) == record_key(existing))
     return any(inputs.is_published(each) for each in in_zone)
 
 
 def _lacks_successor(existing: RecordSet, decision: Decision) -> bool:
-    """Return whether a source still needs a RecordSet's records, and nothing has replaced them."""
+    """Return whether a source may still need the records of an unplanned RecordSet, and no plan has replaced them."""
     inputs = decision.inputs
     zone = inputs.zone_for(existing)
     if zone is not None and zone.deleting:
-        return False  # A successor may never come, and a tenant must not be able to block the Zone's deletion.
+        # Do not wait for a replacement in a terminating Zone. There may never be one, and a tenant's RecordSet would
+        # then block the deletion of the Zone.
+        return False
     return not inputs.is_unwanted(existing) and not is_replaced(existing, zone, decision.plans, inputs)
 
 
@@ -186,7 +244,10 @@ def _planned_domains(plans: Plans) -> set[str]:
 
 
 def _is_settled(plan: HostnamePlan) -> bool:
-    """Return whether waiting would get the hostname no further in a plan's Zone."""
+    """Return whether a plan has gone as far as it can without a person's help.
+
+    That is so if the plan has failed for a lasting reason, or if each of its RecordSets is Programmed or Stalled.
+    """
     if plan.failure is not None:
         return plan.failure.reason not in UNKNOWN_REASONS
     return all(each.is_settled for each in plan.desired)

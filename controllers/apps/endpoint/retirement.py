@@ -1,4 +1,11 @@
-"""RecordWithdrawals, which track when a removed address has left DNS. They are only ever created here."""
+"""Create RecordWithdrawals for the IP addresses that are removed from generated RecordSets.
+
+Suppose that the load balancer of `www` in a Route 53 zone changes from 192.0.2.1 to 192.0.2.2. Before the controller
+edits the RecordSet, it creates a RecordWithdrawal for `www` and 192.0.2.1. That object later reports when the old
+address has left DNS, so that an operator knows when the address can be released.
+
+The endpoint controller only creates RecordWithdrawals. It never updates or deletes them.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +48,7 @@ _log = structlog.get_logger(__name__)
 
 OWNER_LABELS: Final = (MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL, OWNER_NAME_LABEL)
 ACTIVE_REASONS: Final = (Reason.ACCEPTED, Reason.RECORD_SET_CONFLICT)
-"""Accepted reasons of a RecordSet that owns its name or is waiting to take it over."""
+"""The reasons in the Accepted condition of a RecordSet that either has its name or is waiting for the name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,19 +66,30 @@ class AddressRetirer:
     def __init__(self, context: AppContext) -> None:
         self._context = context
         self._uncached: dict[ObjectKey, set[ObjectKey]] = {}
-        """Withdrawals not yet in the cache, by Zone. They count, because a Zone over its limit rejects all of them."""
+        """The RecordWithdrawals that were created but are not in the informer cache yet, by Zone.
+
+        They are counted against MAX_WITHDRAWALS, because a Zone that exceeds the limit rejects all its withdrawals.
+        """
 
     async def create_withdrawals(
         self, inputs: HostnameInputs, changes: Sequence[GeneratedRecordSet], removals: Sequence[RecordSet]
     ) -> None:
-        """Create withdrawals for the pending changes. If this raises KubeError, the changes must not be applied."""
+        """Create a RecordWithdrawal for each address that writing `changes` and deleting `removals` will remove.
+
+        If this raises KubeError, do not write the RecordSets. Once an address has left its RecordSet, a retry could no
+        longer find the address.
+        """
         for retired in self._find_retired(inputs, changes, removals):
             await self._create_withdrawal(retired)
 
     def _find_retired(
         self, inputs: HostnameInputs, changes: Sequence[GeneratedRecordSet], removals: Sequence[RecordSet]
     ) -> Iterator[RetiredAddress]:
-        """Yield the removed addresses. One that only moves to another Zone is not among them."""
+        """Yield the addresses that the changes remove from the hostname, and that need a RecordWithdrawal.
+
+        An address is not yielded if the hostname keeps it in another Zone, or if another RecordSet at the same name has
+        it.
+        """
         updated = [each.existing for each in changes if each.existing is not None]
         zones = ((existing, inputs.zone_for(existing)) for existing in (*updated, *removals))
         retiring = [(each, zone) for each, zone in zones if zone and self._needs_withdrawal(inputs, each, zone)]
@@ -81,7 +99,8 @@ class AddressRetirer:
         removed_keys = {each.key for each in removals}
         affected_keys = {each.key for each in changes} | removed_keys
         for existing, zone in retiring:
-            # A RecordSet that waits for the name gets it only if this one goes.
+            # If this RecordSet is deleted, a RecordSet with a conflict can get the name, so the addresses of that
+            # RecordSet count as remaining. If this RecordSet is only edited, it keeps the name.
             reasons = ACTIVE_REASONS if existing.key in removed_keys else (Reason.ACCEPTED,)
             remaining = self._find_remaining(existing, reasons, affected_keys)
             for address in _addresses(existing.spec):
@@ -91,16 +110,19 @@ class AddressRetirer:
     def _find_remaining(
         self, existing: RecordSet, reasons: Sequence[Reason], affected_keys: Container[ObjectKey]
     ) -> set[str]:
-        """Return the addresses of the other RecordSets with the same name and one of these Accepted `reasons`.
+        """Return the addresses of the other RecordSets at the same name whose Accepted reason is in `reasons`.
 
-        Only the same Zone counts, because another Zone for the same domain may use different name servers.
+        RecordSets in another Zone for the same domain do not count, because that Zone may use different name servers.
         """
         found = self._context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
         others = (each for each in found if each.key not in affected_keys and not each.deleting)
         return {address for each in others if accepted_reason(each) in reasons for address in _addresses(each.spec)}
 
     def _needs_withdrawal(self, inputs: HostnameInputs, existing: RecordSet, zone: Zone) -> bool:
-        """Return whether removed addresses need a withdrawal. One would block the deletion of a terminating Zone."""
+        """Return whether the addresses that are removed from a RecordSet should get RecordWithdrawals.
+
+        A terminating Zone gets none, because a RecordWithdrawal would block the deletion of the Zone.
+        """
         source = inputs.owner if inputs.sources else inputs.labeled_owner(existing)
         annotations = (source or existing).meta.annotations
         if zone.deleting or not _wants_withdrawals(zone, annotations):
@@ -109,9 +131,10 @@ class AddressRetirer:
         return is_supported and not lost_conflict(existing, self._context) and self._is_granted(existing, zone)
 
     def _is_granted(self, existing: RecordSet, zone: Zone) -> bool:
-        """Return whether the Zone grants the record. Ungranted records must not use up the Zone's withdrawal limit.
+        """Return whether the Zone grants a record to the RecordSet's namespace and to the source's namespace.
 
-        If the endpoint's namespace has been deleted, assume that it had the grant.
+        A Zone allows only a limited number of RecordWithdrawals, which a namespace without a grant must not use up. If
+        the source's namespace has been deleted, assume that it had the grant.
         """
         owner = existing.meta.labels.get(OWNER_NAMESPACE_LABEL, "")
         for name in {existing.meta.namespace, owner} - {zone.meta.namespace}:
@@ -131,7 +154,7 @@ class AddressRetirer:
         return bool(relevant) and all(each.record_withdrawal is not None for each in relevant)
 
     def observe_withdrawal(self, change: Change[RecordWithdrawal]) -> tuple[()]:
-        """Record that a withdrawal has reached the cache. Enqueues nothing."""
+        """Stop counting a RecordWithdrawal as uncached, now that the informer has seen it. No key is enqueued."""
         for withdrawal in (change.old, change.new):
             if withdrawal is not None:
                 zone = withdrawal.spec.zone_ref.resolve_key(withdrawal.meta.namespace)
@@ -139,7 +162,11 @@ class AddressRetirer:
         return ()
 
     async def _create_withdrawal(self, retired: RetiredAddress) -> None:
-        """Create a withdrawal unless it is cached. An earlier one may have been deleted before the cache had it."""
+        """Create a RecordWithdrawal unless the informer cache has it. Emit a Warning Event if it is not allowed.
+
+        The request is sent even if this leader has created the same object before, because that object may have been
+        deleted before it reached the cache.
+        """
         manifest = _withdrawal_manifest(retired)
         key = ObjectKey.parse(manifest)
         context = self._context
@@ -173,11 +200,16 @@ class AddressRetirer:
 
 
 def _wants_withdrawals(zone: Zone, endpoint_annotations: Mapping[str, str]) -> bool:
-    """Return whether the Zone and the endpoint ask for withdrawals. Either one can refuse them."""
+    """Return whether removed addresses get RecordWithdrawals, given the retirement annotations of a Zone and a source.
+
+    The value `disabled` on either object wins over `enabled`. Without an annotation, the default depends on the
+    provider.
+    """
     choices = (zone.meta.annotations.get(RETIREMENT_ANNOTATION), endpoint_annotations.get(RETIREMENT_ANNOTATION))
     if "disabled" in choices:
         return False
-    # Each withdrawal must be deleted by hand. At some providers, Programmed already shows that a removal is served.
+    # Users must delete each RecordWithdrawal by hand. So create none by default if the provider's Programmed condition
+    # already shows that the name servers have stopped serving the address.
     is_default = not traits_of(zone.spec.provider.name).confirms_serving
     return is_default or "enabled" in choices
 

@@ -1,6 +1,9 @@
-"""Conversion of an endpoint's routing sets and health check to the `options.routing` of RecordSets.
+"""Convert a hostname's routing sets and health check into the `options.routing` of RecordSets.
 
-The provider converts each set's targets as if they were a plain endpoint. This module then joins the results by type.
+A routing set is a group of targets with a set identifier and a policy, such as a weight. Suppose that two Services
+request `www`: the set `blue` with weight 80, and the set `green` with weight 20. The provider's conversion is called
+once for each set, as if the set were a plain endpoint, and returns an A record each time. This module joins the results
+of each type, which here gives one A RecordSet with two weighted members.
 """
 
 from __future__ import annotations
@@ -30,7 +33,7 @@ class _RoutingError(ValueError):
 
 
 def convert_endpoint(conversion: EndpointConversion, request: ConversionInput) -> tuple[Fragment, ...] | Unconvertible:
-    """Convert an endpoint for a provider, including its routing."""
+    """Convert a hostname's targets into a provider's records, and add the routing policy and health check."""
     routing = (request.options or NO_OPTIONS).routing
     if routing is None:
         return conversion.convert(request)
@@ -62,7 +65,8 @@ def _convert_sets(
         raise _RoutingError("It has no Route 53 health checks.")
 
     by_type: dict[RecordType, list[_Converted]] = {}
-    # The endpoint's options are merged from all sources, so they must not leak from one set into another.
+    # `request.options` is merged from all sources of the hostname. If the sets have their own options, use only those,
+    # so that one source's TTL or alias setting does not apply to the set of another source.
     uses_own_options = has_own_options(sets)
     for each in _merge_equal_sets(sets, request):
         options = _options_of(each) if uses_own_options else request.options
@@ -100,7 +104,11 @@ def _common_policy(sets: Sequence[RoutingSet]) -> str:
 
 
 def _merge_equal_sets(sets: Sequence[RoutingSet], request: ConversionInput) -> list[RoutingSet]:
-    """Return one set per identifier, with its targets. A set whose addresses the Zone excludes is left out."""
+    """Merge the routing sets that have the same identifier, and give each resulting set its list of targets.
+
+    An address that is missing from `request.targets` was excluded by the Zone, and is dropped from the sets too. A set
+    with no remaining target is left out.
+    """
     merged: dict[str | None, RoutingSet] = {}
     for each in sets:
         targets = [
@@ -116,7 +124,7 @@ def _merge_equal_sets(sets: Sequence[RoutingSet], request: ConversionInput) -> l
 
 
 def _join(policy: str, converted: Sequence[_Converted]) -> Fragment:
-    """Return the RecordSet whose members are the sets' fragments of one type."""
+    """Join the routing sets' converted records of one type into one RecordSet, with a member for each set."""
     kind, name = converted[0][1].type, converted[0][1].name
     ttl_s = min((fragment.ttl for _, fragment in converted if fragment.ttl is not None), default=None)
     members, all_values = [], []
@@ -125,7 +133,7 @@ def _join(policy: str, converted: Sequence[_Converted]) -> Fragment:
         if (body := getattr(fragment, kind.field)) is not None:
             member["values"] = list(kind.model.values(body))
             all_values += member["values"]
-        # The members of the other policies must have the same TTL.
+        # Only these three policies allow a TTL for each member. With any other policy, all members get the lowest TTL.
         if fragment.ttl not in (None, ttl_s) and policy in ("failover", "latency", "geolocation"):
             member["ttl"] = fragment.ttl
         members.append(member)
@@ -145,7 +153,8 @@ def _with_health_check(fragments: Sequence[Fragment], routing: EndpointRouting, 
     except ValueError as error:
         raise _RoutingError(f"The health check is invalid: {error}.") from error
     if check["protocol"] != "TCP" and not hostname.startswith("*"):
-        check.setdefault("host", hostname)  # The targets of a source usually serve many virtual hosts.
+        # Send the hostname as the Host header, because a source's load balancer usually serves many virtual hosts.
+        check.setdefault("host", hostname)
 
     backups: dict[RecordType, list[str]] = {}
     for target in routing.backup or ():

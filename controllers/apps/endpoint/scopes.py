@@ -1,4 +1,10 @@
-"""The settings of a source that concern one Zone's provider. The others must not disturb that Zone."""
+"""Remove from a source's request the settings that do not apply to a Zone's provider.
+
+One source can be published at several providers. Suppose that an Ingress has a Route 53 latency annotation, and is
+published in a public Zone at Route 53 and in an internal hosted Zone. The hosted provider has no latency routing, so
+the internal Zone gets plain records instead of failing. Likewise, an invalid annotation blocks changes only in the
+Zones whose provider would act on that annotation.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +19,7 @@ def _scopes_of(zone: Zone) -> frozenset[SettingScope]:
 
 
 def find_unusable(spec: HostnameSpec, zone: Zone) -> str | None:
-    """Return why a Zone must leave a hostname's records unchanged, if it must."""
+    """Return the message for an invalid or unsupported annotation that the Zone's provider would act on, if any."""
     return next((each.message for each in spec.options.unusable or () if each.scope in _scopes_of(zone)), None)
 
 
@@ -24,20 +30,28 @@ def without_unusable(spec: HostnameSpec) -> HostnameSpec:
 
 
 def without_tunnel_sets(spec: HostnameSpec, zone: Zone) -> HostnameSpec:
-    """Drop the routing sets that lead to a Cloudflare Tunnel, if a Zone has no proxy and other sets remain."""
+    """Drop the routing sets whose target is a Cloudflare Tunnel, if the Zone's provider has no proxy to reach a tunnel.
+
+    If all sets lead to a tunnel, the spec is returned unchanged.
+    """
     routing = spec.options.routing
     if routing is None or not routing.sets or not has_no_proxy(zone.spec.provider.name):
         return spec
     sets = tuple(each for each in routing.sets if not any(is_tunnel(target.value) for target in each.targets or ()))
     if not sets or sets == routing.sets:
         return spec
-    # Of the sets' hostnames, the spec lists only one, which may be the tunnel.
+    # If the sets have hostname targets, `spec.targets` lists only one of those hostnames. If that was the tunnel, use
+    # the targets of the first remaining set.
     targets = tuple(each for each in spec.targets or () if not is_tunnel(each.value)) or sets[0].targets or spec.targets
     return _with_routing(spec, routing.model_copy(update={"sets": sets})).model_copy(update={"targets": targets})
 
 
 def without_foreign_routing(spec: HostnameSpec, zone: Zone) -> HostnameSpec:
-    """Drop the routing annotations that a Zone's provider does not have, as external-dns does."""
+    """Drop the routing settings that the Zone's provider does not support, as external-dns does.
+
+    A provider that supports weights keeps weighted sets, without their Route 53 health check IDs. Otherwise, the sets
+    become plain records.
+    """
     routing, scopes = spec.options.routing, _scopes_of(zone)
     if routing is None or not routing.sets or SettingScope.ROUTING_POLICIES in scopes:
         return spec
@@ -46,7 +60,8 @@ def without_foreign_routing(spec: HostnameSpec, zone: Zone) -> HostnameSpec:
         return _with_routing(spec, routing.model_copy(update={"sets": sets}))
 
     plain = _with_routing(spec, routing.model_copy(update={"sets": None}))
-    # A member that is drained or kept in reserve must not get an equal share of the traffic here.
+    # Plain records get equal shares of the traffic, so leave out the sets with weight 0 and the failover secondaries.
+    # If the source has only such sets, make it a standby, which is published only if no other source has targets.
     active = [each for each in routing.sets if not _is_idle(each)]
     if not active:
         return plain.model_copy(update={"standby": True})

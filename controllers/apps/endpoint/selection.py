@@ -1,7 +1,16 @@
-"""The choice of the Zones in which a hostname is published, and of the targets that each of them gets.
+"""Choose the Zones that publish a hostname, and the targets that each Zone gets.
 
-A domain can have several Zones, such as a public and an internal one. Whenever it is unclear whether a source belongs in
-a Zone, the Zone keeps the records that it has: a guess could publish a private address or delete a public one.
+A domain can have several Zones, called views, and several sources can request the same hostname. Suppose that two
+Ingresses in namespace `shop` request `www.example.com`, one of class `public` and one of class `internal`. The Zone
+`public` selects the class `public`. The Zone `lan` selects the class `internal`, and has a fallback for all sources.
+`place` is called once for each Zone:
+
+- The Zone `public` publishes the address of the public Ingress. The internal Ingress gets the reason NotSelected.
+- The Zone `lan` publishes the address of the internal Ingress. The public Ingress matches only the fallback, and gets
+  the reason Overridden.
+
+If it is unclear whether a Zone selects a source, the hostname's records in that Zone are left unchanged. A guess could
+publish a private address, or delete a public address.
 """
 
 from __future__ import annotations
@@ -49,20 +58,23 @@ from kube.objects import ObjectKey
 from kube.text import format_list
 
 MAX_ZONES_PER_DOMAIN: Final = 8
-"""Bounds the work and the status for each hostname."""
+"""The most Zones that are evaluated for one hostname. Each Zone adds work, and an entry to the status.
+"""
 MAX_LISTED: Final = 3
 _OWNER_KINDS: Final = set(SourceKind) - {SourceKind.ENDPOINT_RECORD_SET}
 SOURCE_MANAGERS: Final = frozenset(f"dns-api-{kind.lower()}" for kind in _OWNER_KINDS)
-"""The managed-by labels of the EndpointRecordSets that sources generate."""
+"""The values of the managed-by label on the EndpointRecordSets that source controllers write."""
 PUBLISHED: Final = frozenset({PlacementReason.SELECTED, PlacementReason.FALLBACK, PlacementReason.DEFAULT})
 UNDECIDED: Final = frozenset({PlacementReason.AMBIGUOUS, PlacementReason.SOURCE_UNKNOWN})
 _GATEWAY_PRECEDENCE: Final = (
-    PlacementReason.SOURCE_UNKNOWN,  # Using only the other Gateways could delete this one's addresses.
+    # First, because publishing only the known Gateways could delete the addresses of the unknown Gateway.
+    PlacementReason.SOURCE_UNKNOWN,
     PlacementReason.SELECTED,
     PlacementReason.DEFAULT,
     PlacementReason.FALLBACK,
     PlacementReason.NO_TARGETS,
 )
+"""The order in which a Zone prefers the Gateways of one route, by the reason that each Gateway would get alone."""
 
 
 def domain_suffixes(hostname: str) -> Iterator[str]:
@@ -85,12 +97,18 @@ def candidate_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zo
 def usable_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]]) -> list[Zone]:
     """Return the usable Zones of the longest matching domain that has any, oldest first."""
     found = candidate_zones(hostname, lambda domain: filter(is_usable, zones_for_domain(domain)))
-    # A secondary zone is chosen only if there is no other, so that its rejection explains the problem.
+    # A secondary zone cannot take records. Return it only if the domain has no writable Zone, so that the rejection of
+    # the RecordSet shows the user why the hostname is not published.
     return [zone for zone in found if zone.spec.read_only_reason is None] or found
 
 
 def deciding_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]]) -> list[Zone]:
-    """Return the Zones that may publish a hostname: the nearest usable ones, and those above that cover them."""
+    """Return the Zones that may publish a hostname, nearest first.
+
+    Normally these are the usable Zones of the longest matching domain. A Zone further up is added if it has
+    `spec.sources.coverChildZones` and covers all the Zones found so far. For example, a public example.com can go on
+    publishing `app.lab.example.com` although an internal Zone lab.example.com exists.
+    """
     found = usable_zones(hostname, zones_for_domain)
     if not found:
         return []
@@ -102,7 +120,13 @@ def deciding_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zon
 
 @dataclass(frozen=True, slots=True)
 class SourceRequest:
-    """What one endpoint requests for a hostname. `origins` is empty if its source has not described itself yet."""
+    """The request of one EndpointRecordSet for one hostname.
+
+    Attributes:
+        origins: The properties by which Zones select the source, such as its kind and Ingress class. A route has one
+            origin for each Gateway. Empty if the source controller has not recorded the origins yet.
+        is_tls_only: Whether the source is an Ingress that lists the hostname only in `spec.tls`.
+    """
 
     endpoint: ObjectKey
     spec: HostnameSpec
@@ -112,6 +136,10 @@ class SourceRequest:
 
     @classmethod
     def of(cls, endpoint: EndpointRecordSet, hostname: str) -> SourceRequest:
+        """Return an EndpointRecordSet's request for a hostname.
+
+        A hand-written EndpointRecordSet without origins is its own source, so Zones select it by its kind and labels.
+        """
         request, labels = cls.from_spec(endpoint.key, endpoint.spec, hostname), endpoint.meta.labels
         if request.origins or labels.get(MANAGED_BY_LABEL) in SOURCE_MANAGERS:
             return request
@@ -120,14 +148,18 @@ class SourceRequest:
 
     @classmethod
     def from_spec(cls, endpoint: ObjectKey, spec: EndpointRecordSetSpec, hostname: str) -> SourceRequest:
-        """Return a source's request. A hostname that is not in the spec counts as skipped."""
+        """Build a request from the spec of an EndpointRecordSet.
+
+        A hostname that `spec.hostnames` lacks is treated as skipped by the source controller. The request then has no
+        targets, and has the origins in `spec.skippedOrigins`.
+        """
         own = spec.by_hostname.get(hostname) or HostnameSpec(hostname=hostname, origins=spec.skipped_origins)
         metadata = SourceMetadata(endpoint.namespace, spec.selector_results or {})
         return cls(endpoint, own, own.origins or (), metadata, hostname in (spec.tls_only_hostnames or ()))
 
     @property
     def is_empty(self) -> bool:
-        """Whether the source has no address, and so relies on a Zone's default targets."""
+        """Whether the request has neither targets nor records, so that it relies on a Zone's default targets."""
         return not self.spec.targets and not self.spec.records
 
     @property
@@ -135,7 +167,7 @@ class SourceRequest:
         return any(each.lost_at for each in self.origins)
 
     def only_from(self, origin: Origin) -> SourceRequest:
-        """Return the request as it would be if `origin` were its only origin."""
+        """Return the request with only one origin, such as one Gateway of a route, and only that origin's targets."""
         spec = self.spec.model_copy(update={"targets": own_targets(origin, self.spec.targets or ())})
         return replace(self, spec=spec, origins=(origin,))
 
@@ -150,7 +182,13 @@ class SourceRequest:
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """Whether a Zone publishes an endpoint's request, and why. `targets` are those that the request contributes."""
+    """The result of evaluating one source's request in one Zone: whether the Zone publishes the request, and why.
+
+    Attributes:
+        targets: The targets that the request contributes to the Zone's records.
+        is_selected_elsewhere: The Zone has no selector, and leaves the source out because another view selects it.
+        is_in_child_zone: The Zone leaves the hostname out because the hostname belongs to a child Zone in another view.
+    """
 
     reason: PlacementReason
     message: str
@@ -161,11 +199,13 @@ class Verdict:
 
 @dataclass(frozen=True, slots=True)
 class Placement:
-    """A hostname in one Zone, with a verdict for each endpoint that lists it.
+    """The result of evaluating all of a namespace's requests for one hostname in one Zone.
 
     Attributes:
-        spec: What to publish, or None if nothing is to be written.
-        blocked_by: Why the Zone must keep the records that it has, if it must.
+        verdicts: The result for each EndpointRecordSet that lists the hostname.
+        spec: The merged targets and settings to publish, or None if nothing is to be written.
+        blocked_by: Set if the existing records must be left unchanged, for example because it is unknown whether the
+            Zone selects one of the sources. The verdict gives the reason.
     """
 
     zone: Zone
@@ -175,18 +215,25 @@ class Placement:
 
     @property
     def is_vacant(self) -> bool:
-        """Whether the hostname does not belong in the Zone."""
+        """Whether the Zone certainly publishes nothing for these requests, so that old records can be removed."""
         return self.spec is None and self.blocked_by is None
 
 
 def place(zone: Zone, zones_of_domain: Sequence[Zone], requests: Sequence[SourceRequest]) -> Placement:
-    """Decide what a Zone publishes for a hostname. `requests` are in order of precedence."""
+    """Decide what a Zone publishes for a hostname, given the requests of one namespace.
+
+    `zones_of_domain` are all views of the Zone's domain. The order of `requests` matters if their targets cannot be
+    merged: the first request with targets wins.
+    """
     requests = [_narrow_to_provider(zone, _choose_targets(zone, each)) for each in requests]
     return _place_targets(zone, zones_of_domain, _without_replaced_targets(zone, zones_of_domain, requests))
 
 
 def _place_targets(zone: Zone, zones_of_domain: Sequence[Zone], requests: Sequence[SourceRequest]) -> Placement:
-    """Select and merge requests, without telling lost targets from others."""
+    """Apply the Zone's selectors to each request, and merge the selected requests into one spec.
+
+    A target that a source has lost, but keeps for a grace period, counts here like any other target.
+    """
     requests = [_narrow_to_gateways(zone, zones_of_domain, each) for each in requests]
     verdicts = {each.endpoint: _select(zone, zones_of_domain, each) for each in requests}
     verdicts |= _find_undiscovered(zone, requests, verdicts)
@@ -211,16 +258,20 @@ def _place_targets(zone: Zone, zones_of_domain: Sequence[Zone], requests: Sequen
 
 
 def leave_to_child(zone: Zone, child: Zone, requests: Sequence[SourceRequest]) -> Placement:
-    """Return the placement in a Zone whose child in another view has the hostname."""
+    """Return a placement in which `zone` publishes nothing, because the hostname belongs to `child` in another view."""
     message = f"The hostname belongs to Zone {child.key}, which is in another view."
     verdict = Verdict(PlacementReason.NOT_SELECTED, message, is_in_child_zone=True)
     return Placement(zone, {each.endpoint: verdict for each in requests})
 
 
 def explain_left_out(request: SourceRequest, zones_for_domain: Callable[[str], Sequence[Zone]]) -> str | None:
-    """Return why no Zone selects a request, or None if one might."""
+    """Return a message that says why each Zone of the hostname leaves a request out.
+
+    Return None if the hostname has no Zone, or if some Zone selects the request or might select it.
+    """
     hostname = request.spec.hostname
-    # A Zone with a problem counts too, because its sources are not left out on purpose.
+    # Include rejected and terminating Zones. If such a Zone selects the source, the hostname is unpublished by
+    # accident, and must not be reported as left out on purpose.
     zones = candidate_zones(hostname, zones_for_domain) + deciding_zones(hostname, zones_for_domain)
     messages = []
     for key, zone in {each.key: each for each in zones}.items():
@@ -233,6 +284,7 @@ def explain_left_out(request: SourceRequest, zones_for_domain: Callable[[str], S
 
 
 def _choose_targets(zone: Zone, request: SourceRequest) -> SourceRequest:
+    """Replace the targets from a `target` annotation with the source's own addresses, if the Zone asks for that."""
     if not _sources_of(zone).ignore_target_annotations:
         return request
     spec = with_discovered_targets(request.spec)
@@ -242,7 +294,11 @@ def _choose_targets(zone: Zone, request: SourceRequest) -> SourceRequest:
 def _find_undiscovered(
     zone: Zone, requests: Sequence[SourceRequest], verdicts: Mapping[ObjectKey, Verdict]
 ) -> dict[ObjectKey, Verdict]:
-    """Return a new verdict for each selected request whose annotation the Zone would publish although it ignores them."""
+    """Return the verdict SourceUnknown for each selected request that has only the targets of a `target` annotation.
+
+    This applies to a Zone with `spec.sources.ignoreTargetAnnotations`, while the EndpointRecordSet does not record the
+    source's own addresses. Without the verdict, the Zone would publish the annotation that it is meant to ignore.
+    """
     if not _sources_of(zone).ignore_target_annotations:
         return {}
     message = f"Zone {zone.key} ignores target annotations, but the source has not reported its own addresses."
@@ -252,8 +308,10 @@ def _find_undiscovered(
 
 
 def _narrow_to_provider(zone: Zone, request: SourceRequest) -> SourceRequest:
+    """Remove from a request the routing settings that do not apply to the Zone's provider."""
     request = replace(request, spec=without_tunnel_sets(request.spec, zone))
-    # Unlike an annotation, the routing of a hand-written EndpointRecordSet is addressed to every provider.
+    # An annotation such as `aws-weight` is meant for certain providers, and the other providers ignore it. The routing
+    # in a hand-written EndpointRecordSet is meant for every provider, so it is kept.
     is_hand_written = any(each.kind is SourceKind.ENDPOINT_RECORD_SET for each in request.origins)
     return request if is_hand_written else replace(request, spec=without_foreign_routing(request.spec, zone))
 
@@ -261,7 +319,10 @@ def _narrow_to_provider(zone: Zone, request: SourceRequest) -> SourceRequest:
 def _without_replaced_targets(
     zone: Zone, zones_of_domain: Sequence[Zone], requests: Sequence[SourceRequest]
 ) -> Sequence[SourceRequest]:
-    """Remove the lost targets that another parent or source replaces in a Zone. See `lost.py`."""
+    """Remove each lost target from the requests, if another Gateway or source now serves the hostname in the Zone.
+
+    A lost target is an address that a source no longer has, but keeps for a grace period. `lost.py` has an example.
+    """
     if not any(each.has_lost_targets for each in requests):
         return requests
     offered = _find_replacements(zone, zones_of_domain, requests, among=None)
@@ -270,9 +331,10 @@ def _without_replaced_targets(
     if outcome is None:
         return remaining
 
-    # A replacement can still give way to another target. Suppose that a lost parent has declared an IPv4 and an IPv6
-    # address, and that another parent has an inferred IPv4 address. The declared IPv6 address stays and displaces the
-    # inferred address, so the hostname would be left without an IPv4 address.
+    # A replacement may itself be overridden, so repeat the step with only the replacements that would be published.
+    # Suppose that a route's deleted Gateway `blue` had an IPv4 and an IPv6 address in an annotation, and that `green`
+    # has an IPv4 address in its status. The first pass drops the IPv4 address of `blue`. But the annotated IPv6 address
+    # stays and takes precedence over `green`, so the hostname would be left without an IPv4 address.
     published = _find_replacements(
         zone, zones_of_domain, requests, among={each.value for each in outcome.targets or ()}
     )
@@ -282,7 +344,10 @@ def _without_replaced_targets(
 def _find_replacements(
     zone: Zone, zones_of_domain: Sequence[Zone], requests: Sequence[SourceRequest], *, among: set[str] | None
 ) -> Replacements:
-    """Return the targets that can replace lost ones in a Zone. With `among`, no other targets count."""
+    """Collect the targets that serve the hostname in a Zone, and so can replace the targets that a source has lost.
+
+    If `among` is given, only targets with those values are collected.
+    """
     replacements = Replacements()
     for request in requests:
         for origin in request.origins:
@@ -297,13 +362,14 @@ def _find_replacements(
 
 
 def _find_serving_targets(zone: Zone, request: SourceRequest, verdict: Verdict) -> list[EndpointTarget]:
-    """Return the targets with which a request really serves its hostname in a Zone."""
+    """Return the request's own targets that the Zone would publish, and that can be relied on to serve the hostname."""
     if verdict.reason not in PUBLISHED or request.spec.is_own_target:
         return []
-    # An ACME solver answers only challenges, and nobody has confirmed the addresses of a restored source yet.
+    # A standby is an ACME solver, which answers only challenges. A source that was restored from a backup has its
+    # addresses from before the restore, which may no longer work.
     if request.spec.standby or request.spec.restored:
         return []
-    # The Zone's default targets are not the request's own, so they do not show that the request works.
+    # Leave out the Zone's default targets. A source gets those even if it has no working address.
     own = {each.value for each in request.spec.targets or ()}
     return [each for each in _add_targets(zone, request, verdict).targets if each.value in own]
 
@@ -311,7 +377,7 @@ def _find_serving_targets(zone: Zone, request: SourceRequest, verdict: Verdict) 
 def _drop_replaced(
     zone: Zone, zones_of_domain: Sequence[Zone], request: SourceRequest, replacements: Replacements
 ) -> SourceRequest:
-    """Return a request without its replaced targets, and without the origins that have no other targets."""
+    """Remove the lost targets that have a replacement from a request, and each origin that is left without targets."""
     if not request.has_lost_targets:
         return request
     origins = []
@@ -327,7 +393,7 @@ def _drop_replaced(
         update={"targets": tuple(each for each in request.spec.targets or () if each.value in remaining)}
     )
     if not origins:
-        # The Zone's selectors still need an origin to match.
+        # Keep the origins, without targets. The Zone's selectors cannot be evaluated for a request that has no origin.
         origins = [each.model_copy(update={"targets": ()}) for each in request.origins]
     return replace(request, spec=spec, origins=tuple(origins))
 
@@ -335,7 +401,11 @@ def _drop_replaced(
 def find_replaced_origins(
     zones: Sequence[Zone], zones_for_domain: Callable[[str], Sequence[Zone]], request: SourceRequest
 ) -> list[Origin]:
-    """Return the lost parents of a route that its other parents replace in each of `zones` that might publish them."""
+    """Return the origins of a route's lost Gateways that no Zone needs any more.
+
+    An origin is returned if, in every Zone that may select the origin, other Gateways of the route have replaced its
+    targets. The source controller can then drop the origin before the grace period ends.
+    """
     replaced: set[Origin] = set()
     needed: set[Origin] = set()
     for zone in zones:
@@ -356,7 +426,11 @@ def find_replaced_origins(
 def _apply_unusable(
     zone: Zone, requests: Sequence[SourceRequest], specs: Sequence[HostnameSpec], verdicts: dict[ObjectKey, Verdict]
 ) -> tuple[list[HostnameSpec], Verdict | None]:
-    """Return the specs that the Zone's provider can publish, and why the hostname is frozen, if it is."""
+    """Leave out the requests with an annotation that is invalid or unsupported for the Zone's provider.
+
+    Returns the remaining specs and, if the hostname's records must be left unchanged because of such an annotation, the
+    verdict that says so. Each request that is left out gets the reason UnsupportedAnnotation in `verdicts`.
+    """
     usable, blocked_by = [], None
     for request, spec in zip(requests, specs, strict=True):
         problem = find_unusable(spec, zone)
@@ -364,7 +438,9 @@ def _apply_unusable(
             blocked_by = verdicts[request.endpoint] = Verdict(PlacementReason.UNSUPPORTED_ANNOTATION, problem)
         else:
             usable.append(without_unusable(spec))
-    # A new member's mistake must not freeze the others, which other namespaces may be publishing.
+    # If another source has a valid weighted member, leave out only the source with the invalid annotation, and go on
+    # updating the hostname. Other namespaces may be publishing the valid member too, and one source's mistake must not
+    # freeze their RecordSets.
     has_other_members = any(each.targets and each.options.is_weighted for each in usable)
     return usable, None if has_other_members else blocked_by
 
@@ -392,13 +468,16 @@ def _narrow_to_gateways(zone: Zone, zones_of_domain: Sequence[Zone], request: So
 
 
 def _filter_hostname(zone: Zone, request: SourceRequest) -> Verdict | None:
-    """Return the verdict of a Zone that does not take the hostname, whatever its selectors say."""
+    """Apply `spec.sources.ignoreIngressTLS` and `spec.sources.hostnames`, which come before a Zone's selectors.
+
+    Return None if the hostname passes both filters, and otherwise the verdict that says why it does not.
+    """
     sources = _sources_of(zone)
     if request.is_tls_only and sources.ignore_ingress_tls:
         return Verdict(PlacementReason.NOT_SELECTED, "spec.sources.ignoreIngressTLS leaves out hosts in spec.tls.")
     try:
         is_allowed = allows_hostname(sources.hostnames, request.spec.hostname)
-    except PatternError:  # The Zone has bypassed admission.
+    except PatternError:  # Admission rejects invalid patterns, but a Zone can be stored without admission.
         return Verdict(PlacementReason.AMBIGUOUS, f"Zone {zone.key} has an invalid pattern in spec.sources.hostnames.")
     return None if is_allowed else Verdict(PlacementReason.NOT_SELECTED, "spec.sources.hostnames leaves out the name.")
 
@@ -425,8 +504,13 @@ def _select(zone: Zone, zones_of_domain: Sequence[Zone], request: SourceRequest)
 
 
 def _select_by_default(zones_of_domain: Sequence[Zone], request: SourceRequest) -> Verdict:
-    """Decide for a Zone without selectors, which gets the sources that no other Zone names."""
-    # A rejected or terminating Zone counts too. Its sources must not become public because it has a problem.
+    """Evaluate a request for a Zone without selectors. Such a Zone gets the sources that no other view selects.
+
+    A selector that matches all sources does not take a source away. If two writable Zones without selectors could both
+    publish the hostname, the verdict is Ambiguous.
+    """
+    # The selectors of rejected and terminating Zones count too. Otherwise, a problem with the internal Zone would move
+    # the internal sources into a public Zone that has no selector.
     for other in zones_of_domain:
         specific = [each for each in _sources_of(other).select or () if each != MATCH_ALL]
         match = _match(specific, other, request)
@@ -478,10 +562,15 @@ def _sources_of(zone: Zone) -> ZoneSources:
 
 
 def _add_targets(zone: Zone, request: SourceRequest, verdict: Verdict) -> Verdict:
-    """Add the request's targets, or else the Zone's, to a verdict, without the addresses that the Zone excludes."""
+    """Return the verdict of a selected request, completed with the targets that the Zone publishes for the request.
+
+    The Zone's default targets are used if the source has no address, or if they override inferred addresses. Targets
+    that the Zone excludes or cannot serve are removed. If nothing remains, the verdict gets a reason that says why.
+    """
     defaults = defaults_of(zone)
     targets = request.spec.targets or ()
-    # Admission rejects these, unless the Zone has moved.
+    # Admission rejects defaults that the provider does not support, but a Zone keeps its defaults when it moves to
+    # another provider.
     unsupported = [each for each in unsupported_defaults(zone.spec.provider.name) if getattr(defaults, each)]
     notes = [f"The provider ignores spec.sources.defaults.{each}." for each in unsupported]
     if _sources_of(zone).ignore_target_annotations and any(each.discovered is not None for each in request.origins):
@@ -507,14 +596,18 @@ def _add_targets(zone: Zone, request: SourceRequest, verdict: Verdict) -> Verdic
 
 
 def _find_unreachable(zone: Zone, request: SourceRequest, targets: Sequence[EndpointTarget]) -> list[EndpointTarget]:
-    """Return the targets that would lead a Zone's clients nowhere. They must not displace another source's address."""
+    """Return the targets that work only behind Cloudflare's proxy, if the Zone's provider has no proxy.
+
+    Clients of the Zone could not reach such a target, for example a Cloudflare Tunnel. The target is removed before
+    requests are merged, so that it cannot displace the working address of another source.
+    """
     if not has_no_proxy(zone.spec.provider.name):
         return []
     return [each for each in targets if needs_proxy(each.value, is_proxied=bool(request.spec.options.proxied))]
 
 
 def _exclude_addresses(zone: Zone, targets: tuple[EndpointTarget, ...]) -> tuple[tuple[EndpointTarget, ...], list[str]]:
-    """Return the targets that a Zone allows, and a sentence for each setting that leaves some out."""
+    """Return the targets that a Zone allows, and a status message for each setting that has removed an address."""
     sources, defaults = _sources_of(zone), defaults_of(zone)
     addresses = [each for each in targets if each.type is TargetType.IP_ADDRESS]
     by_setting = {
@@ -611,17 +704,19 @@ class _Precedence:
 
 
 def merge_sources(specs: Sequence[HostnameSpec]) -> HostnameSpec:
-    """Combine what several endpoints publish for a hostname in one Zone."""
+    """Merge the targets, options and records that several sources request for one hostname in one Zone."""
     if len(specs) == 1:
         return specs[0]
     with_targets = [each for each in specs if each.targets]
     groups = [each.targets or () for each in with_targets]
     if any(each.options.routing is not None and each.options.routing.sets for each in with_targets):
-        # Each set is an answer of its own, so their hostnames do not compete.
+        # With routing sets, such as weighted members, each set is a separate answer. So keep all targets, even several
+        # hostnames, which could not share one plain CNAME.
         targets = tuple(dict.fromkeys(chain(*groups)))[:MAX_TARGETS]
     else:
         targets = _merge_targets(groups)
-        # A source whose targets are left out must not change the records of the others through its settings.
+        # Ignore the options of a source whose targets were all dropped in the merge. That source must not change, for
+        # example, the TTL of the records that are published for the other sources.
         with_targets = [each for each in with_targets if not set(targets).isdisjoint(each.targets or ())]
     return HostnameSpec(
         hostname=specs[0].hostname,
@@ -632,11 +727,15 @@ def merge_sources(specs: Sequence[HostnameSpec]) -> HostnameSpec:
 
 
 def _merge_targets(groups: Sequence[tuple[EndpointTarget, ...]]) -> tuple[EndpointTarget, ...]:
-    """Return the first group's targets, and the addresses of the others if it has addresses too."""
+    """Merge the targets of several sources or Gateways. The first group that has targets decides the kind of record.
+
+    If that group has only hostnames, the other groups are dropped. Otherwise, the result has the IP addresses of all
+    groups, up to MAX_TARGETS, and no hostnames.
+    """
     groups = [each for each in groups if each]
     if not groups:
         return ()
     if all(each.type is TargetType.HOSTNAME for each in groups[0]):
-        return groups[0]  # A CNAME has one target.
+        return groups[0]  # A CNAME has only one target, so nothing can be added.
     addresses = dict.fromkeys(each for each in chain.from_iterable(groups) if each.type is TargetType.IP_ADDRESS)
     return tuple(sorted(islice(addresses, MAX_TARGETS), key=lambda each: each.value))

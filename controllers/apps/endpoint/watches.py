@@ -1,4 +1,4 @@
-"""The hostnames that each watch event affects."""
+"""Map each watch event to the hostnames that the endpoint controller must reconcile."""
 
 from __future__ import annotations
 
@@ -50,14 +50,17 @@ ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION, CONFIRM_C
 
 @dataclass(frozen=True, slots=True)
 class AffectedHostnames:
-    """A map function for each watched kind. `namespace` is that of all generated RecordSets, if they share one."""
+    """The functions that map an event for each watched kind to the hostnames to reconcile.
+
+    `namespace` is the shared namespace of all generated RecordSets, or None if they are in their sources' namespaces.
+    """
 
     context: AppContext
     endpoints: Informer[EndpointRecordSet]
     namespace: str | None
 
     def at_start(self) -> Iterator[HostnameKey]:
-        """Yield the hostnames whose sources changed or went while no controller ran."""
+        """Yield the hostnames whose EndpointRecordSet was changed or deleted while no controller was running."""
         for each in self.endpoints.values():
             if each.deleting or each.status.observed_generation != each.meta.generation:
                 yield from self.of_source(each)
@@ -66,7 +69,7 @@ class AffectedHostnames:
                 yield from hostname_keys([record_set], self.context)
 
     def of_source(self, source: EndpointRecordSet) -> list[HostnameKey]:
-        """Return the hostnames that a source lists, or whose RecordSets it still owns."""
+        """Return the hostnames that an EndpointRecordSet lists, or for which it still owns RecordSets."""
         owned = self.context.record_sets.by_index(OWNER_INDEX, source.key)
         return list(dict.fromkeys(endpoint_hostnames(source) + hostname_keys(owned, self.context)))
 
@@ -102,18 +105,24 @@ class AffectedHostnames:
             return
         for each in old_and_new(change):
             yield from hostname_keys([each], self.context)
-            # The state of an equal request follows the holder's RecordSets. Requests that wait do not affect each other.
+            # If `blog` requests the same records that `shop` has published, the state of the hostname for `blog`
+            # follows the RecordSet of `shop`. So also enqueue the namespaces that wait for this name. A RecordSet that
+            # has a conflict itself affects no other namespace.
             if each.status.conditions and not has_conflict(each):
                 yield from hostname_keys(waiting_for(each, self.context), self.context)
 
     def by_zone_unit(self, change: Change[ZoneUnit]) -> Iterator[HostnameKey]:
-        """Yield the hostnames whose RecordSets enter or leave a part. The status that reports this can arrive first."""
+        """Yield the hostnames whose RecordSets enter or leave a ZoneUnit, also for namespaces that wait for them.
+
+        The event for a RecordSet's new status can arrive before the event for the ZoneUnit. The reconcile for the first
+        event then saw the old ZoneUnit, and must be repeated.
+        """
         old, new = change.old, change.new
         if old is not None and new is not None and old.meta.generation == new.meta.generation:
             return
         for key in sorted(_item_keys(old) ^ _item_keys(new)):
             record_set = self.context.record_sets.get(key)
-            # A new or terminating RecordSet has an event of its own still to come.
+            # Skip a new or terminating RecordSet. Its first status or its deletion will cause another event.
             if record_set is not None and record_set.status.conditions and not record_set.deleting:
                 yield from hostname_keys([record_set, *waiting_for(record_set, self.context)], self.context)
 
@@ -128,7 +137,11 @@ class AffectedHostnames:
             yield from self._sharing_weights(each)
 
     def _is_first_of_its_source(self, record_set: RecordSet) -> bool:
-        """Such a RecordSet's appearance changes neither a plan nor a status. Its first status causes another event."""
+        """Return whether a RecordSet has no status yet, and its source's status lists no RecordSets yet.
+
+        The creation of such a RecordSet changes neither the plan nor the status, so a reconcile can be saved. The
+        hostname is reconciled when the RecordSet gets its first status.
+        """
         owner = owner_key(record_set)
         source = self.endpoints.get(owner) if owner is not None else None
         if source is None or source.status.generated_record_set_count or record_set.status.conditions:
@@ -139,17 +152,25 @@ class AffectedHostnames:
         )
 
     def _sharing_weights(self, source: EndpointRecordSet) -> Iterator[HostnameKey]:
-        """Yield the hostnames of all namespaces whose RecordSets can have a source's weighted members."""
+        """Yield the keys, in all namespaces, of each weighted hostname that a change to `source` can affect.
+
+        When several namespaces share a weighted hostname, the RecordSets of each namespace have the members of all.
+        """
         own = set(weighted_hostnames(source))
         for hostname in source.spec.hostnames:
-            # A source without weights can override or invalidate the members of others in its namespace.
+            # A source without weights matters too if another source in its namespace has weights, because it can
+            # override that source's members or make them invalid.
             namespaces = {key.namespace for key in self.endpoints.keys_by_index(WEIGHTED_INDEX, hostname)}
             if hostname in own or source.meta.namespace in namespaces:
                 for key in self.endpoints.keys_by_index(REQUEST_INDEX, hostname):
                     yield HostnameKey(key.namespace, hostname)
 
     def _frozen_above(self, domain: str) -> Iterator[HostnameKey]:
-        """Yield the frozen hostnames of a domain's parents, because their confirmation depends on all child Zones."""
+        """Yield the hostnames that have frozen RecordSets in the Zones above a domain.
+
+        The hash that confirms their removal covers the parent's child Zones in other views. So a change to any child
+        Zone can change whether the removal is confirmed.
+        """
         for ancestor in ancestors(domain):
             for parent in self.context.zones.keys_by_index(DOMAIN_INDEX, ancestor):
                 record_sets = self.context.record_sets_of(parent)
@@ -170,12 +191,15 @@ def is_managed_by_source_controller(source: EndpointRecordSet) -> bool:
 
 
 def is_same_request(old: EndpointRecordSet | None, new: EndpointRecordSet | None) -> bool:
-    """Return whether both versions of a source exist, and differ in nothing that its plans depend on."""
+    """Return whether an EndpointRecordSet exists before and after an event that does not affect planning.
+
+    Planning depends on the UID, the spec, the labels, the annotations and whether the object is terminating.
+    """
     return old is not None and new is not None and _metadata_fingerprint(old.meta) == _metadata_fingerprint(new.meta)
 
 
 def changed_domains(change: Change[Zone]) -> set[str]:
-    """Return a Zone's domains before and after a change, if the change matters to their hostnames."""
+    """Return a Zone's domain before and after an event, or an empty set if the event cannot affect any hostname."""
     old, new = change.old, change.new
     if old is not None and new is not None and _zone_fingerprint(old) == _zone_fingerprint(new):
         return set()

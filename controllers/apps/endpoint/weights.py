@@ -1,10 +1,13 @@
-"""Weighted members from several namespaces, each of which needs a grant that lists the name.
+"""Combine the weighted members that several namespaces request for one hostname.
 
-A name and type have one RecordSet in the zone. So each of these namespaces requests the members of all: the holder's
-RecordSet is published, and the others are equal requests, one of which inherits the name.
+Suppose that `shop` requests `www` with weight 90, and `canary` requests `www` with weight 10. The zone can publish only
+one RecordSet for a name and type. So the RecordSets of both namespaces get both members. The RecordSet of the holder,
+say `shop`, is published. The RecordSet of `canary` reports a conflict, and takes over if `shop` leaves. Each namespace,
+except the Zone's own, needs a grant that lists the name.
 
-Members must have the same *form*, which is all that they share: addresses or a CNAME, the health check and the backup.
-The published form stays while any namespace asks for it. Whoever differs is left out, even if that is the holder.
+Members can be combined only if they have the same *form*: all are addresses or all are CNAMEs, and all have the same
+health check and backup. The published form stays for as long as any namespace requests it. If `shop` alone changes its
+health check, the member of `shop` is left out, although `shop` is the holder.
 """
 
 from __future__ import annotations
@@ -45,7 +48,10 @@ _Form = frozenset[tuple[bool, str]]
 
 @dataclass(frozen=True, slots=True)
 class _Share:
-    """The weighted members that one namespace requests."""
+    """The weighted members that one namespace requests for a hostname.
+
+    `form` has the properties that must be equal in all namespaces: CNAME or not, the health check and the backup.
+    """
 
     namespace: str
     targets: tuple[EndpointTarget, ...]
@@ -59,7 +65,7 @@ class _Share:
 
 @dataclass(frozen=True, slots=True)
 class _Member:
-    """The sets that have one identifier in a namespace."""
+    """One weighted member: all routing sets of one namespace that have the same set identifier."""
 
     namespace: str
     id: str | None
@@ -69,12 +75,17 @@ class _Member:
 async def add_other_members(
     request: EndpointConversionRequest, convert: Converter, inputs: HostnameInputs
 ) -> EndpointConversionRequest | HostnamePlan:
-    """Return the request with the members of the other namespaces, or a failed plan if those are unknown."""
+    """Add to a conversion request the weighted members that other namespaces request for the same hostname.
+
+    Return a failed plan if those members cannot be determined at the moment, so that the records stay as they are.
+    """
     own = inputs.key.namespace
     specs = {}
     for namespace, placement in _find_other_placements(request, inputs).items():
         if placement.blocked_by is not None:
-            # Leaving the members out would move their traffic whenever a selector is edited.
+            # It is unknown whether the Zone selects the other namespace's source, as happens briefly after each edit of
+            # a selector. Fail instead of leaving that source's members out, which would shift their traffic to the
+            # rest.
             message = "A weighted source in another namespace has not been compared with the Zone's selectors."
             return HostnamePlan(request.zone).with_failure(EndpointReason.SOURCE_UNKNOWN, message)
         if placement.spec is not None and placement.spec.options.is_weighted:
@@ -92,7 +103,9 @@ async def add_other_members(
         converted = await convert(alone)
         if isinstance(converted, EndpointFailure):
             if converted.reason is EndpointReason.CONVERSION_FAILED:
-                continue  # One namespace's mistake must not freeze the members of the others.
+                # The provider cannot convert this namespace's members. Leave them out, so that one namespace's mistake
+                # does not freeze the members of the other namespaces.
+                continue
             return HostnamePlan(request.zone, failure=converted)
         if _can_share(namespace, alone, converted, inputs):
             shares.append(_build_share(namespace, spec, converted))
@@ -106,10 +119,13 @@ async def add_other_members(
 
 
 def _find_other_placements(request: EndpointConversionRequest, inputs: HostnameInputs) -> dict[str, Placement]:
-    """Return the requests of the other namespaces with weights, if they and this one may share the name."""
+    """Return what each other namespace with weighted members requests for the hostname in the request's Zone.
+
+    A namespace is included only if both that namespace and this namespace have a grant that lists the name.
+    """
     own = inputs.key.namespace
 
-    # This comes before any conversion, so that a namespace without such a grant causes no work.
+    # Check the grants before any conversion, so that a namespace without a grant for the name cannot cause conversions.
     def may_share(namespace: str) -> bool:
         return any(_is_listed(namespace, request, kind, inputs) for kind in CONVERTED_TYPES)
 
@@ -120,7 +136,11 @@ def _find_other_placements(request: EndpointConversionRequest, inputs: HostnameI
 
 
 def _is_listed(namespace: str, request: EndpointConversionRequest, kind: RecordType, inputs: HostnameInputs) -> bool:
-    """Return whether a grant lists the name and type for a namespace, and the Zone has not evicted it."""
+    """Return whether a namespace may contribute weighted members of one type to the hostname.
+
+    The Zone's own namespace always may. Any other namespace needs a grant that lists the name and type, and must not be
+    evicted from the name. An open grant is not enough.
+    """
     zone, context = request.zone, inputs.context
     if namespace == zone.meta.namespace:
         return True
@@ -134,7 +154,11 @@ def _is_listed(namespace: str, request: EndpointConversionRequest, kind: RecordT
 def _can_share(
     namespace: str, request: EndpointConversionRequest, fragments: Sequence[Fragment], inputs: HostnameInputs
 ) -> bool:
-    """Return whether a namespace's members are granted, and would not make this namespace's RecordSets invalid."""
+    """Return whether the weighted members of `namespace` may be put into the RecordSets that this reconcile plans.
+
+    Both namespaces need a grant for each record type. The members must also be valid, because one invalid member would
+    get the whole RecordSet rejected.
+    """
     if not fragments or request.spec.is_own_target:
         return False
     for fragment in fragments:
@@ -161,7 +185,11 @@ def _routing_of(spec: HostnameSpec) -> EndpointRouting:
 
 
 def _build_share(namespace: str, spec: HostnameSpec, fragments: Sequence[Fragment]) -> _Share:
-    """Move a namespace's targets and settings into its sets, so that they do not apply to those of others."""
+    """Collect one namespace's weighted members, with the namespace's targets and options copied into each routing set.
+
+    After the sets of several namespaces are joined, a hostname-wide option would apply to the other namespaces' sets
+    too.
+    """
     options, targets = spec.options, spec.targets or ()
     if has_own_options(_routing_of(spec).sets or ()):
         options = EndpointOptions(routing=options.routing)
@@ -177,7 +205,11 @@ def _form_of(record_sets: Iterable[Fragment | RecordSetSpec]) -> _Form:
 
 
 def _published_form(request: EndpointConversionRequest, inputs: HostnameInputs) -> _Form:
-    """Return the form of this namespace's weighted records. It is empty unless the namespace holds the name."""
+    """Return the properties that new members must share with this namespace's published weighted RecordSets.
+
+    These are whether the type is CNAME, the health check and the backup. The result is empty if this namespace has no
+    published weighted RecordSet, for example because another namespace holds the name.
+    """
     published = []
     for each in inputs.record_sets:
         is_in_zone = record_key(each)[0] == request.zone.key and not each.deleting
@@ -187,13 +219,19 @@ def _published_form(request: EndpointConversionRequest, inputs: HostnameInputs) 
 
 
 def _choose(shares: Sequence[_Share], published: _Form, own: str) -> list[_Share]:
-    """Return the shares that have the published form, or else that of this namespace, as far as they fit."""
+    """Choose the namespaces whose weighted members are combined in this namespace's RecordSets.
+
+    Members must agree on being a CNAME, on the health check and on the backup. Choose the namespaces that agree with
+    the `published` records or, if there are none, with the namespace `own`. Skip a namespace that would exceed the
+    limits on members and targets.
+    """
     candidates = [each for each in shares if each.form == published]
     if not candidates:
         own_form = next((each.form for each in shares if each.namespace == own), None)
         candidates = [each for each in shares if each.form == own_form]
     chosen: list[_Share] = []
-    # The smallest come first, so that a namespace cannot crowd out others. Every namespace arrives at this order.
+    # Take the namespaces with the fewest members and targets first, so that a large request cannot crowd out the
+    # others. The order does not depend on `own`, so the reconciles of all namespaces use the same order.
     for share in sorted(candidates, key=lambda each: (max(len(each.sets), len(each.targets)), each.namespace)):
         if _fit_together([*chosen, share]):
             chosen.append(share)
@@ -208,9 +246,10 @@ def _fit_together(shares: Sequence[_Share]) -> bool:
 
 
 def _join(own: HostnameSpec, shares: Sequence[_Share]) -> HostnameSpec:
-    """Return a namespace's request with the members of `shares` in place of its targets."""
+    """Return the spec `own` with its targets and options replaced by the weighted members of all `shares`."""
     members = _distinct_members(shares)
-    # Sets with the same identifier would be merged, which would let a namespace change another's member.
+    # The conversion merges sets with the same identifier, which would let one namespace add targets to the member of
+    # another. So if any identifiers collide, prefix every identifier with its namespace.
     has_duplicates = len({each.id for each in members}) < len(members)
     sets = []
     for member in members:
@@ -222,7 +261,11 @@ def _join(own: HostnameSpec, shares: Sequence[_Share]) -> HostnameSpec:
 
 
 def _distinct_members(shares: Sequence[_Share]) -> list[_Member]:
-    """Return the members of all shares. One that several namespaces request, for example through a Gateway, counts once."""
+    """Return the weighted members of all namespaces, without duplicates.
+
+    Several namespaces can request the same member, for example through routes on one Gateway. Members that differ only
+    in their TTL count as the same.
+    """
     members: dict[frozenset[RoutingSet], _Member] = {}
     for share in shares:
         for set_id in dict.fromkeys(each.id for each in share.sets):

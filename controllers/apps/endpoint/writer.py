@@ -1,4 +1,4 @@
-"""The writes that carry out the decision about a hostname."""
+"""Create, update and delete a hostname's RecordSets, as a `Decision` requires."""
 
 from __future__ import annotations
 
@@ -44,15 +44,17 @@ class RecordSetWriter:
         self._retirement = retirement
 
     async def apply(self, decision: Decision) -> tuple[Decision, bool]:
-        """Create withdrawals, write the planned RecordSets, and then delete those that no rule keeps.
+        """Create RecordWithdrawals, write the planned RecordSets, and then delete the RecordSets that no rule keeps.
 
-        Returns the decision with API rejections as failures of its plans, and whether a write outside the plans was
-        rejected. Raises KubeError for retryable errors.
+        Returns the decision, in which a plan is marked as failed if one of its RecordSets was rejected. The second
+        result is whether any other write was rejected: an annotation, or a RecordSet in a Zone that the hostname is
+        leaving. Raises KubeError for retryable errors.
         """
         desired = [each for plan in decision.plans for each in plan.desired]
         previous = decision.previous
         await self._retirement.create_withdrawals(decision.inputs, [*desired, *previous], decision.deleted)
-        # A rejected write fails its plan, so the rules now keep what that plan would have replaced.
+        # If a write is rejected, its plan is marked as failed. `decision.deleted` is computed from the new plans, so an
+        # old RecordSet is not deleted when its replacement could not be written.
         decision = replace(decision, plans=[await self._apply_plan(each) for each in decision.plans])
         accepted = [await _try_write(each.key, self._apply(each)) for each in previous if not each.up_to_date]
         for _, in_zone in groupby(sorted(decision.deleted, key=record_key), key=record_key):
@@ -67,11 +69,14 @@ class RecordSetWriter:
             await self._client.patch_merge(RECORD_SETS, body, **meta.key._asdict(), field_manager=ENDPOINT_MANAGER)
 
     async def _delete_together(self, record_sets: Sequence[RecordSet], inputs: HostnameInputs, plans: Plans) -> None:
-        """Delete RecordSets that have the same name in one Zone.
+        """Delete the RecordSets that have one name in one Zone, or first announce their deletion with an annotation.
 
-        If another request waits for the name, or a second cluster may still need it, announce all deletions first. The
-        core controller then passes them on together. The announcement causes another reconcile, which deletes them.
-        It also tells a provider that retains the records whether their source has given them up.
+        Each RecordSet is deleted by a separate API request. Suppose that `shop` gives up the A and AAAA records of
+        `www`, while `blog` waits for the name. The leaving annotation on both RecordSets lets the core controller hand
+        over both types together. The same is done if a second cluster with the same owner ID may still need the name.
+
+        The annotation has the value `released` if the provider needs to know that the sources have given up the
+        records. Writing the annotation causes another reconcile, which deletes the RecordSets.
         """
         own = {each.key for each in record_sets}
         has_successor = any(each.key not in own for each in waiting_for(record_sets[0], inputs.context))
@@ -80,7 +85,8 @@ class RecordSetWriter:
         is_released = all(_releases_records(each, inputs, plans, has_successor=has_successor) for each in record_sets)
         value = RELEASED if is_released else "true"
         unannounced = [each for each in without_conflict if each.meta.annotations.get(LEAVING_ANNOTATION) != value]
-        # The source may have returned without an address since a release was announced.
+        # An earlier reconcile may have written `released`, and the source may have come back since, still without an
+        # address. Correct the annotation before deleting, so that the hostname is not released.
         is_outdated = any(LEAVING_ANNOTATION in each.meta.annotations for each in unannounced)
         if unannounced and (is_released or is_outdated or (must_go_together and len(without_conflict) > 1)):
             await run_concurrently(self._announce_deletion(each, value) for each in unannounced)
@@ -91,12 +97,14 @@ class RecordSetWriter:
         try:
             await self._annotate(existing.meta, {LEAVING_ANNOTATION: value})
         except REJECTION_ERRORS:
-            await self._delete(existing)  # A RecordSet that cannot be edited must not stay published.
+            # Delete the RecordSet without the annotation. Otherwise, a RecordSet that cannot be edited would stay
+            # published.
+            await self._delete(existing)
 
     async def _apply_plan(self, plan: HostnamePlan) -> HostnamePlan:
         for record_set in plan.desired:
             if record_set.up_to_date or (record_set.existing is not None and record_set.existing.deleting):
-                continue  # A terminating RecordSet is recreated after it is gone.
+                continue  # Nothing to write now. A terminating RecordSet is created again once it is gone.
             try:
                 await self._apply(record_set)
             except REJECTION_ERRORS as error:
@@ -110,13 +118,16 @@ class RecordSetWriter:
         await write_generated(self._client, RECORD_SETS, manifest, desired.existing, optional)
 
     async def _delete(self, existing: RecordSet) -> None:
-        """Delete a RecordSet unless it has changed since its ownership was checked."""
+        """Delete a RecordSet, unless it has changed since it was read, and so may have another owner now."""
         if await delete_unchanged(self._client, RECORD_SETS, existing.meta):
             _log.info("orphaned RecordSet deleted", record_set=str(existing.key))
 
 
 async def _try_write(key: ObjectKey, write: Awaitable[None]) -> bool:
-    """Return whether a write was accepted. Use this if a rejection does not affect the hostname's status."""
+    """Await a write, and return False if it is rejected.
+
+    A rejection is only logged, so use this for writes whose failure should not appear in the hostname's status.
+    """
     try:
         await write
     except REJECTION_ERRORS as error:
@@ -126,12 +137,18 @@ async def _try_write(key: ObjectKey, write: Awaitable[None]) -> bool:
 
 
 def _releases_records(existing: RecordSet, inputs: HostnameInputs, plans: Plans, *, has_successor: bool) -> bool:
-    """Return whether the sources have given up a RecordSet's records, and its provider needs to know that."""
+    """Return whether a RecordSet must be marked as `released` before it is deleted.
+
+    The mark says that the sources have given up the records, and have not merely lost their address. It is needed in
+    two cases. With `recordDeletionPolicy: Retain`, the mark lets other namespaces have the retained records. With
+    `importRegistries`, the mark lets some providers delete the hostname's entries in external-dns's TXT registry.
+    """
     zone = inputs.zone_for(existing)
     if zone is None or zone.deleting:
         return False
     parameters, version = inputs.parameters_of(zone), inputs.provider_version(zone.spec.provider)
-    # A provider that sees no replacements could not tell when the hostname's registry entries may go.
+    # A provider without `atomicReplacement` cannot distinguish a final deletion from a deletion that a new RecordSet
+    # will follow. It needs the mark to know when the hostname's registry entries can be deleted.
     sees_replacements = version is not None and version.zone_unit.atomic_replacement
     cleans_registry = bool(parameters.get("importRegistries")) and not sees_replacements and not has_successor
     retains_records = parameters.get("recordDeletionPolicy") == "Retain"
@@ -143,9 +160,10 @@ def _releases_records(existing: RecordSet, inputs: HostnameInputs, plans: Plans,
 
 
 def _is_dropped_family(existing: RecordSet, plans: Plans, inputs: HostnameInputs) -> bool:
-    """Return whether a source keeps its hostname through the other address family.
+    """Return whether a RecordSet is the A or AAAA of a hostname that stays published with only the other type.
 
-    When that source leaves, no RecordSet remains that could release the family that it has dropped.
+    Suppose that a source loses its IPv6 address, and that the provider retains the AAAA record. That record must be
+    released now. When the source is deleted later, there will be no AAAA RecordSet left to mark as released.
     """
     for kept in filter(None, (each.existing for plan in plans for each in plan.desired)):
         is_other_family = {existing.spec.type, kept.spec.type} == {RecordType.A, RecordType.AAAA}

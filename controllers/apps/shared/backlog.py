@@ -1,7 +1,11 @@
-"""The source objects that have not been read yet: new ones, and all of them after the manager has started.
+"""Track the source objects that a source controller has not processed yet.
 
-Until a source is read, its EndpointRecordSet can be missing or out of date. The endpoint controller must not conclude
-in that time that nobody requests a hostname.
+These are new objects and, after the manager has started, all objects. Until an object is processed, its
+EndpointRecordSet can be missing or out of date.
+
+Suppose that the Ingress for `www` is replaced by a route while the manager is down. After the start, the Ingress's
+EndpointRecordSet may be deleted before the route has been read. The backlog shows the endpoint controller that `www`
+may still be requested, so the records are not deleted.
 """
 
 from __future__ import annotations
@@ -14,9 +18,10 @@ from kube.objects import ObjectKey
 
 
 class SourceBacklog:
-    """The unread objects of one kind, with their hostnames once those are known.
+    """The objects of one kind, such as Ingress, whose EndpointRecordSet may not have been written yet.
 
-    `informers` are all that the kind's controller reads. `enqueue` puts an object ahead of that controller's initial pass.
+    `informers` are all informers that the kind's source controller reads. `enqueue` makes that controller reconcile an
+    object ahead of its initial pass over all objects.
     """
 
     def __init__(self, informers: Collection[Informer[Any]], enqueue: Callable[[ObjectKey], None]) -> None:
@@ -33,7 +38,11 @@ class SourceBacklog:
         self._by_namespace.setdefault(key.namespace, {})[key.name] = None
 
     def narrow(self, key: ObjectKey, hostnames: Iterable[str]) -> None:
-        """Record an object's hostnames, so that a write that keeps failing delays no others."""
+        """Record which hostnames a pending object requests, before its EndpointRecordSet is written.
+
+        Until then, the object is assumed to request any hostname. If the write keeps failing, the object now delays
+        only its own hostnames, and not every hostname of the namespace.
+        """
         if key.name in self._by_namespace.get(key.namespace, ()):
             self._by_namespace[key.namespace][key.name] = frozenset(hostnames)
 
@@ -45,10 +54,10 @@ class SourceBacklog:
             self._prioritized.discard(key.namespace)
 
     def prioritize(self, namespace: str) -> None:
-        """Have a namespace's objects read next, because one of its hostnames is waiting for them.
+        """Enqueue a namespace's pending objects ahead of the initial pass, because a hostname is waiting for them.
 
-        All namespaces share the initial pass, so a namespace that keeps editing its sources would otherwise make the
-        others wait.
+        Edits overtake the initial pass, which all namespaces share. Without this, a namespace that keeps editing its
+        sources would delay the hostnames of other namespaces.
         """
         if namespace in self._prioritized or namespace not in self._by_namespace:
             return
@@ -57,6 +66,9 @@ class SourceBacklog:
             self._enqueue(ObjectKey(namespace, name))
 
     def may_request(self, namespace: str, hostnames: Collection[str]) -> bool:
-        """Return whether an endpoint that is still to be written may list one of these hostnames."""
+        """Return whether a pending object in the namespace may request one of `hostnames`.
+
+        The answer is always True while the informers are still listing, because not all objects are known yet.
+        """
         waiting = self._by_namespace.get(namespace, {}).values()
         return self.is_listing or any(each is None or not each.isdisjoint(hostnames) for each in waiting)

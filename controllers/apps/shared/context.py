@@ -1,4 +1,4 @@
-"""Dependencies that the manager injects into apps, which must not import the core controllers."""
+"""The dependencies that the manager passes to the controllers in `apps/`, which must not import core controllers."""
 
 from __future__ import annotations
 
@@ -46,16 +46,21 @@ class GrantEvaluator(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class AppContext:
-    """The API client, shared informers and policy checks available to apps.
+    """The API client, shared informers and policy checks that the controllers in `apps/` use.
 
-    `count_withdrawals` counts a Zone's RecordWithdrawals. `is_denied` returns whether a Zone is forbidden to use
-    its domain. `children_in_other_views` returns the Zones that take hostnames from a Zone without serving its clients.
-    `record_sets_of` returns a Zone's RecordSets, and `units_of` its ZoneUnits.
-    `scheduler` shares the CPU between the namespaces whose objects the apps plan.
-    `local_conversions` are those of the built-in providers that run without their conversion API.
-    `disabled_managers` holds the managed-by labels of the EndpointRecordSets that no enabled source updates.
-    `admit` must pass before an object that is generated from a tenant's source is written.
-    `backlogs` are those of the sources that are running.
+    Attributes:
+        count_withdrawals: Returns the number of RecordWithdrawals of a Zone.
+        is_denied: Returns whether a Zone is forbidden to use its domain.
+        children_in_other_views: Returns the child Zones that a Zone's hostnames move to although the Zone's clients
+            cannot reach those children, such as an internal lab.example.com below a public example.com.
+        record_sets_of: Returns the RecordSets of a Zone.
+        units_of: Returns the ZoneUnits of a Zone.
+        scheduler: Shares the CPU fairly between the namespaces whose objects are being planned.
+        local_conversions: The endpoint conversions of built-in providers that are called in this process, and not
+            through a conversion API.
+        admit: Validates an object that is generated from a tenant's source. It must pass before the object is written.
+        disabled_managers: The managed-by labels of the EndpointRecordSets whose source controller is disabled.
+        backlogs: For each running source controller, the objects that it has not processed yet.
     """
 
     client: Client
@@ -80,22 +85,31 @@ class AppContext:
     admit: Admit = leave_to_api_server
     disabled_managers: frozenset[str] = frozenset()
     blocked_endpoints: Channel[Blocked[ObjectKey]] = field(default_factory=Channel)
-    """The EndpointRecordSets whose RecordSets or status cannot be written, for their sources to report."""
+    """The EndpointRecordSets whose RecordSets or status cannot be written.
+
+    The endpoint controller publishes them here, so that the source controller can emit an Event on the source object.
+    """
     backlogs: list[SourceBacklog] = field(default_factory=list)
 
     def is_published(self, record_set: RecordSet) -> bool:
-        """Return whether a RecordSet has records in its ZoneUnit. This scans the zone, so test other things first."""
+        """Return whether a RecordSet has an item in its zone's ZoneUnit.
+
+        This scans all items of the zone, so check cheaper conditions first.
+        """
         units = self.units_of(record_set.spec.zone_ref.resolve_key(record_set.meta.namespace))
         return is_published(record_set, items_of(units))
 
     def is_refused(self, record_set: RecordSet) -> bool:
-        """Return whether the provider has refused a RecordSet, which has no records. This scans the zone too."""
+        """Return whether the provider has rejected a RecordSet, and certainly has no records for that RecordSet.
+
+        This can scan all items of the zone, so check cheaper conditions first.
+        """
         key = record_set.spec.zone_ref.resolve_key(record_set.meta.namespace)
         zone, units = self.zones.get(key), self.units_of(key)
         if not is_rejected(record_set.status.conditions) or zone is None:
             return False
         if other_place(zone) is not None:
-            return False  # A moving zone may have the records at its other place.
+            return False  # During a zone move, the zone's other ZoneClass may have published the records.
         at_name = [item for item in items_of(units) if item.name == record_set.spec.name]
         return any(
             each.key == record_set.key and is_rejected_without_records(each, units, at_name)
@@ -103,7 +117,11 @@ class AppContext:
         )
 
     def invalid_zones_by_domain(self) -> dict[str, ObjectKey]:
-        """Return the Zones that hold a domain and cannot be decoded. After a restart, only their ZoneUnits are cached."""
+        """Return the keys of the Zones that cannot be decoded, by domain.
+
+        The domain is read from the Zone's ZoneUnit, because after a restart the cache has no earlier version of the
+        Zone.
+        """
         return {unit.spec.zone.domain_name: key for key in self.zones.undecodable for unit in self.units_of(key)[:1]}
 
 
@@ -113,10 +131,13 @@ ControllerFactory = Callable[[], AbstractContextManager[Sequence[Controller[Any]
 
 @dataclass(frozen=True, slots=True)
 class AttachedApp:
-    """An app registered with the manager.
+    """The controllers and informers that an app hands to the manager.
 
-    `informers` must sync before controllers start. `optional_informers` watch resources that may not be installed
-    and do not block startup. `preview` returns the EndpointRecordSets that a source would write for what they hold.
+    Attributes:
+        lead: Creates the app's controllers for one leader term.
+        informers: The informers that must sync before the controllers start.
+        optional_informers: Informers for resources that may not be installed. They do not block startup.
+        preview: Returns the EndpointRecordSets that a source controller would write for the objects in its informers.
     """
 
     lead: ControllerFactory
@@ -127,7 +148,7 @@ class AttachedApp:
 
 @dataclass(frozen=True, slots=True)
 class SourceContext:
-    """The shared informers and settings of the sources. `enabled` holds source names."""
+    """The informers and settings that all source controllers share. `enabled` has the names of the enabled sources."""
 
     app: AppContext
     endpoints: Informer[EndpointRecordSet]
@@ -140,11 +161,14 @@ class SourceContext:
 
 @dataclass(frozen=True, slots=True)
 class SourceRegistration:
-    """A controller that generates EndpointRecordSets from the resources in `watches`.
+    """The description of a source controller, which generates EndpointRecordSets from the resources in `watches`.
 
-    `help` and `enabled` are the help text and default of `--<name>-source-enabled`. The chart sets that flag from
-    `endpoint.<name>Source.enabled`, with the name in camel case. Sources with the same `attach` share a controller.
-    `custom_kinds` are those of its own kinds that a CRD defines.
+    Attributes:
+        help: The help text of the flag `--<name>-source-enabled`.
+        attach: Creates the controller. Sources with the same `attach` function share one controller.
+        enabled: The default of that flag. The chart sets the flag from `endpoint.<name>Source.enabled`, with the name
+            in camel case.
+        custom_kinds: The kinds of source object that are defined by a CRD.
     """
 
     name: str

@@ -1,4 +1,9 @@
-"""The delay that keeps a hostname's records while it moves from one source to another."""
+"""Delay the deletion of a hostname's records, so that the hostname can pass from one source to another.
+
+Suppose that one `kubectl apply --prune` replaces the Ingress for `www` with a route. The Ingress's EndpointRecordSet
+may disappear a moment before the route's appears. Without the delay, the records of `www` would be deleted and created
+again, and another namespace could take the hostname in between.
+"""
 
 from __future__ import annotations
 
@@ -12,10 +17,12 @@ DELETION_DELAY_S: Final = 5
 
 @dataclass(frozen=True, slots=True)
 class DeletionDelay:
-    """Timers for the hostnames that no endpoint lists any more.
+    """Timers that delay the deletion of records, with one timer for each hostname that has lost its last source.
 
-    For each EndpointRecordSet, sources fill `awaiting_targets` with the hostnames that have no targets yet, and the
-    monotonic time at which they stop waiting. A timer does not run while a source in the same namespace waits.
+    Attributes:
+        awaiting_targets: For each EndpointRecordSet, the hostnames whose source has no address yet, and the monotonic
+            time at which the source controller stops waiting for an address. The source controllers fill this in. A
+            hostname's timer does not run while a source in the same namespace waits for that hostname's address.
     """
 
     delay_s: float
@@ -23,10 +30,10 @@ class DeletionDelay:
     _started: dict[ObjectKey, float] = field(default_factory=dict)
 
     def remaining_s(self, hostname: ObjectKey, now: float, *, has_unread_source: bool) -> float:
-        """Start or continue the timer of a namespace's hostname.
+        """Start or continue a hostname's timer, and return the seconds until the next check, or 0 if the delay is over.
 
-        Return the seconds until the hostname is checked again, or 0 if the delay is over. The timer does not run while
-        an unread source may request the hostname. After a restart, reading all sources can take longer than the delay.
+        The timer stays reset while a source that has not been read yet may request the hostname. This matters after a
+        restart, when reading all sources can take longer than the delay.
         """
         if has_unread_source or self._awaits_targets(hostname, now):
             self.reset(hostname)

@@ -1,4 +1,4 @@
-"""What the controllers that keep derived records in a Zone have in common."""
+"""Helpers for the controllers that write derived records: the records that a view includes, and PTR records."""
 
 from __future__ import annotations
 
@@ -15,15 +15,21 @@ from kube.objects import ObjectReference
 
 MAX_WARNING_EVENTS: Final = 10
 PROBLEM_RETRY_S: Final = 600.0
-"""Events expire, so a lasting problem is reported again."""
+"""The interval at which a lasting problem is reported again, because Kubernetes deletes old Events."""
 REJECTED_RETRY_S: Final = 30.0
-"""A rejection can clear without a watch event, for example when admission has caught up with a new Zone."""
+"""The time until a rejected write is retried.
+
+A rejection can end without a watch event, for example once the admission webhook's cache has a new Zone.
+"""
 
 
 def report_problems(
     context: AppContext, zone: Zone, reason: str, rejections: Sequence[str], problems: Sequence[str]
 ) -> Requeue | None:
-    """Record Warning events for refused writes and for records that cannot be derived, and return when to try again."""
+    """Emit Warning Events on a Zone, and return when to reconcile the Zone again, or None if all is well.
+
+    `rejections` are the messages for rejected writes, and `problems` the messages for records that cannot be derived.
+    """
     messages = [*rejections, *problems]
     for message in messages[:MAX_WARNING_EVENTS]:
         context.recorder.event(ObjectReference.from_meta(ZONES, zone.meta), EventType.WARNING, reason, message)

@@ -1,4 +1,4 @@
-"""The text form of label selectors."""
+"""Parse and format label selectors in the syntax of `kubectl --selector`."""
 
 from __future__ import annotations
 

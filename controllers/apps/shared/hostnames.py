@@ -1,4 +1,8 @@
-"""Hostname validation, and the annotation in which sources report skipped hostnames."""
+"""Validate a source's hostnames, and read and write the annotation that lists the hostnames that were skipped.
+
+A source controller skips a hostname that it cannot publish or update, for example an invalid name. The annotation on
+the EndpointRecordSet lets the endpoint controller report that hostname in the status.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ from zonemodel.model import Model
 from zonemodel.name import validate_absolute_name
 
 MAX_SKIPPED_HOSTNAMES: Final = 100
-"""This limit keeps the annotation small."""
+"""The most skipped hostnames that an EndpointRecordSet's annotation lists, so that the annotation stays small."""
 
 
 SkipReason = Literal[
@@ -75,7 +79,7 @@ def _parse_skipped(item: object) -> SkippedHostname | None:
 
 @dataclass(frozen=True, slots=True)
 class Hostnames:
-    """The sorted, unique hostnames to publish, and those that were skipped."""
+    """The hostnames of one source: those to publish, sorted and without duplicates, and those that were skipped."""
 
     published: tuple[str, ...]
     skipped: tuple[SkippedHostname, ...] = ()
@@ -91,9 +95,10 @@ def split_list(text: str) -> Iterator[str]:
 
 
 def partition_hostnames(hostnames: Iterable[str], published: Container[str] = frozenset()) -> Hostnames:
-    """Split hostnames into those to publish and those that are invalid or over the limit.
+    """Split a source's hostnames into those to publish, and those to skip because they are invalid or over the limit.
 
-    Names that are already `published` take priority, so new names cannot displace them.
+    If there are more than MAX_HOSTNAMES, the names in `published` are kept first. So adding hostnames to a source
+    cannot remove the records of a hostname that already works.
     """
     valid, invalid = [], {}
     for hostname in sorted(set(hostnames)):

@@ -1,1 +1,1 @@
-"""The controller that tells each source the state of its hostnames."""
+"""The controller that reports the state of each hostname in the status of its EndpointRecordSets."""

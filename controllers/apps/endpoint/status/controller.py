@@ -1,4 +1,8 @@
-"""The controller that writes each EndpointRecordSet's status, from the reports of its hostnames."""
+"""The controller that writes the status of each EndpointRecordSet.
+
+Hostnames are reconciled one by one, but an EndpointRecordSet can list hundreds. The hostname controller therefore
+stores a report for each hostname here, and this controller joins the reports into one status.
+"""
 
 from __future__ import annotations
 
@@ -39,12 +43,12 @@ from kube.timestamp import format_time, parse_time
 
 WORKERS: Final = 16
 HOSTNAME_KIND: Final = "Hostname"
-"""The `kind` label of requested hostnames in the gauges of unprogrammed objects."""
+"""The value of the `kind` label under which the metrics for unprogrammed objects count hostnames that are not live."""
 _KNOWN_REASONS: Final = frozenset({*Reason, *EndpointReason})
 
 
 class StatusController:
-    """The writer of statuses, their Events and their gauges. Create one for each leader term."""
+    """The controller for the status, Events and metrics of EndpointRecordSets. Create one for each leader term."""
 
     def __init__(
         self,
@@ -68,7 +72,10 @@ class StatusController:
             on_blocked=context.blocked_endpoints.publish,
         )
         self._reports: dict[ObjectKey, dict[str, HostnameReport]] = {}
-        """By source and then by hostname. They describe the cached version of the source."""
+        """The latest reports, by EndpointRecordSet and then by hostname.
+
+        The reports of an EndpointRecordSet are dropped when its spec, labels or annotations change.
+        """
         self._postponed: set[ObjectKey] = set()
         self._unreported = UnreportedChanges(context.wall_clock)
         self._gauges = UnprogrammedGauges(lambda: context.wall_clock().timestamp())
@@ -84,7 +91,10 @@ class StatusController:
         self._gauges.close()
 
     def store(self, source: EndpointRecordSet, hostname: str, report: HostnameReport) -> None:
-        """Take a hostname's report. If the source has changed since it was read, another report will follow."""
+        """Store the report for one hostname of an EndpointRecordSet, and enqueue that object if the report has changed.
+
+        The report is ignored if the object has changed since `source` was read. That change causes a new report.
+        """
         if not is_same_request(source, self._endpoints.get(source.key)):
             return
         reports = self._reports.setdefault(source.key, {})
@@ -93,7 +103,7 @@ class StatusController:
             self.controller.enqueue(source.key)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Write a source's status once all its hostnames have a report."""
+        """Write the status of an EndpointRecordSet, once there is a report for every hostname in its spec."""
         context = self._context
         await self._remove_go_finalizer(key)
         async with context.scheduler.turn(group=key.namespace, member=key.name):
@@ -114,7 +124,8 @@ class StatusController:
             if quiet_s := self._unreported.remaining_s(key):
                 self._count_hostnames(key, status)
                 return Requeue(quiet_s)
-            # Events and alerts take the age of a wait from the status.
+            # The status was withheld while the change looked ordinary. Date the status back to the start of the change,
+            # because Events and alerts compute from the status how long a hostname has been waiting.
             status = build_status(endpoint, reports, context, format_time(self._unreported.began(key)))
         patch = {"metadata": {"uid": endpoint.meta.uid}, "status": status.dump()}
         with suppress(NotFound):
@@ -123,10 +134,15 @@ class StatusController:
         return None
 
     def _postpone(self, key: ObjectKey, reports: dict[str, HostnameReport]) -> bool:
-        """Drop the reports that are about to be replaced, so that the status does not show half of a change."""
+        """Return whether to skip this status write, because some hostnames are about to be reconciled again.
+
+        The reports of those hostnames are dropped, so the status is written when the new reports have arrived.
+        Otherwise, a change that affects many hostnames would appear in the status for only some of them.
+        """
         outdated = [each for each in reports if self._will_report(ObjectKey(key.namespace, each))]
         if key in self._postponed or len(reports) == 1 or not outdated:
-            self._postponed.discard(key)  # Waiting more than once would let constant changes hold the status back.
+            # Never postpone twice in a row. If hostnames changed all the time, the status would never be written.
+            self._postponed.discard(key)
             return False
         for hostname in outdated:
             del reports[hostname]
@@ -134,6 +150,7 @@ class StatusController:
         return True
 
     async def _remove_go_finalizer(self, key: ObjectKey) -> None:
+        """Remove the Go implementation's finalizer from a terminating EndpointRecordSet that has no RecordSets."""
         endpoint = self._endpoints.get(key)
         if endpoint is None or not endpoint.deleting or GO_ENDPOINT_FINALIZER not in endpoint.meta.finalizers:
             return
@@ -151,7 +168,9 @@ class StatusController:
         if message := next((each for each in find_private_addresses(status) if each not in known), None):
             self._context.recorder.event(regarding, EventType.WARNING, PRIVATE_ADDRESS_EVENT, message)
         if is_managed_by_source_controller(endpoint):
-            return  # A source reports on its own object, and knows which hostnames to keep quiet about.
+            # The source controller emits the other Events on the Ingress or other source object, and decides which
+            # hostnames deserve an Event.
+            return
         is_first_status = find_condition(endpoint.status.conditions, RESOLVED) is None
         for each in changed_conditions(endpoint.status.conditions, status.conditions):
             resolved = each.status is ConditionStatus.TRUE
@@ -176,23 +195,31 @@ class StatusController:
         return (change.key,)
 
     def _map_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
-        """A skipped hostname has no report, but its state depends on the Zones."""
+        """Yield the EndpointRecordSets that have a hostname in the domain of a changed Zone.
+
+        The hostname controller sends no report for a hostname that a source has skipped, although the state of that
+        hostname depends on the Zones. So this controller must watch Zones itself.
+        """
         for domain in changed_domains(change):
             yield from self._endpoints.keys_by_index(SUFFIX_INDEX, domain)
 
     def _map_record_set(self, change: Change[RecordSet]) -> Iterator[ObjectKey]:
-        """A terminating source waits for its RecordSets."""
+        """Yield the owner of a changed RecordSet, if that EndpointRecordSet is terminating.
+
+        The finalizer of the EndpointRecordSet can be removed once the last of its RecordSets is gone.
+        """
         owner = owner_key(change.old) if change.old is not None else None
         if owner is not None and (endpoint := self._endpoints.get(owner)) and endpoint.deleting:
             yield owner
 
 
 def _not_live(status: EndpointRecordSetStatus | None) -> Iterator[tuple[str, str, float]]:
-    """Yield the name, reason and start time of each hostname that is not live."""
+    """Yield each hostname that is not live, with the reason and the POSIX time since which it has not been live."""
     for entry in status.hostnames if status is not None else ():
         found = entry.publication
         if found is None or found.is_live or (since := parse_time(found.since)) is None:
             continue
-        # The reason becomes a metric label, and admission does not restrict it.
+        # The reason becomes a metric label, and admission allows any text in this field. Replace unknown reasons, so
+        # that the number of time series stays bounded.
         reason = found.reason if found.reason in _KNOWN_REASONS else Reason.RECONCILING
         yield entry.hostname, str(reason), since.timestamp()

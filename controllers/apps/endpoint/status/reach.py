@@ -1,4 +1,9 @@
-"""Whether resolvers reach a Zone. Only the delegations from other Zones of this installation are known."""
+"""Find out whether resolvers can reach a Zone, so that a hostname is not reported as live when they cannot.
+
+Suppose that the records of `api.eu.example.com` are Programmed in the Zone eu.example.com, but that the Zone
+example.com at another provider has no NS records for `eu`. Resolvers do not find the records, so the hostname reports
+NotDelegated. Only parents that are Zones of this installation are checked, and not, for example, a registrar.
+"""
 
 from __future__ import annotations
 
@@ -11,12 +16,15 @@ from zonemodel.records import RecordType
 
 
 def find_undelegated(zone: Zone, inputs: HostnameInputs) -> Zone | None:
-    """Return the Zone whose missing delegation keeps resolvers from `zone`: either that one, or one above it."""
+    """Return the Zone whose missing delegation keeps resolvers from reaching `zone`, or None if there is none.
+
+    The result is `zone` itself, or a Zone above it.
+    """
     delegated = find_condition(zone.status.conditions, AdvisoryType.DELEGATED)
     if delegated is None:
-        return None  # No parent is known, or its records are not.
+        return None  # The Zone has no known parent, or the parent's records are unknown.
     if inputs.servers_of(zone).is_private:
-        return None  # Its VPCs reach it directly.
+        return None  # The VPCs of a private zone resolve it without a delegation.
     parents = find_parents(zone, inputs)
     if not parents:
         return None
@@ -29,7 +37,7 @@ def find_undelegated(zone: Zone, inputs: HostnameInputs) -> Zone | None:
 
 
 def find_parents(zone: Zone, inputs: HostnameInputs) -> list[Zone]:
-    """Return the usable Zones through which the clients of `zone` resolve it."""
+    """Return the nearest usable Zones above `zone` through which the clients of `zone` resolve its names."""
 
     def usable_at(domain: str) -> list[Zone]:
         return sorted(filter(is_usable, inputs.zones_for_domain(domain)), key=lambda each: each.key)
@@ -40,25 +48,26 @@ def find_parents(zone: Zone, inputs: HostnameInputs) -> list[Zone]:
     domain = zone.spec.domain_name
     enclosing = list(nearest_above(domain, usable_at, group_of))
     parents = select_on_path(enclosing, group_of, group_of(zone), set(map(group_of, usable_at(domain))))
-    # A secondary zone is only a copy, so its primary decides if that is a Zone too.
+    # A secondary zone is only a copy of its primary. If a writable Zone is among the parents, ignore the secondaries.
     return [each for each in parents if each.spec.read_only_reason is None] or parents
 
 
 def _may_lead_to(parent: Zone, child: Zone, inputs: HostnameInputs) -> bool:
-    """Return whether resolvers may get from a parent to a child that is not known to be delegated."""
+    """Return whether resolvers may get from a parent to a child whose Delegated condition is not True."""
     if _may_share_servers(child, parent, inputs):
         return True
-    # If the provider refuses our NS records, someone else maintains the delegation.
+    # If the provider has refused the NS RecordSet for the child, the parent has NS records that someone else maintains.
+    # Assume that those records lead to the child.
     cut = child.spec.domain_name.removesuffix(f".{parent.spec.domain_name}")
     at_cut = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, (parent.key, cut))
     return any(each.spec.type is RecordType.NS and find_provider_conflict(each.status.conditions) for each in at_cut)
 
 
 def _may_share_servers(child: Zone, parent: Zone, inputs: HostnameInputs) -> bool:
-    """Return whether the parent's name servers probably have the child too.
+    """Return whether the parent's name servers probably serve the child too, so that no delegation is needed.
 
-    This accepts more than `are_shared_with`, because the status must not call a working hostname unreachable. For
-    example, one BIND server answers from both zones without a delegation.
+    For example, one BIND server can answer from both zones. This check is more lenient than `Servers.are_shared_with`,
+    because the status must not report a working hostname as unreachable.
     """
     own, other = inputs.servers_of(child), inputs.servers_of(parent)
     if own.is_hosted:

@@ -1,4 +1,7 @@
-"""The status of an EndpointRecordSet: where each hostname is published, and why."""
+"""Build the status of an EndpointRecordSet, which says where each hostname is published, and why.
+
+`report_hostname` describes the decision about one hostname to one source. `build_status` joins those reports.
+"""
 
 from __future__ import annotations
 
@@ -70,10 +73,16 @@ from kube.text import format_list
 
 RECORDS_RETAINED_MESSAGE = "Previously published records are kept."
 MAX_STATUS_TARGETS: Final = 2000
-"""Fragments repeat the targets for each hostname, so more than this could exceed the object size limit."""
+"""The limit on hostnames times addresses, above which the status omits the content of the generated RecordSets.
+
+The status repeats the addresses for each hostname, so it could otherwise exceed the size limit of an object.
+"""
 PRIVATE_ADDRESS_EVENT: Final = "EndpointPrivateAddress"
 MAX_EXPLAINED_PLACEMENTS: Final = 1200
-"""With more hostnames and Zones than this, the messages could exceed the object size limit."""
+"""The limit on hostnames times Zones, above which the status omits the message and warning for each Zone.
+
+With all messages, the status could exceed the size limit of an object.
+"""
 _ABSENT: Final = frozenset(
     {
         PlacementReason.NOT_SELECTED,
@@ -86,11 +95,14 @@ _ABSENT: Final = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class HostnameReport:
-    """What a source is told about one hostname, without times and generations. It refers to none of the inputs.
+    """The part of an EndpointRecordSet's status that describes one hostname.
+
+    Timestamps and the generation of the EndpointRecordSet are added when the status is built. A report is stored
+    between reconciles, so it has no reference to the `HostnameInputs` that it was computed from.
 
     Attributes:
-        message: That of the hostname's Resolved condition.
-        unprogrammed: A condition for each desired RecordSet whose records are not served yet.
+        message: The message of the hostname's Resolved condition.
+        unprogrammed: A Programmed=False condition for each desired RecordSet whose records are not served yet.
     """
 
     state: Publication | None
@@ -103,7 +115,7 @@ class HostnameReport:
 
 
 def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameReport:
-    """Describe a decision to one of the hostname's sources."""
+    """Build the status report about a hostname for one of the EndpointRecordSets that list the hostname."""
     inputs, failure = decision.inputs, decision.plans[0].failure
     if failure is not None and _is_excess(failure):
         return _report_excess(source, decision, failure)
@@ -128,7 +140,11 @@ def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameRe
 
 
 def _report_excess(source: EndpointRecordSet, decision: Decision, failure: EndpointFailure) -> HostnameReport:
-    """Nothing limits the sources of the excess, so they share a report. Only the owner's lists the RecordSets."""
+    """Build the report for a hostname that exceeds its namespace's limit on hostnames.
+
+    Any number of sources can be over the limit, so they share one cached report object. If the hostname already has
+    RecordSets, only the report for the owner of those RecordSets lists them.
+    """
     inputs = decision.inputs
     shared = _shared_report(planned_state(decision.plans[0], inputs.record_sets, inputs), failure)
     if source is not inputs.owner or not inputs.record_sets:
@@ -149,7 +165,10 @@ def _is_excess(failure: EndpointFailure | None) -> bool:
 def build_status(
     endpoint: EndpointRecordSet, reports: Mapping[str, HostnameReport], context: AppContext, now: str
 ) -> EndpointRecordSetStatus:
-    """Join the reports of a source's hostnames, and add the hostnames that the source has skipped."""
+    """Build the status of an EndpointRecordSet from the reports of its hostnames.
+
+    The status also lists the hostnames that the source controller has skipped, which have no report.
+    """
     before = {each.hostname: each for each in endpoint.status.hostnames}
     generation = endpoint.meta.generation
     skipped = {each.hostname: each for each in find_skipped(endpoint, context)}
@@ -186,7 +205,11 @@ def build_status(
 def _list_hostnames(
     reports: Mapping[str, HostnameReport], skipped: Mapping[str, SkippedHostname], context: AppContext
 ) -> dict[str, HostnameReport]:
-    """Return the reports in the order of the status, which names only some of the excess so that it stays small."""
+    """Return a report for each hostname that the status lists, including the hostnames that the source has skipped.
+
+    Of the hostnames that exceed the namespace's limit and have no RecordSets, only the first MAX_SKIPPED_HOSTNAMES are
+    listed, so that the status stays small.
+    """
     listed = dict(sorted(reports.items()))
     excess = [hostname for hostname, each in listed.items() if _is_excess(each.failure) and not each.record_sets]
     for hostname in excess[MAX_SKIPPED_HOSTNAMES:]:
@@ -196,18 +219,23 @@ def _list_hostnames(
         if report is None:
             state = None if is_outside_zones(each, context) else skipped_state(each)
             listed[hostname] = HostnameReport(state, EndpointFailure(each.reason, each.message), each.message)
-        elif report.state is not None and report.state.is_live:  # The source only keeps the hostname as it was.
+        # The hostname is both in the spec and skipped: the source controller keeps the old targets, but cannot update
+        # them.
+        elif report.state is not None and report.state.is_live:
             listed[hostname] = replace(report, state=explain(HostnameState.FROZEN, each.reason, each.message))
     return listed
 
 
 def adds_only_progress(stored: EndpointRecordSetStatus, status: EndpointRecordSetStatus) -> bool:
-    """Return whether `status` would tell its readers no more than that some hostnames are being published."""
+    """Return whether the only news in `status`, compared with `stored`, is that some hostnames are being published.
+
+    The controller can delay such a status, and so usually saves a write.
+    """
     if not set(find_private_addresses(status)) <= set(find_private_addresses(stored)):
         return False
     before = {each.hostname: each.publication for each in stored.hostnames}
     if before.keys() - {each.hostname for each in status.hostnames}:
-        return False  # A removed hostname must not stay live.
+        return False  # A hostname was removed, and the stored status must not go on showing it as live.
     changed = [each for each in status.hostnames if each.publication != before.get(each.hostname)]
     return bool(changed) and all(_has_only_begun(each, before.get(each.hostname)) for each in changed)
 
@@ -216,12 +244,16 @@ def _has_only_begun(entry: HostnameStatus, before: Publication | None) -> bool:
     if entry.publication is None or entry.publication.reason != Reason.PROVIDER_CHANGE_PENDING:
         return False
     ends_problem = before is not None and before.state in (HostnameState.REFUSED, HostnameState.FROZEN)
-    # A RecordSet reports a pending change only if that repairs drift, follows a failure or is overdue.
+    # A generated RecordSet omits the status for an ordinary pending change. So if a RecordSet does report an unmet
+    # condition, the change repairs drift, follows a failure or is overdue, and users should see that at once.
     return not ends_problem and not any(find_unmet(each.conditions) for each in entry.record_sets)
 
 
 def _summarize_states(entries: Sequence[HostnameStatus]) -> dict[str, str]:
-    """Return the fields that `kubectl get` prints. None is omitted, because a merge patch would keep its old value."""
+    """Return the top-level state, reason and message that `kubectl get` prints, taken from the worst hostname.
+
+    A missing message is the empty string. None would be left out of the merge patch, and the old message would stay.
+    """
     states = {each.hostname: each.publication for each in entries if each.publication}
     if not states:
         return {"state": "Ignored", "reason": EndpointReason.ZONE_NOT_FOUND.value, "message": ""}
@@ -232,7 +264,10 @@ def _summarize_states(entries: Sequence[HostnameStatus]) -> dict[str, str]:
 
 
 def _own_plan(source: ObjectKey, decision: Decision) -> HostnamePlan:
-    """Combine the plans for the Zones that a source goes to. The others exist for other sources."""
+    """Merge a hostname's plans into one plan for the status of `source`.
+
+    A Zone that leaves this source out can still have a plan, for the hostname's other sources. That plan is ignored.
+    """
     inputs = decision.inputs
     placed = (each for each in decision.plans if each.zone is not None and not _is_absent(source, each.zone, inputs))
     own = [report_unused_targets(each, source, inputs) for each in placed]
@@ -247,7 +282,7 @@ def _own_plan(source: ObjectKey, decision: Decision) -> HostnamePlan:
 
 
 def _is_absent(source: ObjectKey, zone: Zone | None, inputs: HostnameInputs) -> bool:
-    """Return whether a Zone has decided against a source's hostname."""
+    """Return whether a Zone does not select a source, or has no target that it can publish for the source."""
     return zone is not None and inputs.placement(zone).verdicts[source].reason in _ABSENT
 
 
@@ -285,7 +320,7 @@ def _warn_of_private_addresses(zone: Zone, verdict: Verdict, inputs: HostnameInp
 
 @lru_cache(maxsize=1024)
 def _is_private(address: str) -> bool:
-    """Hundreds of hostnames can share the same addresses, and parsing one is slow."""
+    """Return whether an address is private. Cached, because parsing is slow and hostnames share addresses."""
     return is_in_networks(address, PRIVATE_NETWORKS)
 
 
@@ -332,7 +367,8 @@ def _record_set_status(
     targets = len(body.addresses) if body else 1
     fits = len(source.spec.hostnames) * targets <= MAX_STATUS_TARGETS
     fragment = None
-    with suppress(ValidationError):  # A retained RecordSet may have been stored without admission.
+    # An existing RecordSet can be invalid if it was stored without admission. Omit its content in that case.
+    with suppress(ValidationError):
         fragment = Fragment.model_validate(record_set.spec.dump()) if fits else None
     return HostnameRecordSet(
         ref=FullRef(namespace=record_set.key.namespace, name=record_set.key.name),
@@ -356,7 +392,10 @@ def _zone_status(zone: Zone) -> HostnameZone:
 def _summary_condition(
     reports: Mapping[str, HostnameReport], skipped: Mapping[str, SkippedHostname], generation: int
 ) -> Condition:
-    """Build the top-level Resolved condition, using the failures' reason if they all share one."""
+    """Build the top-level Resolved condition of an EndpointRecordSet.
+
+    If all failed hostnames have the same reason, the condition has that reason, and otherwise HostnamesNotResolved.
+    """
     if not reports and skipped:
         cause = skipped[min(skipped)]
         return _resolved_condition(cause.reason, f"{cause.hostname}: {cause.message}", generation)

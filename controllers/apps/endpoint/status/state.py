@@ -1,7 +1,11 @@
-"""The state of each requested hostname, which Events, metrics, doctor, trace and the console all report.
+"""Compute the state of a hostname: Live, Waiting, Refused or Frozen, with a message and a fix.
 
-A source's team reads these texts although it may have no access to the Zone. A message is
-therefore passed on only if it cannot name another tenant's objects.
+Events, metrics, `dns-api doctor`, `dns-api trace` and the console all report this state.
+
+Suppose that namespace `blog` requests `www`, which `shop` holds with another address. The RecordSet of `blog` reports
+RecordSetConflict, so the state is Refused. The team of `blog` reads this state, but may have no access to the Zone or
+to `shop`. So a message that could name another tenant's objects is replaced with a neutral text. If `blog` requests the
+same records that `shop` has published, the hostname is Live for `blog` too.
 """
 
 from __future__ import annotations
@@ -110,7 +114,10 @@ _NEUTRAL_MESSAGES: Final[dict[str, str]] = {
     Reason.PROVIDER_ACCESS_DENIED: "The provider denies the Zone's credentials access.",
     Reason.PROVIDER_INVALID_REQUEST: "The provider rejected the records.",
 }
-"""Replacements for messages that can name other tenants' objects, or details of the Zone's account."""
+"""The texts that a source's status shows for these reasons, in place of the original message.
+
+The original can name another tenant's objects, or details of the Zone's account at the provider.
+"""
 _TRACKING_FIX: Final = "Ask the Zone's owner to look at the Zone's status, or to run `dns-api doctor`."
 _SELECTOR_FIX: Final = (
     "To keep the name, ask the owner of the Zone without a selector to list its public Ingress classes or Gateways in "
@@ -122,18 +129,25 @@ _SHARED_FIX: Final = (
 _OWN_RECORD_REASONS: Final = frozenset(
     {Reason.NOT_ALLOWED_BY_ZONE, Reason.INVALID_PROVIDER_PAYLOAD, Reason.TUNNEL_NOT_PROXIED}
 )
-"""The reasons of a RecordSet whose messages describe only that RecordSet."""
+"""The condition reasons whose message is safe to show to a source's team, as it names no other tenant's objects.
+"""
 _NOT_PUBLISHED: Final = "The Zone has not published the current records."
 _WORST_FIRST: Final = (HostnameState.REFUSED, HostnameState.FROZEN, HostnameState.WAITING, HostnameState.LIVE)
 
 
 def worst_first(publication: Publication) -> tuple[bool, int]:
-    """Return a sort key for states. A hostname that is left out on purpose must not hide the state of the others."""
+    """Return a sort key that puts the most serious state of a hostname first.
+
+    A hostname that a Zone leaves out on purpose sorts last, so that it does not hide the state of other hostnames.
+    """
     return publication.reason in LEFT_OUT_BY_CHOICE, _WORST_FIRST.index(publication.state)
 
 
 def planned_state(plan: HostnamePlan, own: Sequence[RecordSet], inputs: HostnameInputs) -> Publication | None:
-    """Return the state of a hostname in the spec, or None if it is outside all Zones. `own` holds its RecordSets."""
+    """Return the state of a hostname that an EndpointRecordSet lists in its spec, or None if no Zone contains it.
+
+    `own` are the hostname's existing RecordSets, without those in Zones that leave this source out.
+    """
     failure = plan.failure
     if failure is not None and failure.reason is EndpointReason.ZONE_NOT_FOUND:
         return None
@@ -142,7 +156,8 @@ def planned_state(plan: HostnamePlan, own: Sequence[RecordSet], inputs: Hostname
         worst = min(states, key=lambda each: _WORST_FIRST.index(each.state), default=LIVE)
         return _as_resolvers_see_it(_name_zone(worst, plan), plan, own, inputs)
     if failure.reason is EndpointReason.TARGET_CONFLICT:
-        state = HostnameState.REFUSED  # The published records are those of the other source.
+        # Not Frozen, because the published records have the targets of the other source, and are still updated.
+        state = HostnameState.REFUSED
     elif failure.reason in UNKNOWN_REASONS:
         state = HostnameState.WAITING
     else:
@@ -151,7 +166,10 @@ def planned_state(plan: HostnamePlan, own: Sequence[RecordSet], inputs: Hostname
 
 
 def _name_zone(state: Publication, plan: HostnamePlan) -> Publication:
-    """Say whose owner has to act. With views and child zones, a team cannot tell the Zone from the hostname."""
+    """Replace "Zone's owner" in the text of a fix with a phrase that names the Zone.
+
+    With views and child zones, the source's team cannot work out from the hostname whose owner to ask.
+    """
     if plan.zone is None or state.fix is None or state.fix == _WAIT:
         return state
     fix = state.fix.replace("Zone's owner", f"owner of Zone {plan.zone.key}")
@@ -159,7 +177,11 @@ def _name_zone(state: Publication, plan: HostnamePlan) -> Publication:
 
 
 def find_skipped(endpoint: EndpointRecordSet, context: AppContext) -> Iterator[SkippedHostname]:
-    """Yield the hostnames that a source has skipped. Its problem does not matter if no Zone selects it anyway."""
+    """Yield the hostnames that the source controller has skipped, for example because the source has no address.
+
+    If no Zone would select the source anyway, the reason is replaced with NotSelected, because fixing the source's
+    problem would not publish the hostname.
+    """
     for each in read_skipped_hostnames(endpoint):
         if message := explain_left_out(SourceRequest.of(endpoint, each.hostname), partial(allowed_zones, context)):
             yield SkippedHostname(hostname=each.hostname, reason=EndpointReason.NOT_SELECTED, message=message)
@@ -168,13 +190,16 @@ def find_skipped(endpoint: EndpointRecordSet, context: AppContext) -> Iterator[S
 
 
 def skipped_state(skipped: SkippedHostname) -> Publication:
-    """Return the state of a hostname that its source could not put into the spec."""
+    """Return the state of a hostname that the source controller has left out of the EndpointRecordSet's spec."""
     state = HostnameState.WAITING if skipped.waiting else HostnameState.REFUSED
     return explain(state, skipped.reason, skipped.message)
 
 
 def with_frozen_records(state: Publication | None, zone: ObjectKey, cause: Verdict) -> Publication:
-    """Return the state of a hostname that has frozen records in a Zone, given its `state` without them."""
+    """Return the state of a hostname whose records in `zone` are frozen, because a change to the Zones left them out.
+
+    `cause` says why the Zone now leaves the source out. `state` is the hostname's state apart from the frozen records.
+    """
     message = f"Zone {zone} now leaves out records, which stay as they were. {cause.message}"
     frozen = explain(HostnameState.FROZEN, EndpointReason.REMOVAL_NOT_CONFIRMED, message)
     if cause.is_in_child_zone:
@@ -185,12 +210,18 @@ def with_frozen_records(state: Publication | None, zone: ObjectKey, cause: Verdi
         )
         return frozen.model_copy(update={"fix": fix})
     if cause.is_selected_elsewhere:
-        return frozen.model_copy(update={"fix": _SELECTOR_FIX})  # A refusal in the other view must not hide this.
+        # Report Frozen even if `state` is worse. If the view that now selects the source refuses the hostname, that
+        # must not hide the frozen records in this Zone.
+        return frozen.model_copy(update={"fix": _SELECTOR_FIX})
     return frozen if state is None else min(frozen, state, key=worst_first)
 
 
 def without_source(state: Publication | None) -> Publication | None:
-    """Return the state of a hostname whose source is disabled, so that nothing updates its EndpointRecordSet."""
+    """Adjust the state of a hostname whose EndpointRecordSet gets no updates, because its source is disabled.
+
+    A published hostname becomes Frozen, and any other becomes Refused. A hostname that is outside all Zones, or left
+    out on purpose, keeps its state.
+    """
     if state is None or _is_left_out(state):
         return state
     is_published = state.state in (HostnameState.LIVE, HostnameState.FROZEN)
@@ -203,7 +234,10 @@ def without_source(state: Publication | None) -> Publication | None:
 
 
 def is_outside_zones(skipped: SkippedHostname, context: AppContext) -> bool:
-    """Return whether a hostname is some other DNS service's business. Nobody can publish an invalid one."""
+    """Return whether no Zone contains a skipped hostname, so that another DNS service may be responsible for it.
+
+    An invalid hostname never counts as outside, because no DNS service could publish it.
+    """
     if skipped.reason is EndpointReason.INVALID_HOSTNAME:
         return False
     return not candidate_zones(skipped.hostname, partial(allowed_zones, context))
@@ -220,7 +254,11 @@ def explain(state: HostnameState, reason: str, message: str) -> Publication:
 
 
 def with_start_time(new: Publication | None, before: Publication | None, now: str) -> Publication | None:
-    """Set `since`. It survives a change of the reason, so that a flapping problem still raises an alert."""
+    """Set `since` in a hostname's new state, to the time at which the hostname became live or stopped being live.
+
+    The time is kept when one problem turns into another, so that a flapping problem still gets old enough to raise an
+    alert. The time starts again when a Zone begins or ceases to leave the hostname out on purpose.
+    """
     if new is None:
         return None
     if before is not None and before.is_live == new.is_live and _is_left_out(before) == _is_left_out(new):
@@ -233,14 +271,21 @@ def _is_left_out(state: Publication) -> bool:
 
 
 def find_answering(desired: GeneratedRecordSet, plan: HostnamePlan, inputs: HostnameInputs) -> RecordSet | None:
-    """Return the RecordSet of the name's holder if `desired` waits for the name, and is an equal request."""
+    """Return the published RecordSet that already has the records of `desired`, if `desired` has lost a conflict.
+
+    Suppose that `shop` holds `www`, and that `blog` requests `www` with the same address. The RecordSet of `blog`
+    reports RecordSetConflict, but clients get the answer that `blog` asked for. So the hostname's state for `blog`
+    follows the RecordSet of `shop`.
+    """
     existing = desired.existing
-    # The core controller reports a conflict only after it has checked grants and evictions.
+    # The core controller checks grants and evictions before conflicts. So a RecordSet that reports a conflict is known
+    # to be allowed in the Zone.
     if existing is None or not desired.up_to_date or not has_conflict(existing):
         return None
     at_name = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
     published = [each for each in at_name if not has_conflict(each) and inputs.is_published(each)]
-    # Clients would reach other targets through an address type that only the holder has.
+    # Suppose that the holder has an A and an AAAA record, and that this namespace requests only the same A record. IPv6
+    # clients would reach a target that this namespace has not requested, so the request does not count as answered.
     other_types = {each.spec.type for each in published if not each.deleting} - {
         each.spec.type for each in plan.desired
     }
@@ -254,18 +299,25 @@ def find_answering(desired: GeneratedRecordSet, plan: HostnamePlan, inputs: Host
 def _as_resolvers_see_it(
     state: Publication, plan: HostnamePlan, own: Sequence[RecordSet], inputs: HostnameInputs
 ) -> Publication:
-    """Correct the state that a hostname has in its Zone, if resolvers get their answer from another one."""
+    """Correct a hostname's state if resolvers do not get their answer from the Zone that the hostname is planned in.
+
+    The state becomes Frozen while a terminating child zone still answers for the hostname. It becomes Waiting if the
+    planned Zone is not delegated, unless the parent Zone still serves the current records.
+    """
     if plan.zone is None or not (state.is_live or state.reason == Reason.HIDDEN_BY_DELEGATION):
         return state
-    # An equal request has no RecordSet left in a terminating child.
+    # Also look at the nearest Zones, and not only at the Zones of `own`. If another namespace holds the hostname, this
+    # namespace no longer has a RecordSet in a terminating child Zone.
     hiding = () if state.is_live else candidate_zones(inputs.hostname, inputs.zones_for_domain)
     for zone in filter(None, (*map(inputs.zone_for, own), *hiding)):
         is_child = plan.zone.spec.domain_name in ancestors(zone.spec.domain_name)
-        # A child stops reporting its delegation before the parent has removed that.
+        # A terminating child stops reporting its delegation before the parent has removed the NS records. So if the
+        # parent reports HiddenByDelegation, assume that the child still answers, whatever the child's status says.
         if is_child and zone.deleting and (not state.is_live or find_undelegated(zone, inputs) is None):
             message = f"The hostname keeps its records until the zone {zone.spec.domain_name} has been deleted."
             frozen = explain(HostnameState.FROZEN, EndpointReason.ZONE_DELETING, message)
-            return frozen.model_copy(update={"fix": _WAIT})  # The parent takes the hostname over.
+            # No action is needed, because the parent Zone serves the hostname once the child is gone.
+            return frozen.model_copy(update={"fix": _WAIT})
     undelegated = find_undelegated(plan.zone, inputs)
     in_parent = (each.programmed or find_answering(each, plan, inputs) is not None for each in plan.previous)
     is_live_in_parent = bool(plan.previous) and all(in_parent)
@@ -276,7 +328,7 @@ def _as_resolvers_see_it(
 
 
 def is_served(record_set: RecordSet) -> bool:
-    """Return whether the provider has the current records of a RecordSet, and is to keep them."""
+    """Return whether a RecordSet is Programmed at its current generation, and is neither terminating nor disabled."""
     return is_programmed(record_set) and is_active(record_set)
 
 
@@ -327,9 +379,10 @@ def _unpublished_state(existing: RecordSet, inputs: HostnameInputs) -> Publicati
 
 
 def _with_ownership_cause(state: Publication, cause: Cause | None) -> Publication:
-    """Correct the texts if ownership is the cause, which the reason does not show.
+    """Replace the message and fix of a state if the RecordSet's `status.cause` points to ownership tracking.
 
-    The provider's message is not passed on, because it names other owners.
+    The condition's reason does not show that cause. The provider's own message does, but it names other owners, so the
+    source's team gets a fixed text instead.
     """
     if cause is Cause.SHARED:
         message = f"{SHARED_RECORDS}, so they keep their values."
