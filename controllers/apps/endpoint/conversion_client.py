@@ -61,7 +61,7 @@ EndpointConversionResult = tuple[Fragment, ...] | EndpointFailure
 
 
 def parse_response(request: ConversionSpec, obj: Mapping[str, Any]) -> EndpointConversionResult:
-    """Validate a conversion response and return its fragments or a failure."""
+    """Validate the response of a conversion API, and return the content of each RecordSet to generate, or a failure."""
     try:
         response = ConversionResponse.model_validate(obj.get("status"))
     except ValidationError as error:
@@ -178,7 +178,7 @@ class EndpointConversionClient:
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_REQUESTS)
 
     async def convert(self, api: ResourceRef, conversion_input: ConversionInput) -> EndpointConversionResult:
-        """Convert an endpoint to RecordSet fragments. API errors are returned as an EndpointFailure."""
+        """Convert a hostname's targets into the content of RecordSets. An API error becomes an EndpointFailure."""
         cached = self._cache.get((api, conversion_input))
         if cached is not None:
             return cached.fragments

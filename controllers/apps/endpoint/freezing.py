@@ -133,7 +133,7 @@ def _displaces(new: RecordType, old: RecordType) -> bool:
 
 
 def _would_decide(zone: Zone, inputs: HostnameInputs) -> bool:
-    """Return whether `zone`, which has other settings than the cached Zone, would be among the hostname's Zones."""
+    """Return whether a Zone could publish the hostname if `zone`, a copy with earlier settings, were in the cache."""
 
     def zones_for_domain(domain: str) -> list[Zone]:
         return [zone if each.key == zone.key else each for each in inputs.zones_for_domain(domain)]

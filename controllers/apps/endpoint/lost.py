@@ -52,15 +52,15 @@ class Replacements:
     _served_until: dict[_Role, float] = field(default_factory=dict)
 
     def add(self, spec: HostnameSpec, origin: Origin, targets: Iterable[EndpointTarget], *, is_fallback: bool) -> None:
-        """Record that the Zone publishes `targets` for an origin. They can replace other origins' lost targets."""
+        """Record that the Zone publishes `targets` for a source or Gateway, so that they can replace lost targets."""
         for kind in set(map(_kind_of, targets)):
             role = _Role(_set_identifiers(spec), kind, is_fallback)
             self._served_until[role] = max(_served_until(origin), self._served_until.get(role, -math.inf))
 
     def find_kept(self, spec: HostnameSpec, origin: Origin, *, is_fallback: bool) -> list[EndpointTarget]:
-        """Return the targets of one origin that should stay published. `spec` must have only that origin's targets.
+        """Return the targets of one source or Gateway that should stay published. `spec` must have no other targets.
 
-        A target is dropped only if the origin has lost it, and a suitable target still works or was lost later.
+        A target is dropped only if `origin` has lost it, and a replacement still works or was lost later.
         """
         lost_at, set_identifiers = _served_until(origin), _set_identifiers(spec)
         replaced = []
@@ -89,7 +89,7 @@ def _replacing_roles(lost: _Role) -> Iterator[_Role]:
 
 
 def _served_until(origin: Origin) -> float:
-    """Return the POSIX time at which an origin lost its targets, or infinity if it still has them."""
+    """Return the POSIX time at which a source or Gateway lost its targets, or infinity if it still has them."""
     lost_at = parse_time(origin.lost_at)
     return math.inf if lost_at is None else lost_at.timestamp()
 

@@ -365,8 +365,8 @@ def _find_serving_targets(zone: Zone, request: SourceRequest, verdict: Verdict) 
     """Return the request's own targets that the Zone would publish, and that can be relied on to serve the hostname."""
     if verdict.reason not in PUBLISHED or request.spec.is_own_target:
         return []
-    # A standby is an ACME solver, which answers only challenges. A source that was restored from a backup has its
-    # addresses from before the restore, which may no longer work.
+    # A standby does not serve ordinary traffic. For example, an ACME solver answers only challenges. A source that was
+    # restored from a backup has its addresses from before the restore, which may no longer work.
     if request.spec.standby or request.spec.restored:
         return []
     # Leave out the Zone's default targets. A source gets those even if it has no working address.
@@ -377,7 +377,10 @@ def _find_serving_targets(zone: Zone, request: SourceRequest, verdict: Verdict) 
 def _drop_replaced(
     zone: Zone, zones_of_domain: Sequence[Zone], request: SourceRequest, replacements: Replacements
 ) -> SourceRequest:
-    """Remove the lost targets that have a replacement from a request, and each origin that is left without targets."""
+    """Remove from a request the targets that its source has lost, if other targets replace them.
+
+    A Gateway that is left without targets is removed from the request's origins as well.
+    """
     if not request.has_lost_targets:
         return request
     origins = []
@@ -401,10 +404,10 @@ def _drop_replaced(
 def find_replaced_origins(
     zones: Sequence[Zone], zones_for_domain: Callable[[str], Sequence[Zone]], request: SourceRequest
 ) -> list[Origin]:
-    """Return the origins of a route's lost Gateways that no Zone needs any more.
+    """Return the origins of the Gateways that a route has lost, and that no Zone needs any more.
 
-    An origin is returned if, in every Zone that may select the origin, other Gateways of the route have replaced its
-    targets. The source controller can then drop the origin before the grace period ends.
+    A lost Gateway's addresses normally stay for a grace period. The source controller drops them early if, in every
+    Zone that may select that Gateway, other Gateways of the route have replaced them.
     """
     replaced: set[Origin] = set()
     needed: set[Origin] = set()
@@ -564,8 +567,9 @@ def _sources_of(zone: Zone) -> ZoneSources:
 def _add_targets(zone: Zone, request: SourceRequest, verdict: Verdict) -> Verdict:
     """Return the verdict of a selected request, completed with the targets that the Zone publishes for the request.
 
-    The Zone's default targets are used if the source has no address, or if they override inferred addresses. Targets
-    that the Zone excludes or cannot serve are removed. If nothing remains, the verdict gets a reason that says why.
+    The Zone's default targets are used if the source has no address. With `overrideAddresses`, they also replace
+    addresses that were discovered and not written by a user. Targets that the Zone excludes or cannot serve are
+    removed. If nothing remains, the verdict gets a reason that says why.
     """
     defaults = defaults_of(zone)
     targets = request.spec.targets or ()
