@@ -3,24 +3,26 @@
 Suppose that example.com delegates `shop` with a TTL of one hour. Resolvers can use that delegation for an hour after
 the NS records are removed, so the zone shop.example.com must exist for that long.
 
-A Zone's finalizer and annotations store the state, so the order survives a crash:
+The child Zone's finalizer and annotations store the state of the delegation, so the wait survives a crash:
 
-    state      stored on the Zone           meaning
-    free       nothing                      No resolver has a delegation.
-    live       finalizer, TTL               A parent may have the records.
-    expiring   finalizer, TTL and expiry    Only caches have them.
+    state      stored on the child Zone     meaning
+    free       nothing                      No resolver has a delegation to the child.
+    live       finalizer, TTL               A parent may publish NS records for the child.
+    expiring   finalizer, TTL and expiry    The NS records are gone, but resolvers may have them cached.
 
 The first row that matches decides the next state:
 
-    state            evidence                                          next state
-    free             The Zone is terminating.                          free
-    any              A parent has the records, or will get them.       live, with the highest TTL so far
-    free                                                               free
-    live             A parent has yet to publish its new referral.     live
-    live, expiring   The same servers take over for another Zone.      free
-    live                                                               expiring, for one TTL
-    expiring         The expiry has passed.                            free
-    expiring                                                           expiring
+    current state    what the reconcile observes                             next state
+    free             The child Zone is terminating.                          free
+    any              A parent has the NS records, or will get them.          live, with the highest TTL so far
+    free             Anything else.                                          free
+    live             A parent has yet to publish its new NS records.         live
+    live, expiring   The child's name servers go on with another Zone.       free
+    live             Anything else.                                          expiring, for one TTL
+    expiring         The expiry has passed.                                  free
+    expiring         Anything else.                                          expiring
+
+In the example, the sixth row applies once the NS records for `shop` are gone, and sets the expiry one hour ahead.
 """
 
 from __future__ import annotations
@@ -35,7 +37,11 @@ from kube.timestamp import parse_time
 
 @dataclass(frozen=True, slots=True)
 class Lifetime:
-    """The stored state of a delegation that resolvers may have. A free Zone has None instead."""
+    """The TTL of a delegation that resolvers may have cached, as stored on the child Zone.
+
+    `expires` is None while a parent may still publish the NS records. Afterwards, it is the time at which the last
+    cached copy expires. A Zone that no resolver has a delegation to has no Lifetime.
+    """
 
     ttl_s: int
     expires: datetime | None = None
@@ -50,7 +56,15 @@ class Lifetime:
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
-    """What one reconcile knows about a Zone. `referral_ttl_s` is None if no parent has or will get its records."""
+    """What one reconcile has observed about the delegation to a child Zone.
+
+    Attributes:
+        referral_ttl_s: The TTL of the delegation, or None if no parent has NS records for the child or will get them.
+        is_terminating: Whether the child Zone is being deleted.
+        is_parent_switching: Whether a parent has yet to publish the NS records that replace those for this child.
+        is_replaced_in_place: Whether the child's name servers will answer for the domain from another Zone, so that a
+            cached delegation keeps working.
+    """
 
     referral_ttl_s: int | None = None
     is_terminating: bool = False
@@ -59,9 +73,13 @@ class Evidence:
 
 
 def next_lifetime(stored: Lifetime | None, evidence: Evidence, now: datetime) -> Lifetime | None:
-    """Return the state that follows `stored`. Each branch is one row of the table above."""
+    """Return the next state of a child Zone's delegation, or None if no resolver can have the delegation cached.
+
+    Each branch is one row of the second table in the module docstring.
+    """
     if stored is None and evidence.is_terminating:
-        return None  # A finalizer cannot be added to a terminating object, which gets no new records either.
+        # Kubernetes forbids a new finalizer on a terminating Zone. No parent starts to delegate to such a Zone either.
+        return None
     if evidence.referral_ttl_s is not None:
         highest_ttl_s = max(evidence.referral_ttl_s, stored.ttl_s if stored else 0)
         return Lifetime(min(highest_ttl_s, MAX_DELEGATION_TTL_S))
@@ -72,7 +90,8 @@ def next_lifetime(stored: Lifetime | None, evidence: Evidence, now: datetime) ->
     if evidence.is_replaced_in_place:
         return None
     if stored.expires is None:
-        return Lifetime(stored.ttl_s, now + timedelta(seconds=stored.ttl_s + 1))  # The annotation has whole seconds.
+        # Add one second, because the annotation that stores the expiry drops the fraction of a second.
+        return Lifetime(stored.ttl_s, now + timedelta(seconds=stored.ttl_s + 1))
     if now >= stored.expires:
         return None
     return stored

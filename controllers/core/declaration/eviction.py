@@ -24,7 +24,7 @@ EVICTED: Final = condition_false(
 
 def is_claim_evicted(claim: RecordSet, zone: Zone, included: Zone | None = None) -> bool:
     """Return whether a RecordSet is evicted by its Zone, or by the `included` Zone that it is derived from."""
-    # A forged label can only evict its own RecordSet.
+    # The tenant labels are not verified here. By forging them, a tenant can only get its own RecordSet evicted.
     namespaces, record = possible_tenants(claim), claim.spec
     if _is_evicted(zone, namespaces, record.name, record.type):
         return True
@@ -38,16 +38,17 @@ def evict_items(
     zone: Zone,
     included: Zone | None,
 ) -> ZoneUnitSpec:
-    """Return a ZoneUnit part with deletion requests for its evicted items, or `spec` itself if it has none.
+    """Return a ZoneUnit part in which the evicted items request their deletion, or `spec` itself if none is evicted.
 
-    `claims` need not contain converged RecordSets, because an evicted RecordSet never converges.
+    `claims` can leave out the converged RecordSets, which are accepted and need no work. An evicted RecordSet is
+    rejected, so it is never among those.
     """
     listed = {entry.namespace for entry in zone.spec.evictions or ()}
     evicted = {}
     for item in spec.record_sets:
         claim = claims.get(item.key)
         if claim is None and item.tenant not in listed and item.record_set_namespace not in listed:
-            continue  # Most items of a large zone end here.
+            continue  # No eviction names this item's namespace. Skipping such items early keeps a large zone cheap.
         is_evicted = _is_evicted(zone, {item.record_set_namespace, item.tenant}, item.name, item.type)
         if is_evicted or (claim is not None and is_claim_evicted(claim, zone, included)):
             requested = with_deletion_request(item, results.get(item.key))

@@ -1,12 +1,12 @@
-"""The hostname rule: the records that a client combines for one hostname have one owner.
+"""The hostname rule: all records that a client combines for one hostname belong to one tenant.
 
 A client treats A, AAAA, CNAME, HTTPS and SVCB records as one answer, and a certificate authority issues a certificate
 to whoever controls `_acme-challenge`. Suppose that `shop` has `www A`. By adding `www AAAA`, `blog` would receive the
 IPv6 clients of `shop`. By adding `_acme-challenge.www`, `blog` would get a certificate for `www`.
 
-So a hostname belongs to the tenant with the oldest such record in the ZoneUnit. The Zone's namespace holds the names
-of the zone's name servers, and can add records to any hostname. Records that were published before they violated the
-rule stay, with a warning. For items that have no records, see `refused`.
+So the holder of a hostname is the tenant with the oldest such record in the ZoneUnit. The Zone's namespace holds the
+names of the zone's name servers, and can add records to any hostname. Records that break the rule but are already
+published stay, and get a warning. An item that the provider has refused can lose its hostname; see `refused`.
 """
 
 from __future__ import annotations
@@ -34,7 +34,10 @@ MAX_LISTED_RECORD_SETS: Final = 5
 
 @dataclass(frozen=True, slots=True, order=True)
 class _HoldingItem:
-    """A record set that claims a hostname. The oldest sorts first, and one without a RecordSet last."""
+    """An item that counts when the holder of a hostname is decided.
+
+    The smallest value decides: the item with the oldest RecordSet. An item whose RecordSet is missing sorts last.
+    """
 
     lacks_claim: bool
     created: str
@@ -46,13 +49,14 @@ class _HoldingItem:
 
 
 class HostnameIndex:
-    """The owners of the hostnames that `inputs.record_sets` use.
+    """An index that shows which tenant holds each hostname that the RecordSets in `inputs.record_sets` use.
 
     Args:
-        items: All of the zone's items.
-        claim_of: Returns the RecordSet of an item, or None if it is missing.
-        reserved: The terminating items that keep their hostname, because they stay until their tenant replaces them.
-        is_refused: Returns whether the provider has refused an item.
+        items: All items of the zone.
+        claim_of: Returns the RecordSet of an item, or None if the RecordSet is missing.
+        reserved: Items that are being deleted but still keep other tenants from the hostname, because the same tenant
+            is replacing them.
+        is_refused: Returns whether the provider has refused an item because of someone else's records.
     """
 
     def __init__(
@@ -79,7 +83,11 @@ class HostnameIndex:
                 self.add(item)
 
     def _needs_holders(self, claim: RecordSet, items: Collection[ObjectKey]) -> bool:
-        """The Zone's namespace is never refused, so it needs a scan only to take a hostname from a refused tenant."""
+        """Return whether the index must look up who holds the hostnames of a RecordSet, which takes a scan of the zone.
+
+        The Zone's namespace may add records to any hostname, so its RecordSets rarely need the lookup. The exception is
+        a new RecordSet in a zone with other tenants, which can displace a tenant's item that the provider refused.
+        """
         if self._inputs.tenant_of(claim) != self._zone.meta.namespace:
             return True
         has_tenants = len(self._inputs.namespaces.labels) > 1
@@ -101,27 +109,33 @@ class HostnameIndex:
             self._holders[hostname].append(holder)
 
     def add_deleted(self, item: UnitRecordSet) -> None:
-        """Add a record set that has just gone. The item blocks nothing, and counts only for `is_newcomer`."""
+        """Remember the tenant of an item whose deletion has just finished.
+
+        The item causes no conflict. But `is_newcomer` lets that tenant's new RecordSets go before those of other
+        tenants.
+        """
         for hostname in self._held_hostnames(item):
             self._last_tenants[hostname].add(item.tenant)
 
     def find_conflicting(self, item: UnitRecordSet) -> list[ObjectKey]:
-        """Return the items that other tenants have for the hostnames of a new one."""
+        """Return the keys of the items that other tenants have for the hostnames of the new `item`."""
         holders = (holder for hostname in self._held_hostnames(item) for holder in self._current_holders(hostname))
         return [holder.key for holder in holders if holder.tenant != item.tenant]
 
     def remove(self, item: UnitRecordSet) -> None:
-        """Remove a record set that has given way."""
+        """Remove an item that the provider has refused, so that it does not block a request with a better rank."""
         for hostname in self._hostnames.intersection(self._held_hostnames(item)):
             self._holders[hostname] = [holder for holder in self._holders[hostname] if holder.key != item.key]
 
     def is_newcomer(self, item: UnitRecordSet) -> bool:
-        """Return whether a hostname of a new RecordSet has records of other tenants only, even terminating ones.
+        """Return whether a new item asks for a hostname at which other tenants have items, but its own tenant has none.
 
-        Newcomers are admitted last. Suppose that `shop` replaces `www CNAME` with `www A`, while `blog` has long been
-        waiting for `www`. By age alone, `blog` would get the hostname.
+        Items that are being deleted count too. The caller admits such a new item last. Suppose that `shop` replaces
+        `www CNAME` with `www A`, while `blog` has an older, rejected RecordSet for `www`. By age alone, `blog` would
+        get the hostname.
         """
-        # A challenge has two hostnames. Holding one of them gives no precedence for the other.
+        # Check each hostname separately. An ACME challenge counts for both `www` and `*.www`, and a tenant that holds
+        # `www` gets no precedence for `*.www`.
         for hostname in self._held_hostnames(item):
             tenants = {holder.tenant for holder in self._holders.get(hostname, ()) if not self._is_refused(holder.key)}
             tenants.update(self._last_tenants.get(hostname, ()))
@@ -136,7 +150,11 @@ class HostnameIndex:
         return ACCEPTED
 
     def warn(self, items: Collection[UnitRecordSet]) -> tuple[ConditionResult, dict[ObjectKey, ConditionResult]]:
-        """Return the Accepted results of the Zone, and of those published `items` that need a warning."""
+        """Find published items that share a hostname with another tenant, and return warnings about them.
+
+        Return the Zone's Accepted result, and an Accepted result by key for each item that needs a warning. The tenant
+        that breaks the hostname rule is warned, and so is the holder of the hostname.
+        """
         warnings, offenders = {}, []
         for item in items:
             if item.deletion_requested:
@@ -166,7 +184,8 @@ class HostnameIndex:
             oldest = min(self._current_holders(hostname), default=None)
             if oldest is None or oldest.tenant == tenant:
                 continue
-            # Copies can arrive in any order, and the included Zone has already checked the originals for conflicts.
+            # Two copies from the same included Zone do not conflict. That Zone has already checked the originals, and
+            # the copies can arrive here in another order.
             is_same_zone = oldest.included_zone is not None and oldest.included_zone == included_from(
                 self._claim_of(item.key)
             )
@@ -174,10 +193,13 @@ class HostnameIndex:
                 yield f"The hostname {hostname} belongs to namespace {oldest.tenant}, which has {oldest.description}"
 
     def _intruders(self, item: UnitRecordSet) -> Iterator[_HoldingItem]:
-        """Yield the records that other granted namespaces have for an item's hostname."""
+        """If an item's tenant holds the hostname, yield the items that other tenants have for that hostname.
+
+        Items of the Zone's namespace are left out, because that namespace may add records to any hostname.
+        """
         tenant = item.tenant
         if tenant == self._zone.meta.namespace:
-            return  # The Zone's own condition warns its owner.
+            return  # The Zone's owner gets this warning on the Zone, and not on each RecordSet.
         welcome = (tenant, self._zone.meta.namespace)
         for hostname in self._held_hostnames(item):
             holders = sorted(self._current_holders(hostname))
@@ -186,15 +208,16 @@ class HostnameIndex:
 
     def _current_holders(self, hostname: str) -> list[_HoldingItem]:
         holders = self._holders.get(hostname, [])
-        if self._inputs.has_atomic_replacement:  # A terminating item can be replaced at once.
+        # This provider swaps old and new records in one step, so an item that is being deleted blocks no new item.
+        if self._inputs.has_atomic_replacement:
             return [holder for holder in holders if not holder.is_terminating]
         return holders
 
     def _held_hostnames(self, item: UnitRecordSet) -> tuple[str, ...]:
-        """Return the hostnames that an item claims.
+        """Return the hostnames for which an item counts when their holder is decided.
 
-        The challenges of the Zone's owner and of a central ACME client claim none. Otherwise, `cert-manager` could not
-        publish `_acme-challenge.www` while `shop` holds `www`.
+        An ACME challenge counts for no hostname if it comes from the Zone's namespace, or from a namespace with a grant
+        only for challenges. Otherwise, `cert-manager` could not publish `_acme-challenge.www` while `shop` holds `www`.
         """
         if gives_way(self._claim_of(item.key)):
             return ()
@@ -211,9 +234,10 @@ class HostnameIndex:
 
 
 def guess_endpoint_namespaces(claims: Iterable[RecordSet]) -> frozenset[str]:
-    """Return the namespaces that appear to hold other namespaces' endpoint records.
+    """Return the namespaces that appear to store generated RecordSets for the sources of other namespaces.
 
-    This trusts labels, so it is only for previews, which do not know the manager's configuration.
+    The guess relies on labels, which a tenant can forge. Use it only for previews, which do not know the endpoint
+    namespace in the manager's configuration.
     """
     return frozenset(
         claim.meta.namespace

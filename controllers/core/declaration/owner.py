@@ -11,7 +11,7 @@ belong to. In the examples, namespace `platform` owns the Zone, and `shop` and `
 - A CNAME excludes other types at its name (RFC 1034 section 3.6.2), unless the Provider disables that rule.
 - A new record must not hide, or be hidden by, another namespace's records through a zone cut (RFC 1034 section
   4.2.1) or an empty non-terminal that masks a wildcard (RFC 4592 section 2.2.2). For example, if `blog` could
-    delegate `eu`, the name servers of `blog` would answer for the `api.eu` of `shop`.
+  delegate `eu`, the name servers of `blog` would answer for the `api.eu` of `shop`.
 - No name can exist below a DNAME (RFC 6672 section 2.4), in any namespace: name servers would reject the zone.
 """
 
@@ -39,21 +39,24 @@ from zonemodel.name import APEX, ancestors
 from zonemodel.records import RecordType
 
 _MAX_SUBTREE_SCANS: Final = 32
-"""Indexing the whole zone is faster than scanning it for more subtrees."""
+"""The number of subtrees that `find_related` scans for. If more are needed, indexing the whole zone is faster."""
 
 
 class AdmissionRule(Protocol):
-    """A rule for new record sets that depends on those admitted earlier."""
+    """A check of a new item whose result depends on the items that were admitted before, such as a size limit."""
 
     def check(self, item: UnitRecordSet) -> ConditionResult:
         """Return why a new record set cannot be admitted, or ACCEPTED."""
 
     def add(self, item: UnitRecordSet) -> None:
-        """Take an admitted record set into account."""
+        """Record that an item was admitted, so that later calls of `check` count the item."""
 
 
 class OcclusionIndex:
-    """The name tree of one zone, with its delegations and child zones. `claim_of` returns an item's RecordSet."""
+    """An index of a zone's names, which finds out whether a new item would hide other records or be hidden itself.
+
+    A delegation, a child Zone or a DNAME hides the names below it. `claim_of` returns the RecordSet of an item.
+    """
 
     def __init__(
         self,
@@ -79,18 +82,19 @@ class OcclusionIndex:
         if item.type is RecordType.DNAME:
             self._dnames[item.name] = item
         if item.type is RecordType.NS:
-            # During a replacement, the name has two delegations. The one that stays decides what is hidden.
+            # While new NS records replace old ones, the name has two NS items. Index the item that is not being
+            # deleted, because that item decides which records are hidden from now on.
             is_replaced = item.deletion_requested and item.name in self._cuts
             if not is_replaced:
                 self._cuts[item.name] = item
 
     def remove(self, item: UnitRecordSet) -> None:
-        """Remove a record set that has given way."""
+        """Remove an item that the provider has refused, so that it does not block a request with a better rank."""
         for name in {item.name, *ancestors(item.name), APEX}.intersection(self._subtrees):
             self._subtrees[name].pop(item.key, None)
 
     def find_conflicting(self, item: UnitRecordSet) -> list[ObjectKey]:
-        """Return the items that keep a new delegation from being admitted."""
+        """Return the items that a new NS item would hide, but is not allowed to. Other types return no items."""
         below = self._subtree(item.name) if item.type is RecordType.NS else ()
         return [other.key for other in below if not self._may_delegate_over(item, other)]
 
@@ -135,12 +139,16 @@ class OcclusionIndex:
         """
         for name in (item.name, *ancestors(item.name)):
             if name in self._children and self._inputs.authority.is_needed_in_parent(item):
-                continue  # Resolvers still ask this zone, or will when the child has gone.
+                # The item's tenant has this name in the child zone too, and the child is being deleted or is not
+                # delegated. Resolvers ask this zone for the name, now or once the child is gone, so the child is no
+                # conflict.
+                continue
             cut = self._cuts.get(name)
             if cut is not None and _replaces(item, cut):
                 cut = None
             if cut is not None and self._is_trusted_glue(item, cut):
-                continue  # Referrals include glue, so the cut does not hide it.
+                # The item is a name server's address. A referral includes such glue, so the item is not hidden.
+                continue
             if item.type is RecordType.DS and name == item.name:
                 yield from self._foreign_ds(item, cut)
                 continue
@@ -149,7 +157,7 @@ class OcclusionIndex:
             yield from self._foreign_child(item, name)
 
     def _is_trusted_glue(self, item: UnitRecordSet, cut: UnitRecordSet) -> bool:
-        """Return whether an item is glue for `cut`, from a namespace that controls the child already.
+        """Return whether an item is glue for the delegation `cut`, from a namespace that already controls the child.
 
         Suppose that `shop` delegates `eu` to `ns.eu`. If `blog` could publish the address of `ns.eu`, then `blog` would
         receive the queries for all of `eu`.
@@ -185,7 +193,7 @@ class OcclusionIndex:
         if holder in (None, item.tenant):
             return
         if item.type is RecordType.NS and name == item.name and self._is_from_zone_owner(item):
-            return  # This is the owner's delegation to the child Zone.
+            return  # The owner of this Zone may create the NS records that delegate to another namespace's child Zone.
         yield f"A Zone in namespace {holder} holds {name}. Create the record in that Zone."
 
     def _hidden_by_new_delegation(self, item: UnitRecordSet) -> Iterator[str]:
@@ -199,19 +207,24 @@ class OcclusionIndex:
                 yield f"The delegation would hide the Zone of namespace {holder} at {name}. Delegate another name."
 
     def _may_delegate_over(self, cut: UnitRecordSet, other: UnitRecordSet) -> bool:
-        """Return whether a new delegation is allowed although `other` is at or below its name."""
+        """Return whether the new NS item `cut` may be admitted although it would hide `other`, at or below its name."""
         if other.tenant == cut.tenant:
             return True
         if other.tenant == self._children.get(cut.name):
-            return True  # The tenant of `other` holds the child Zone, and so keeps control of the name.
+            # The tenant of `other` also has the child Zone that `cut` delegates to, and so keeps control of the name.
+            return True
         if self._is_from_zone_owner(cut) and self._children.get(cut.name) == cut.tenant:
-            return True  # The authority rule has admitted that child, so `other` is moving there.
+            # The Zone's owner delegates to a child Zone in the owner's namespace. That child Zone has passed the checks
+            # for overlapping Zones, so `other` is moving to the child.
+            return True
         if other.type is RecordType.DS and other.name == cut.name and self._is_from_zone_owner(other):
             return True
         if not other.allowed and self._is_from_zone_owner(cut):
-            return True  # The owner has revoked the grant for `other`.
+            return True  # The Zone's owner has revoked the grant for `other`, and may now hide those records.
         if other.record_set_namespace == self._zone.meta.namespace and self._is_from_zone_owner(cut):
-            return True  # The owner's records override the copies from an included Zone.
+            # `other` is stored in the Zone's namespace for another tenant, like a copy from an included Zone. The
+            # Zone's owner may override such a copy.
+            return True
         return self._are_included_together(cut, other) or _replaces(cut, other)
 
     def _masked_wildcards(self, item: UnitRecordSet) -> Iterator[str]:
@@ -251,12 +264,15 @@ class OcclusionIndex:
 
 
 def _is_excluded_by_dname(item: UnitRecordSet, dname: str) -> bool:
-    """Return whether a DNAME excludes an item at or below its name. At the name, it excludes only a delegation."""
+    """Return whether a DNAME at the name `dname` forbids an item at or below that name.
+
+    Every item below the DNAME is forbidden. At the DNAME's own name, only NS records are.
+    """
     return item.name != dname or item.type is RecordType.NS
 
 
 def _replaces(item: UnitRecordSet, other: UnitRecordSet) -> bool:
-    """Return whether `item` is the replacement of a terminating item."""
+    """Return whether `other` is being deleted, and `item` has the same name and type."""
     return other.deletion_requested and (other.name, other.type) == (item.name, item.type)
 
 
@@ -270,7 +286,11 @@ def _is_glue(item: UnitRecordSet, servers: Collection[str], domain: str) -> bool
 
 
 def find_hidden(items: Collection[UnitRecordSet], domain: str) -> dict[ObjectKey, UnitRecordSet]:
-    """Map each record set that a zone cut hides to the topmost such cut. Glue, and NS and DS at the cut, are visible."""
+    """Map the key of each item that a delegation hides to the topmost NS item that hides it.
+
+    If the zone delegates `eu`, a query for `api.eu` gets a referral, so `api.eu A` is hidden. Glue addresses are not
+    hidden, and neither are the NS and DS records at `eu` itself.
+    """
     cuts = _topmost_cuts(items)
     if not cuts:
         return {}
@@ -302,13 +322,13 @@ PairValidator = Callable[[UnitRecordSet, UnitRecordSet], str | None]
 
 
 def validate_cname_exclusivity(first: UnitRecordSet, other: UnitRecordSet) -> str | None:
-    """Apply the default pair rule: a CNAME cannot coexist with another type."""
+    """Return a conflict message if one of two record sets at the same name is a CNAME, or else None."""
     return CNAME_CONFLICT if RecordType.CNAME in (first.type, other.type) else None
 
 
 @dataclass(frozen=True, slots=True)
 class PairRules:
-    """A PairValidator that evaluates the Provider's CEL rules."""
+    """The Provider's CEL rules that decide whether two record sets of different types can share a name."""
 
     rule_set: RuleSet
     zone: Zone
@@ -316,11 +336,15 @@ class PairRules:
 
     @classmethod
     def from_contract(cls, storage: Contract, zone: Zone) -> PairRules | None:
-        """Return the pair rules of a Provider version, or None if it has none."""
+        """Return a Provider version's CEL rules for two record sets at one name, or None if it declares none."""
         return cls(storage.pair_rules, zone, storage.version.name) if storage.pair_rules is not None else None
 
     def __call__(self, first: UnitRecordSet, other: UnitRecordSet) -> str | None:
-        """Validate a pair. A rule must pass in both orders; a toggle applies if it matches in either order."""
+        """Return why two record sets cannot share their name, or None if they can.
+
+        The CEL rules run twice, with `self` and `other` swapped, and must pass both times. The built-in check that a
+        CNAME has no other type beside it is skipped if the Provider disables that check in either order.
+        """
         bindings = [self._bind(first, other), self._bind(other, first)]
         values = [item for item in bindings if isinstance(item, Bindings)]
         if len(values) < len(bindings):
@@ -362,7 +386,7 @@ class OwnedRecord:
 
 @dataclass(slots=True)
 class OwnerIndex:
-    """The owned record sets of a zone, indexed by DNS name."""
+    """The items of a zone by DNS name, for finding an item that has the same type as a new one or excludes it."""
 
     validate_pair: PairValidator = validate_cname_exclusivity
     atomic_replacement: bool = False
@@ -380,9 +404,10 @@ class OwnerIndex:
     def admit(
         self, item: UnitRecordSet, *rules: AdmissionRule, displaced: Collection[ObjectKey] = ()
     ) -> ConditionResult:
-        """Add a new item here and to the `rules`, unless it conflicts with an existing item or a rule rejects it.
+        """Check a new item against the items at its name and against the `rules`. If it passes, add it to all of them.
 
-        The `displaced` items are no obstacle. The caller must delete the displaced items if the new item is admitted.
+        The check ignores the `displaced` items. If the new item is admitted, the caller must delete the displaced
+        items.
         """
         others = [each for each in self._by_name.get(item.name, ()) if each.item.key not in displaced]
         result = self._check_conflicts(item, others)
@@ -397,7 +422,11 @@ class OwnerIndex:
         return ACCEPTED
 
     def update(self, items: Iterable[UnitRecordSet]) -> dict[ObjectKey, ConditionResult]:
-        """Replace existing items and return the conflicts. Earlier items win; a rejected item keeps its old value."""
+        """Replace existing items with their edited versions, and return the conflict of each edit that is rejected.
+
+        If two edits conflict with each other, the first in `items` wins. The item of a rejected edit keeps its old
+        value.
+        """
         by_name: dict[str, list[UnitRecordSet]] = {}
         for item in items:
             by_name.setdefault(item.name, []).append(item)
@@ -407,7 +436,11 @@ class OwnerIndex:
         return errors
 
     def _update_name(self, name: str, desired: list[UnitRecordSet], errors: dict[ObjectKey, ConditionResult]) -> None:
-        """Repeat until stable, because each rejection restores an old item that other updates may conflict with."""
+        """Apply the edits at one DNS name, and add the rejected edits to `errors`.
+
+        A rejected edit leaves the old item in place, and an edit that has already passed may conflict with that old
+        item. So the check repeats until no further edit is rejected.
+        """
         while True:
             updated = {item.key for item in desired}
             owned = [entry for entry in self._by_name[name] if entry.item.key not in updated]
@@ -447,12 +480,16 @@ def find_related(
     *,
     are_from_owner: bool = False,
 ) -> list[ObjectKey]:
-    """Return the items that OwnerIndex and OcclusionIndex need in order to check `claims`, sorted by key.
+    """Return the sorted keys of the items that are needed to check the RecordSets in `claims` for conflicts.
 
-    These are the items at or above each name, those below a new NS or DNAME, the wildcards, and one item below each
-    ancestor to show that the ancestor exists. `keys_at` has the keys of `items` by name, and may have others too.
-    Claims that `are_from_owner` of the Zone may mask any wildcard, so they need neither the wildcards nor the items
-    that show an ancestor.
+    Indexing only these items saves reading a large zone for one new RecordSet. For `x.www`, they are the items at
+    `x.www`, `www` and the apex, all wildcards, and the items of one name below `www`, which show that `www` exists
+    already. A new NS or DNAME record also needs every item below its name.
+
+    Args:
+        keys_at: The keys of `items` by DNS name. Keys that are not in `items` are ignored.
+        are_from_owner: Whether all RecordSets belong to the Zone's owner. The owner may stop any wildcard from matching
+            a name, so the wildcards and the name below `www` are not needed.
     """
     above = {name for claim in claims for name in ancestors(claim.spec.name)}
     cuts = {claim.spec.name for claim in claims if claim.spec.type in (RecordType.NS, RecordType.DNAME)}
@@ -469,8 +506,12 @@ def find_related(
 def _names_that_decide_masking(
     above: Collection[str], items: Collection[ObjectKey], keys_at: Mapping[str, Collection[ObjectKey]]
 ) -> Iterator[str]:
-    """Yield the wildcards, and for each ancestor in `above`, one name that shows that it exists already."""
-    if above:  # Only an ancestor that starts to exist can mask a wildcard.
+    """Yield the names that show whether a new record would stop a wildcard from matching one of its ancestors.
+
+    These are all wildcard names, and for each ancestor in `above`, one existing name below that ancestor. An ancestor
+    with such a name exists already, so no wildcard matches the ancestor today.
+    """
+    if above:  # A new name without ancestors, such as `www`, creates no empty non-terminal.
         yield from (name for name in keys_at if "*" in name)
     for ancestor in above:
         yield from islice(_existing_names_below(ancestor, items, keys_at), 1)
@@ -491,7 +532,7 @@ def _names_below(origin: str, names: Iterable[str]) -> Iterator[str]:
 
 
 def _with_tenant(rejection: ConditionResult, item: UnitRecordSet) -> ConditionResult:
-    """Name the tenant of a rejected item, unless the namespace of its RecordSet shows it."""
+    """Add the tenant to the message of a rejected item whose RecordSet is stored in another namespace."""
     if item.tenant_namespace is None:
         return rejection
     return replace(rejection, message=f"{rejection.message} These records belong to namespace {item.tenant}.")

@@ -1,7 +1,11 @@
-"""Validation of a claim against its Provider version, and conversion of its payloads to the storage version.
+"""Validation of a Zone or RecordSet against its Provider version, and conversion of payloads to the storage version.
 
-This repeats the admission checks, because admission can be bypassed and a Provider can change later. The
-functions do no I/O: a webhook conversion is returned as a request, and a later reconcile receives its result.
+This repeats the admission checks, because admission can be bypassed and a Provider can change later. Suppose that a
+RecordSet has `options` for version `v1` of a Provider whose storage version is `v2`. The options are validated against
+the schema of `v1`, and then converted to `v2` for the ZoneUnit.
+
+The functions do no I/O. If a conversion needs a webhook, they return a request for that call, and a later reconcile
+receives the result.
 """
 
 from __future__ import annotations
@@ -39,12 +43,15 @@ _BODY_TOGGLES: Final[Mapping[RecordType, str]] = {
     RecordType.AAAA: "require-aaaa-addresses",
     RecordType.TXT: "require-txt-values",
 }
-"""The validation that a Provider disables to make the body of each record type optional."""
+"""By record type, the core validation that requires record data, such as the addresses of an A record.
+
+A Provider disables that validation to make the data optional, for example for an alias.
+"""
 
 
 @dataclass(slots=True)
 class _PayloadEvaluation:
-    """The validation errors of one claim and the core validations that are disabled for it."""
+    """The validation errors of one Zone or RecordSet, and the core validations that the Provider disables for it."""
 
     errors: list[FieldError] = field(default_factory=list)
     disabled: set[str] = field(default_factory=set)
@@ -83,7 +90,9 @@ def _evaluate_payloads(target: ClaimKind, claim: Zone | RecordSet, contract: Con
     result.disabled.update(name for name, disabled in rule_set.evaluate_toggles(values) if disabled is True)
     evaluation = rule_set.evaluate(values)
     result.errors += evaluation.errors
-    if not result.errors:  # evaluation failures are usually caused by an error that is already reported
+    # A CEL rule that cannot be evaluated usually fails on a field that already has an error. Report such failures only
+    # if there is no other error.
+    if not result.errors:
         result.errors += evaluation.failures
     return result
 
@@ -94,7 +103,8 @@ def _validate_records(claim: RecordSet, disabled: set[str]) -> Iterator[FieldErr
     body = body_field(spec.type, spec)
     is_body_required = _BODY_TOGGLES.get(spec.type) not in disabled
 
-    # The parser drops invalid values. Report each as invalid here, and not again as missing below.
+    # The parser has left the invalid values out of the spec. Report each such field as invalid here, and remember the
+    # field so that the checks below do not also report it as missing.
     dropped = set()
     for invalid in spec.invalid_fields:
         if invalid.field == body and not is_body_required:
@@ -115,16 +125,16 @@ def _validate_records(claim: RecordSet, disabled: set[str]) -> Iterator[FieldErr
 
 
 def _validate_body(claim: RecordSet, body: str, disabled: set[str]) -> list[FieldError]:
-    """Validate the record data in the field `body`, which may be unset.
+    """Validate the record data in the spec field that `body` names. The field may be unset.
 
-    Any of these errors would make admission reject the entire ZoneUnit write, including other items.
+    If invalid data reached the ZoneUnit, admission would reject the whole write, including other RecordSets' items.
     """
     requires_printable_txt = disabled.isdisjoint({"require-txt-values", "forbid-txt-non-printable-ascii"})
 
     def state_of(validation: CoreValidation) -> ToggleState:
         if validation is CoreValidation.FORBID_TXT_NON_PRINTABLE_ASCII and requires_printable_txt:
             return ToggleState.ON
-        return ToggleState.UNKNOWN  # The caller has applied the other toggles.
+        return ToggleState.UNKNOWN  # The caller has already run the other validations that a Provider can disable.
 
     errors = list(validate_body(Field("spec", _dump_records(claim)), state_of))
     if errors or getattr(claim.spec, body) is None:
@@ -185,7 +195,8 @@ def convert_item(
     """Convert a ZoneUnit item's payloads from the `previous` storage version to the current one."""
     payloads = {"options": item.options, "adoption": item.adoption}
     context = _record_set_context(zone, item.record_set_namespace, item.record_set_name, item.name, item.type)
-    # The RecordSet may have changed or been deleted, so the item needs its own key.
+    # Do not use the RecordSet's key for the conversion result. The RecordSet may have been edited or deleted since the
+    # item was stored, so the payloads can differ.
     key = _conversion_key(f"zoneunit/{item.key}", item.observed_generation, inputs.provider)
     return _convert(ClaimKind.RECORD_SET, payloads, previous, storage, key, context)
 

@@ -1,4 +1,10 @@
-"""Acceptance rules for a single RecordSet. Rules run in order and the first failure is reported."""
+"""The rules that decide whether one RecordSet is valid and allowed, without comparing it with other RecordSets.
+
+The functions in `RULES` run in order, and the first failure becomes the RecordSet's Accepted condition. Suppose that
+namespace `blog` creates `www A` in a Zone of namespace `platform`, and no grant gives `www` to `blog`. The RecordSet
+reports Accepted=False with the reason NotAllowedByZone, and its record data is not validated. Conflicts between
+RecordSets are resolved later, in `owner` and `hostname`.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +45,10 @@ _UNKNOWN_REASONS: Final = RECORD_SET_REASONS[ConditionType.ACCEPTED, ConditionSt
 
 
 def evaluate_record_set(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
-    """Return the first failed rule, or else the payload conversion. The Zone must be accepted."""
+    """Return the first rule that a RecordSet fails. If none fails, convert its payloads to the storage version.
+
+    The Zone must be accepted.
+    """
     declared, claim = claim, in_terms_of(zone, claim)
     for rule in RULES:
         if not (result := rule(claim, zone, inputs)).accepted:
@@ -53,7 +62,11 @@ def evaluate_record_set(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> Acc
 
 
 def _find_adoption(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> dict[str, Any] | None:
-    """Return the adoption that applies. One that is not granted gets a warning, because the name may be unused."""
+    """Return the `adoption` value for a RecordSet's item, or None if the item must not adopt existing records.
+
+    A derived record without the field gets the Zone's setting. If no grant allows the adoption, the field is dropped
+    and the RecordSet gets a warning. The RecordSet is not rejected, because the provider may have no records to adopt.
+    """
     adoption = claim.spec.adoption
     if adoption is None and derivation_of(claim) is not None:
         adoption = generated_adoption(zone, contracts_of(inputs)[0].version)
@@ -63,13 +76,16 @@ def _find_adoption(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> dict[str
 
 
 def with_adoption_right(item: UnitRecordSet, claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> UnitRecordSet:
-    """Return an item with its current `mayAdopt`. It is the same object if that has not changed."""
+    """Return `item` with `mayAdopt` set according to the current grants, or the same object if nothing changes."""
     right = (item.allowed and _tenant_may_adopt(claim, zone, inputs)) or None
     return item if item.may_adopt == right else item.model_copy(update={"may_adopt": right})
 
 
 def _tenant_may_adopt(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> bool:
-    """Return whether a grant lets a RecordSet's tenant adopt its records. The Zone's namespace needs none."""
+    """Return whether the Zone lets a RecordSet's tenant adopt existing records of that name and type.
+
+    The result is False for the Zone's own namespace, which may always adopt and so needs no `mayAdopt` on its items.
+    """
     tenant = inputs.tenant_of(claim)
     labels = inputs.labels_of(tenant)
     if tenant == zone.meta.namespace or labels is None:
@@ -87,7 +103,11 @@ def _tenant_may_adopt(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> bool:
 
 
 def in_terms_of(zone: Zone, claim: RecordSet) -> RecordSet:
-    """Translate a RecordSet that names the provider of another of the Zone's places. Return any other as it is."""
+    """Return a RecordSet whose spec is translated for the Zone's current provider.
+
+    After a zone has moved from Cloudflare to Route 53, a RecordSet may still name Cloudflare in `spec.provider`. A
+    RecordSet that needs no translation, or that has no exact translation, is returned unchanged.
+    """
     provider = claim.spec.provider
     if provider == zone.spec.provider or not zone.spec.accepts_provider(provider):
         return claim
@@ -95,7 +115,10 @@ def in_terms_of(zone: Zone, claim: RecordSet) -> RecordSet:
 
 
 def evaluate_at_place(claim: RecordSet, tenant: str, place: ZoneInputs) -> ConditionResult:
-    """Apply the rules that depend on where a zone is published. The place's Provider must be resolved."""
+    """Check whether the provider and ZoneClass of one place of a moving zone could publish a RecordSet.
+
+    The Provider versions of `place` must be resolved.
+    """
     zone = place.zone
     assert zone is not None, "only a Zone has places"
     claim = in_terms_of(zone, claim)
@@ -112,7 +135,7 @@ def evaluate_at_place(claim: RecordSet, tenant: str, place: ZoneInputs) -> Condi
 
 
 def _check_standby(claim: RecordSet, inputs: ZoneInputs) -> ConditionResult:
-    """Refuse what only one place of a moving zone could publish.
+    """Reject a RecordSet of a moving zone if the standby provider could not publish the records.
 
     During a move from Cloudflare to Route 53, resolvers may ask either provider. A proxied record would resolve at
     Cloudflare and be missing at Route 53.
@@ -159,7 +182,8 @@ def _check_provider_matches(claim: RecordSet, zone: Zone, inputs: ZoneInputs) ->
     expected, actual = zone.spec.provider, claim.spec.provider
     if actual == expected:
         return ACCEPTED
-    if zone.spec.accepts_provider(actual):  # It could not be translated.
+    # The RecordSet names another provider of the zone's move, and its spec has no translation for this provider.
+    if zone.spec.accepts_provider(actual):
         features = ", ".join(f"spec.options.{name}" for name in claim.spec.options or ()) or "a CNAME at the apex"
         message = f"{expected.name} has no equivalent of {features} of {actual.name}. Use plain records instead."
         return condition_false(Reason.PROVIDER_MISMATCH, message)
@@ -199,14 +223,19 @@ def _check_name(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionRe
 
 def _check_grant(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     result = evaluate_record_set_grant(claim, zone, inputs.labels_of(claim.meta.namespace))
-    # A grant of the included Zone is the view's consent to a child, so it covers that child's delegation too.
+    # Suppose that the Zone `internal` includes the Zone `public`, and `public` grants `eu NS` to `shop`. That grant
+    # also allows the generated delegation in `internal` to the child Zone `eu` of `shop`.
     if result.accepted or _is_granted_delegation(claim, [zone, inputs.include.zone], inputs):
         return ACCEPTED
     return result
 
 
 def _is_granted_delegation(claim: RecordSet, zones: Sequence[Zone | None], inputs: ZoneInputs) -> bool:
-    """Return whether a RecordSet belongs to the delegation of a child for which one of the `zones` grants type NS."""
+    """Return whether a RecordSet is a generated NS, glue or DS record for a child Zone that has a grant of type NS.
+
+    If one of the `zones` grants `eu NS` to `shop`, the generated glue and DS records for the child Zone `eu` of `shop`
+    need no grant of their own.
+    """
     namespace = claim.meta.namespace
     labels = inputs.labels_of(namespace)
     if labels is None or derivation_of(claim) not in (DELEGATION, CHILD_DS):

@@ -1,12 +1,16 @@
-"""The refusal rule: a request that the provider has refused reserves nothing.
+"""The rule that an item which the provider has refused does not reserve its name.
 
-Only the provider knows who may have a name that already has records. Suppose that `blog` asks for `sso` in a rebuilt
-cluster, and is refused because the records belong to `shop`. When `shop` asks, the item of `blog` gives way.
+Only the provider knows who may have a name that already has records. Suppose that a cluster is rebuilt, and `sso` still
+has the records of `shop`. A RecordSet of `blog` asks for `sso` first and gets an item. The provider *refuses* that
+item: it reports ProviderConflict and publishes nothing. When `shop` asks for `sso`, the item of `blog` *gives way*: the
+core controller deletes that item and admits the RecordSet of `shop`.
 
-A refused item gives way only to another tenant's request with a better `Rank`. So every request is sent to the provider
-once. If the provider refuses all requests, the best request keeps the name until the existing records have gone.
-A RecordSet that has given way remembers its refusal in its Programmed condition.
-A refused item that loses its grant goes at once, because it has no records to freeze.
+A refused item gives way only to another tenant's request with a better `Rank`. A request that the provider has not
+refused yet ranks best, so each tenant's request reaches the provider once. If the provider refuses all requests, the
+request with the best rank keeps the item until the existing records are gone.
+
+A RecordSet that has given way keeps ProviderConflict in its Programmed condition, which lowers its rank from then on.
+If a refused item loses its grant, the item is deleted at once, because it has no records to freeze.
 """
 
 from __future__ import annotations
@@ -26,7 +30,7 @@ from kube.objects import ObjectKey
 
 
 class RefusedGeneration(IntEnum):
-    """Which generation of a RecordSet the provider has refused last."""
+    """Whether the provider has refused a RecordSet for a conflict, and whether the RecordSet was edited since."""
 
     NONE = 0
     EARLIER_GENERATION = 1
@@ -34,24 +38,33 @@ class RefusedGeneration(IntEnum):
 
 
 class Rank(NamedTuple):
-    """The precedence of a request. The lowest is the best."""
+    """The sort key that decides between RecordSets that ask for the same name. The lowest value wins.
+
+    A RecordSet that the provider has never refused comes first, and then one that was edited after it was refused. The
+    next criteria are an entry in the Zone's `spec.takeovers`, the right to adopt, and age.
+    """
 
     refused_generation: RefusedGeneration
     is_refused_without_takeover: bool
     is_refused_without_right: bool
-    """Of the refused requests, one that may adopt the records comes first. Otherwise, a grant gives no precedence."""
+    """True if the provider has refused the RecordSet, and the tenant has no right to adopt the existing records.
+
+    Between RecordSets that were never refused, the right to adopt gives no precedence.
+    """
     created: str
     key: ObjectKey
 
 
 @dataclass(frozen=True, slots=True)
 class RefusedItems:
-    """The refused items of a zone.
+    """The items that the provider has refused because someone else's records are at the name, and their precedence.
 
     Attributes:
-        standby: The other place of a moving zone, if resolvers may be sent there.
-        claim_of: Returns the RecordSet of an item, or None if it is missing.
-        gave_way: The RecordSets that are known to have given way. Rapid edits can keep that out of their status.
+        active: The ZoneUnits of the zone's active place.
+        standby: The ZoneUnits of the other place of a moving zone. Empty unless resolvers may be sent there.
+        claim_of: Returns the RecordSet of an item, or None if the RecordSet is missing.
+        gave_way: The RecordSets whose refused item this leader has deleted in favor of another request. Their status
+            usually shows ProviderConflict too, but may not if the RecordSet is edited in quick succession.
     """
 
     zone_namespace: str
@@ -62,14 +75,14 @@ class RefusedItems:
     zone: Zone | None = None
 
     def is_refused(self, key: ObjectKey) -> bool:
-        """Return whether the provider has refused an item, which has no records at any place."""
+        """Return whether the provider reports a conflict for an item, and the item has no records at either place."""
         result, copied = self.active.results.get(key), self.standby.results.get(key)
         if key not in self.active.items or result is None or not result.is_refused:
             return False
         return copied is None or not copied.has_records
 
     def holds_nothing(self, key: ObjectKey) -> bool:
-        """Return whether an item is refused, and certainly has no records that its deletion would remove."""
+        """Return whether the provider has rejected an item, and deleting the item is certain to delete no records."""
         active = self.active
         result, copied = active.results.get(key), self.standby.results.get(key)
         if key not in active.items or result is None or (copied is not None and copied.has_records):
@@ -78,13 +91,16 @@ class RefusedItems:
         return is_rejected_without_records(result, active.units, at_name)
 
     def is_giving_way(self, claim: RecordSet, item: UnitRecordSet) -> bool:
-        """Return whether a refused item is being deleted. The item cannot return, because the name may have a new holder."""
+        """Return whether an item that the provider has refused is being deleted.
+
+        The caller must not cancel that deletion, because another tenant may have been admitted at the name.
+        """
         if not item.deletion_requested:
             return False
         return self.is_refused(item.key) or find_provider_conflict(claim.status.conditions) is not None
 
     def rank(self, claim: RecordSet, item: UnitRecordSet) -> Rank:
-        """Return the precedence of a RecordSet, whose stored or proposed item is `item`."""
+        """Return the sort key of a RecordSet that competes for a name. `item` is its stored or proposed item."""
         conditions = self.active.results[item.key].conditions if self.is_refused(item.key) else claim.status.conditions
         condition = find_provider_conflict(conditions)
         if condition is None and claim.key not in self.gave_way:
@@ -98,7 +114,10 @@ class RefusedItems:
     def select_outranked(
         self, claim: RecordSet, item: UnitRecordSet, conflicting: Iterable[ObjectKey]
     ) -> list[ObjectKey]:
-        """Return the `conflicting` that the provider has refused, and that must give way to the new `item`."""
+        """Return the keys of the `conflicting` items that must be deleted so that the new `item` can be admitted.
+
+        These are other tenants' items that the provider has refused, and that have a worse rank than `item`.
+        """
         if gives_way(claim) or not self._is_zone_working():
             return []
         refused = (self.active.items[key] for key in sorted(set(conflicting)) if self.is_refused(key))
@@ -106,13 +125,14 @@ class RefusedItems:
 
     def give_way(self, item: UnitRecordSet) -> UnitRecordSet:
         """Return a refused item with the request to delete it."""
-        # The deletion must not reach the records that the item has asked to adopt. Like an eviction, it is not `allowed`,
-        # so its tenant cannot delay it.
+        # Clear the adoption, so that the provider does not delete the existing records that the item asked to adopt.
+        # Clear `allowed` as an eviction does, so that the item's tenant cannot delay the deletion.
         powerless = item.model_copy(update={"adoption": None, "may_adopt": None, "allowed": False})
         return with_deletion_request(powerless, self.active.results.get(item.key))
 
     def _is_outranked(self, refused: UnitRecordSet, claim: RecordSet, item: UnitRecordSet) -> bool:
-        # A second request of `blog` would be refused like the first. Trying every one would only delay `shop`.
+        # An item never gives way to its own tenant. The provider would refuse a second RecordSet of `blog` like the
+        # first, and trying each RecordSet of `blog` would only delay `shop`.
         if refused.tenant == item.tenant:
             return False
         if self._awaits_tracking(refused.key):
@@ -121,10 +141,17 @@ class RefusedItems:
         return refused_claim is None or self.rank(claim, item) < self.rank(refused_claim, refused)
 
     def _is_zone_working(self) -> bool:
-        """While the whole zone has a problem, the provider refuses rightful requests too."""
+        """Return whether the provider reports the zone as Programmed.
+
+        While the whole zone has a problem, the provider also refuses the items of rightful owners. No item should lose
+        its name for that.
+        """
         status = self.active.units[0].status.zone if self.active.units else None
         return status is not None and is_condition_true(status.conditions, ConditionType.PROGRAMMED)
 
     def _awaits_tracking(self, key: ObjectKey) -> bool:
-        """Return whether the provider cannot tell who may have the name. The refused request may then be rightful."""
+        """Return whether the provider refused an item because ownership tracking does not work at the moment.
+
+        The provider then cannot determine who owns the existing records, so they may belong to the item's tenant.
+        """
         return self.active.results[key].cause is Cause.TRACKING_BLOCKED

@@ -33,19 +33,27 @@ from zonemodel.records import RecordType
 
 _MAX_LISTED: Final = 10
 Names = set[tuple[str, RecordType]]
-"""Record sets, by their name relative to the child and their type."""
+"""A set of (name, type) pairs. Each name is relative to the child zone."""
 
 
 @dataclass(frozen=True, slots=True)
 class Takeover:
-    """What the first snapshot of a hosted child waits for, and the loss of names that needs confirmation."""
+    """What still keeps a child Zone from answering for names that its parent answers for.
+
+    Attributes:
+        awaits: What a new hosted child needs before the name servers may load it: the parent's names or a delegation.
+        blocked: The names that would stop resolving, with the hash by which a user can confirm that loss.
+    """
 
     awaits: Awaited | None = None
     blocked: BlockedChange | None = None
 
 
 def evaluate_takeover(lookups: Lookups, zone: Zone | None) -> Takeover:
-    """Decide for any Zone. This reads the parents' records only while a takeover is ahead."""
+    """Return what keeps a Zone from taking over names from its parent zones. The result is empty for most Zones.
+
+    The parents' records are read only if a hosted Zone is not served yet, or a requested delegation is not complete.
+    """
     if zone is None or zone.deleting or zone.spec.catalog:
         return Takeover()
     above = [unit for domain in ancestors(zone.spec.domain_name) for unit in lookups.units_at(domain)]
@@ -58,14 +66,17 @@ def evaluate_takeover(lookups: Lookups, zone: Zone | None) -> Takeover:
 
     family = read_family(lookups, zone.meta.namespace, zone.spec.domain_name)
     child = next((each for each in family.children if each.key == zone.key), None)
-    if child is None:  # Only stored records count, and the ZoneUnit is yet to be written.
+    if child is None:  # The Zone has no ZoneUnit yet, so none of its records can be compared with the parent's.
         return Takeover(Awaited.NAMES if is_unserved else None)
     handover = Handover(family, child)
     return Takeover(handover.find_awaited() if is_unserved else None, handover.find_blocked())
 
 
 def _is_unserved(lookups: Lookups, zone: Zone) -> bool:
-    """Return whether a Zone is hosted, and its name servers have yet to answer from any Zone of its domain."""
+    """Return whether a Zone uses the hosted provider, and its name servers do not serve the domain yet.
+
+    The result is False if those name servers already serve the same domain from another Zone.
+    """
     if not traits_of(zone.spec.provider.name).has_server_groups:
         return False
     units = [each for each in lookups.units_at(zone.spec.domain_name) if each.spec.part == 0]
@@ -74,7 +85,9 @@ def _is_unserved(lookups: Lookups, zone: Zone) -> bool:
     if own is None:
         return not was_published
     if was_published and own.spec.zone.awaits is None:
-        return False  # A ZoneUnit that is being rebuilt has no status.
+        # The Zone's status shows that the zone was published. The ZoneUnit may not show that, because a ZoneUnit that
+        # has been created again starts without a status.
+        return False
     servers = Servers.of_unit(own.spec)
     return not any(_is_served(each) for each in units if servers.are_shared_with(Servers.of_unit(each.spec)))
 
@@ -95,14 +108,18 @@ def _is_signed(unit: ZoneUnit) -> bool:
 
 
 def _keeps_answering(parent_type: RecordType, child_types: Collection[RecordType]) -> bool:
-    """Return whether the child's records at a name replace one record set of the parent. Values may differ."""
+    """Return whether a name still answers the queries for `parent_type` once the child zone serves the name.
+
+    `child_types` are the child's record types at that name. A CNAME in the child replaces any type, and any type
+    replaces a CNAME of the parent. The record values are not compared.
+    """
     if parent_type is RecordType.CNAME:
         return bool(child_types)
     return parent_type in child_types or RecordType.CNAME in child_types
 
 
 class Handover:
-    """The names that pass from the parents of a family to one of its Zones."""
+    """A comparison of a child Zone's records with the records that its parents have at or below the child's domain."""
 
     def __init__(self, family: Family, child: Child) -> None:
         self._lookups = family.lookups
@@ -110,19 +127,28 @@ class Handover:
         self._parents = [each for each in family.parents if self._takes_from(family, each)]
 
     def find_awaited(self) -> Awaited | None:
-        """Return what keeps the name servers from answering from a hosted child that they do not serve yet."""
+        """Return what a new hosted child needs before name servers that also serve its parent may load the child.
+
+        The result is NAMES if the child lacks names of that parent and no user has confirmed the loss. It is DELEGATION
+        if that parent is signed and does not delegate to the child yet, because validating resolvers would reject the
+        child's answers. None means that the name servers may load the child.
+        """
         neighbors = [each for each in self._parents if self._is_neighbor(each) and self._answers(each)]
         if any(map(self._would_lose_names, neighbors)):
             return Awaited.NAMES
         signed = [each for each in neighbors if _is_signed(each.unit)]
         if any(self._child.zone.spec.delegation is not None or self._find_covered(each) for each in signed):
             return Awaited.DELEGATION
-        # The parent's ZoneUnit has the NS records before its name servers do.
+        # Keep returning DELEGATION after the NS records have reached the parent's ZoneUnit, because the name servers
+        # get those records only later.
         is_cut_on_its_way = not neighbors and self._child.units[0].spec.zone.awaits is Awaited.DELEGATION
         return Awaited.DELEGATION if is_cut_on_its_way else None
 
     def find_blocked(self) -> BlockedChange | None:
-        """Return the loss that needs confirmation, if any."""
+        """Return the blocked change that lists the parent's names that the child lacks, or None if none would be lost.
+
+        The result is also None once a user has confirmed the loss of exactly these names.
+        """
         losing = [each for each in self._parents if self._answers(each) and self._would_lose_names(each)]
         if not losing:
             return None
@@ -134,7 +160,12 @@ class Handover:
         return BlockedChange(cause=BlockCause.HIDDEN_NAMES, confirmation=self._hash_losses(), message=message)
 
     def may_delegate(self, parent: Parent) -> bool:
-        """Return whether a parent can refer to the child now, without a lame delegation or an unconfirmed loss."""
+        """Return whether NS records for the child may be added to a parent now.
+
+        The child's name servers must answer for the child, or have the child's snapshot ready to load with the NS
+        records. The child must also have the names that the parent answers for below the delegation, unless a user has
+        confirmed their loss.
+        """
         is_staged = self._is_staged_beside(parent)
         if not is_staged and not self._child.answers:
             return False
@@ -145,23 +176,26 @@ class Handover:
         return is_staged or self._find_missing(parent, self._live_items()) <= self._find_missing(parent)
 
     def find_returning(self) -> dict[ObjectKey, Names]:
-        """Return the record sets with which each parent will answer once a terminating child is gone."""
+        """Return, by parent Zone, the names and types that the parent will answer for once the child is gone."""
         staying = (each for each in self._parents if each.zone is not None and not each.zone.deleting)
         return {each.key: covered for each in staying if (covered := self._find_covered(each))}
 
     def must_leave_with_cut(self) -> bool:
-        """Return whether a terminating child must be removed together with the parent's NS records.
+        """Return whether a terminating child must be removed at the same time as the parent's NS records for it.
 
-        Suppose that the same servers have shop.example.com and the signed example.com. Once the cut is gone, validators
-        reject answers from the child. Removing the child at once is safe: a cached delegation leads to the same
-        servers, which then answer from the parent.
+        Suppose that the same name servers have shop.example.com and the signed example.com. Once the NS records for
+        `shop` are gone, validating resolvers reject answers from the child. Removing the child at once is safe: a
+        cached delegation leads to the same servers, which then answer from the parent.
         """
         if not self._child.zone.deleting or not all(map(self._is_neighbor, self._parents)):
             return False
         return any(_is_signed(each.unit) for each in self._parents) and bool(self.find_returning())
 
     def _is_staged_beside(self, parent: Parent) -> bool:
-        """Return whether the parent's name servers have the child's snapshot, and load it when they get the cut."""
+        """Return whether the child's snapshot is published on the parent's name servers, but is not loaded yet.
+
+        The name servers load such a snapshot together with the parent's NS records for the child.
+        """
         main = self._child.units[0]
         is_waiting = main.spec.zone.awaits is Awaited.DELEGATION and self._is_neighbor(parent)
         is_pending = self._child.programmed_reason == Reason.PROVIDER_CHANGE_PENDING
@@ -175,7 +209,7 @@ class Handover:
         return self._is_neighbor(parent) or (is_target and child.zone.spec.delegation is not None)
 
     def _is_neighbor(self, parent: Parent) -> bool:
-        """Return whether the child's name servers have the parent, at either of its places if it is moving."""
+        """Return whether the child's name servers also serve the parent. Both places of a moving parent count."""
         servers = self._child.servers
         if servers.are_shared_with(parent.servers):
             return True
@@ -196,7 +230,8 @@ class Handover:
         return bool(self._find_missing(parent)) and confirmation != self._hash_losses()
 
     def _describe_losses(self) -> list[str]:
-        # The parents that have delegated count too, so that one confirmation lasts until the last of them has.
+        # Include the parents that already delegate to the child. The confirmation is a hash of this list, so the list
+        # must not change while several parents delegate one after another.
         missing = {each for parent in self._parents for each in self._find_missing(parent)}
         domain = Fqdn(self._child.zone.spec.domain_name)
         return sorted(f"{owner_fqdn(OwnerName(name), domain)} {kind}" for name, kind in missing)
@@ -205,10 +240,14 @@ class Handover:
         return hashlib.sha256("\n".join(self._describe_losses()).encode()).hexdigest()[:16]
 
     def _find_missing(self, parent: Parent, items: Iterable[UnitRecordSet] | None = None) -> Names:
-        """Return the covered record sets that `items` lack. The default is all items of the child."""
+        """Return the names and types that the parent has in the child's domain, and that the child's `items` lack.
+
+        If `items` is None, all items of the child are compared.
+        """
         child = self._child
         types: dict[str, list[RecordType]] = defaultdict(list)
-        for name in name_server_names(child.zone, child.zone_class):  # Their addresses need no RecordSet.
+        # The addresses of the child's own name servers need no RecordSet, so count them as present.
+        for name in name_server_names(child.zone, child.zone_class):
             types[name] += [RecordType.A, RecordType.AAAA]
         for item in items_of(child.units) if items is None else items:
             if not item.deletion_requested:
@@ -221,7 +260,7 @@ class Handover:
         return [item for item in items_of(self._child.units) if item.key in live]
 
     def _find_covered(self, parent: Parent) -> Names:
-        """Return the record sets that a parent would answer with if it were not for the child."""
+        """Return the names and types in the child's domain that the parent would answer for if there were no child."""
         cut = parent.name
         below = (item for item in items_of(self._lookups.units_of(parent.key)) if is_at_or_below(item.name, cut))
         items = [item for item in below if self._belongs_in_child(item, cut)]
@@ -234,5 +273,6 @@ class Handover:
             return False
         claim = self._lookups.record_set(item.key)
         derivation = derivation_of(claim) if claim is not None else None
-        # Generated glue and DS records follow their NS records, and the copy of a wildcard is no name of its own.
+        # The child does not need to have the parent's generated glue, DS records or copies of a wildcard. Glue and DS
+        # records exist only for their NS records, and a wildcard's copy is not a name that a user declared.
         return item.type is RecordType.NS or derivation not in (DELEGATION, CHILD_DS, WILDCARD)

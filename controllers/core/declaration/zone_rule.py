@@ -1,4 +1,10 @@
-"""Acceptance rules for a Zone. Rules run in order and the first failure is reported."""
+"""The rules that decide whether the core controller accepts a Zone.
+
+The functions in `RULES` run in order, and the first failure becomes the Zone's Accepted condition. Suppose that
+namespace `shop` creates a Zone whose ZoneClass `platform/public` does not exist yet. The Zone reports Accepted=Unknown
+with the reason ZoneClassNotResolved. If that ZoneClass is then created but does not allow `shop`, the Zone reports
+Accepted=False with the reason NotAllowedByZoneClass.
+"""
 
 from __future__ import annotations
 
@@ -97,7 +103,11 @@ def _check_zone_transfers(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
 
 
 def _check_catalog_namespace(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
-    """A catalog discloses the zones of every tenant of the ZoneClass, so only the owner of the class may have one."""
+    """Reject a catalog zone that is not in the namespace of its ZoneClass.
+
+    A catalog zone lists the zones of every namespace that uses the ZoneClass. If `shop` could create a catalog zone,
+    `shop` would learn the domains of `blog`.
+    """
     zone_class = _class_of(inputs)
     if zone.spec.catalog and zone.meta.namespace != zone_class.meta.namespace:
         message = f"A catalog zone must be in the namespace of its ZoneClass {zone_class.key}."
@@ -106,7 +116,10 @@ def _check_catalog_namespace(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
 
 
 def _check_identity_ref(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
-    """Check `identityRef` again, because the Provider may have changed since the ZoneClass was admitted."""
+    """Reject a Zone whose ZoneClass lacks an identity that the Provider requires, or has one that it does not use.
+
+    Admission checks `identityRef` too, but the Provider may have changed since the ZoneClass was admitted.
+    """
     zone_class, (served, _) = _class_of(inputs), contracts_of(inputs)
     identity, ref = served.version.identity, zone_class.spec.identity_ref
     if identity is None and ref is not None:
@@ -139,7 +152,8 @@ def _check_class_accepted(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
             Reason.ZONE_CLASS_NOT_ACCEPTED, f"ZoneClass {zone_class.key} is not accepted: {condition.reason}."
         )
     if condition.status is ConditionStatus.UNKNOWN:
-        # Propagate the reason, so the Zone shows what is missing (for example, an identity).
+        # Copy the ZoneClass's reason if a Zone may report that reason too. The Zone then shows what is missing, for
+        # example an identity.
         reason = next(
             (candidate for candidate in _UNKNOWN_REASONS if candidate == condition.reason),
             Reason.ZONE_CLASS_NOT_RESOLVED,
@@ -172,7 +186,9 @@ def deletion_blocked_reason(inputs: ZoneInputs) -> str:
     if zone_class is None or not inputs.units:
         return ""
     if inputs.units[0].spec.zone.find_class_mismatch(zone_class) is not None:
-        return ""  # The zone's own controller cleans up as if the class were missing.
+        # The ZoneClass was recreated with other settings. The provider controller that the ZoneUnit names still deletes
+        # the zone, as if the ZoneClass were missing, so the deletion is not stuck.
+        return ""
     provider, controller = inputs.units[0].spec.provider.name, zone_class.spec.controller_name
     condition = find_condition(zone_class.status.conditions, ConditionType.ACCEPTED)
     if zone_class.spec.provider.name != provider:
@@ -196,7 +212,7 @@ def check_zone_unit_binding(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     for unit in inputs.units:
         spec = unit.spec
         if spec.zone is checked_zone and spec.provider is checked_provider:
-            continue  # The parts of a zone normally share these objects.
+            continue  # This part shares its `zone` and `provider` objects with the part that was just checked.
         checked_zone, checked_provider = spec.zone, spec.provider
         bound = (spec.zone.domain_name, spec.provider.name, spec.zone.zone_class_ref.key)
         if bound == wanted:
@@ -211,7 +227,11 @@ def check_zone_unit_binding(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
 
 
 def _check_group_recorded(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
-    """Reject a hosted zone whose server group is unknown. Its provider leaves the published snapshot as it is."""
+    """Reject a hosted zone whose ZoneUnit does not say which server group serves the zone.
+
+    The Go dns-api and development versions wrote such ZoneUnits. The hosted provider leaves the published snapshot of
+    such a zone unchanged.
+    """
     if not inputs.units or not inputs.units[0].spec.has_unknown_group:
         return ACCEPTED
     return condition_false(
@@ -223,9 +243,10 @@ def _check_group_recorded(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
 
 
 def _check_recreated_objects(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
-    """Reject a change of an immutable field that was made by deleting the ZoneClass or Zone and creating it again.
+    """Reject a Zone if an immutable setting of the Zone or its ZoneClass differs from what the ZoneUnit has stored.
 
-    Unlike after a failure of `check_zone_unit_binding`, the ZoneUnits are still this Zone's to delete.
+    Admission forbids an edit of such a setting, but a user can delete the object and create it again with another
+    value. Deleting the rejected Zone still deletes the ZoneUnits, which is not so if `check_zone_unit_binding` fails.
     """
     if not inputs.units:
         return ACCEPTED
@@ -236,7 +257,9 @@ def _check_recreated_objects(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
             f"The zone was created with {setting}, and stays where it is. "
             f"Create ZoneClass {zone_class.key} again with {setting}, or delete this Zone.",
         )
-    # A forced conversion transfers nothing, so it can follow one that was started by removing spec.secondary.
+    # A user can convert a secondary zone to a primary by removing `spec.secondary`, and then add the field again with
+    # `forceConversion`. A forced conversion transfers nothing, so that edit does not count as becoming a secondary
+    # zone.
     transfers = zone.spec.secondary is not None and not zone.spec.secondary.force_conversion
     becomes_secondary = transfers and stored.secondary is None
     if becomes_secondary or bool(zone.spec.catalog) != bool(stored.catalog):
