@@ -281,7 +281,7 @@ def _name_servers(cuts: Iterable[UnitRecordSet]) -> set[str]:
 
 
 def _is_glue(item: UnitRecordSet, servers: Collection[str], domain: str) -> bool:
-    """Return whether an item has the addresses of one of the name `servers`."""
+    """Return whether an item is an A or AAAA record set for one of the name servers in `servers`."""
     return item.type in (RecordType.A, RecordType.AAAA) and f"{item.name}.{domain}" in servers
 
 
@@ -520,7 +520,7 @@ def _names_that_decide_masking(
 def _existing_names_below(
     ancestor: str, items: Collection[ObjectKey], keys_at: Mapping[str, Collection[ObjectKey]]
 ) -> Iterator[str]:
-    """Yield the names below `ancestor` that have one of `items`."""
+    """Yield the DNS names below `ancestor` at which the zone has at least one of the `items`."""
     for name in _names_below(ancestor, keys_at):
         if any(key in items for key in keys_at[name]):
             yield name

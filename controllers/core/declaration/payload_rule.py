@@ -108,7 +108,7 @@ def _validate_records(claim: RecordSet, disabled: set[str]) -> Iterator[FieldErr
     dropped = set()
     for invalid in spec.invalid_fields:
         if invalid.field == body and not is_body_required:
-            continue  # For example, an alias may have an empty body.
+            continue  # The Provider lets this RecordSet omit its record data, for example because it is an alias.
         dropped.add(invalid.field)
         yield FieldError(f"spec.{invalid.path}", describe_value(invalid.value), f"a valid value ({invalid.message})")
 

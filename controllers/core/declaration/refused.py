@@ -124,7 +124,7 @@ class RefusedItems:
         return [other.key for other in refused if self._is_outranked(other, claim, item)]
 
     def give_way(self, item: UnitRecordSet) -> UnitRecordSet:
-        """Return a refused item with the request to delete it."""
+        """Return a copy of an item that the provider has refused, which asks the provider to delete the item."""
         # Clear the adoption, so that the provider does not delete the existing records that the item asked to adopt.
         # Clear `allowed` as an eviction does, so that the item's tenant cannot delay the deletion.
         powerless = item.model_copy(update={"adoption": None, "may_adopt": None, "allowed": False})

@@ -1,4 +1,9 @@
-"""The first step of a composition: what the state of the Zone allows."""
+"""The first step of a composition, which checks the Zone and decides what may happen to its items.
+
+If the Zone is accepted, items can be added, updated and deleted. Suppose instead that the ZoneClass of example.com has
+been deleted. The Zone is then not accepted: the published records stay, and no edit reaches the ZoneUnit, but a
+RecordSet can still be deleted. `ZoneState` lists all cases.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +45,10 @@ def with_pending_claims(inputs: ZoneInputs, cache: CompositionCache) -> ZoneInpu
 
 
 def _affects_every_record_set(inputs: ZoneInputs, cache: CompositionCache) -> bool:
-    """Return whether the Zone is in a state that changes the status or the item of converged RecordSets too."""
+    """Return whether every RecordSet must be composed again, including those whose item and status were up to date.
+
+    For example, when the Zone is deleted or rejected, all its RecordSets must report that.
+    """
     zone = inputs.zone
     if zone is None or zone.deleting:
         return True
@@ -51,7 +59,10 @@ def _affects_every_record_set(inputs: ZoneInputs, cache: CompositionCache) -> bo
 
 
 def accept_zone(inputs: ZoneInputs, cache: CompositionCache) -> Draft:
-    """Return a draft without changes. Unless the Zone is accepted, its RecordSets already have their results."""
+    """Check the Zone, and return the draft that the later steps edit, in the matching `ZoneState`.
+
+    If the Zone is missing or rejected, this also sets the Accepted result of each RecordSet.
+    """
     cache.progress.refresh_stale_results(inputs.record_sets, inputs.units)
     current = cache.merge(inputs)
     draft = Draft(inputs, cache, ZoneState.UNBOUND, current, stored=current)
@@ -100,10 +111,14 @@ def _start_rejected(draft: Draft, zone_result: ConditionResult) -> Draft:
 
 
 def _start_terminating(draft: Draft) -> Draft:
-    """Select the kind of deletion that the Zone's annotations ask for."""
+    """Set the state of the draft for a terminating Zone, according to the Zone's annotations.
+
+    An annotation can cancel the deletion, or keep the records at the provider. Otherwise, the records are deleted.
+    """
     meta = draft.zone.meta
     if not check_zone_unit_binding(draft.zone, draft.inputs).accepted:
-        # The ZoneUnit belongs to another domain, Provider or ZoneClass, so it is not this Zone's to delete.
+        # The ZoneUnit with this Zone's name was created for another domain, Provider or ZoneClass. Remove the Zone's
+        # finalizer, and leave that ZoneUnit in place.
         draft.zone_needs_finalizer = False
         draft.report_on_all(zone_deleting(draft))
     elif can_undelete(draft.inputs) and meta.annotations.get(UNDELETE) == meta.uid:
@@ -117,9 +132,13 @@ def _start_terminating(draft: Draft) -> Draft:
 
 
 def _start_merging(draft: Draft, migrated: MergedZoneUnit, payloads: Converted) -> Draft:
-    """Merge the parts of a zone that must have one ZoneUnit. Until that is possible, the Zone is rejected."""
+    """Move all items to part 0, because the zone has several ZoneUnits and its Provider does not support parts.
+
+    If the parts cannot be merged yet, for example because they are too large, the Zone is not accepted.
+    """
     blocked_reason = merge_blocked_reason(draft.inputs, draft.current)
-    # A provider that takes each part for the whole zone reports records as Programmed that it has since removed.
+    # Distrust all provider results. A provider without support for parts treats each part as the whole zone. While it
+    # applies one part, it may delete records that it has reported as Programmed in another part.
     draft.stale_results.update(draft.current.items)
     draft.write_error = condition_unknown(Reason.RECONCILING, (blocked_reason or MERGING).message)
     if blocked_reason is not None:
@@ -127,7 +146,8 @@ def _start_merging(draft: Draft, migrated: MergedZoneUnit, payloads: Converted) 
     draft.state = ZoneState.MERGING
     draft.zone_result = MERGING
     draft.report_on_all(MERGING)
-    # No item changes, so it does not matter which copy of an item counts after an interruption.
+    # Copy the items unchanged. If the merge is interrupted, an item can be in two parts, and it then does not matter
+    # which copy is read.
     items = tuple(migrated.items[key] for key in sorted(migrated.items))
     empty = build_empty_part(draft.zone, draft.inputs, payloads)
     draft.parts = {0: empty.model_copy(update={"record_sets": items})}

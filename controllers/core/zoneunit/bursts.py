@@ -1,7 +1,9 @@
-"""Gathering of generated changes that trickle in.
+"""A short delay that collects a burst of changes to generated RecordSets into few ZoneUnit writes.
 
-When a load balancer gets a new address, its Ingresses change one by one. Passing each on at once would cost a ZoneUnit
-write, a history revision and several provider requests per hostname.
+Suppose that a load balancer gets a new address, and the 50 Ingresses of `shop` change one by one. Passing each change
+on at once would cost a ZoneUnit write, a history revision and several provider requests per hostname. So the changes of
+the first three Ingresses are written at once. The others are delayed until there is a pause of PAUSE_S, or for at most
+MAX_GATHER_S.
 """
 
 from __future__ import annotations
@@ -17,21 +19,22 @@ from controllers.api.record_set import RecordSet
 from kube.objects import ObjectKey
 
 LONE_SOURCES: Final = 3
-"""The number of a tenant's sources that can change within MAX_GATHER_S before that is a burst."""
+"""The number of a tenant's sources that can change within MAX_GATHER_S before further changes are delayed."""
 PAUSE_S: Final = 1.0
-"""A pause of this length ends the wait of all zones."""
+"""If no further change has been delayed for this many seconds, the delayed changes of all zones are written."""
 MAX_GATHER_S: Final = 5.0
 
 
 @dataclass(slots=True)
 class _Streak:
-    """The sources of one tenant that changed last, oldest first, and when each of them did."""
+    """The sources of one tenant that have changed most recently, oldest first, with the time of each change."""
 
     last_change: float = 0.0
     sources: dict[str, float] = field(default_factory=dict)
 
     def add(self, source: str, now: float) -> None:
-        # Each source expires by itself. Otherwise, one that keeps changing would prolong a burst for ever.
+        # Drop each source whose own last change is older than MAX_GATHER_S. If the sources expired only together, one
+        # source that keeps changing would keep the tenant's changes delayed forever.
         others = [(name, time) for name, time in self.sources.items() if name != source and time >= now - MAX_GATHER_S]
         self.sources = dict([*others[-LONE_SOURCES:], (source, now)])
         self.last_change = now
@@ -44,9 +47,10 @@ class _Batch:
 
 
 class Bursts:
-    """The RecordSets of each zone that wait for the rest of their burst.
+    """A tracker that delays changes to generated RecordSets while many sources of their tenant are changing.
 
-    A burst in `shop` delays no lone change in `blog`. If `blog` has a burst too, both end together, within MAX_GATHER_S.
+    Such a burst in `shop` does not delay a single change in `blog`. If `blog` has a burst in the same zone, the changes
+    of both tenants are written together, within MAX_GATHER_S.
     """
 
     def __init__(self, clock: Callable[[], float]) -> None:
@@ -56,14 +60,15 @@ class Bursts:
         self._last_gathered = 0.0
 
     def try_gather(self, zone: ObjectKey, claim: RecordSet, tenant: str) -> bool:
-        """Count a new or edited RecordSet, and return whether it has joined its zone's batch."""
+        """Record that a RecordSet was created or edited, and return whether writing that change should be delayed."""
         if not is_for_source(claim) or claim.deleting:
             return False
         now = self._clock()
         self._forget_streaks(before=now - MAX_GATHER_S)
         streak = self._streaks.pop(tenant, None) or _Streak()
         streak.add(claim.meta.labels[OWNER_NAME_LABEL], now)
-        self._streaks[tenant] = streak  # The most recent streak is last.
+        # Insert the tenant again at the end, because `_forget_streaks` expects the oldest entry first.
+        self._streaks[tenant] = streak
         if len(streak.sources) <= LONE_SOURCES:
             return False
         self._batches.setdefault(zone, _Batch(now + MAX_GATHER_S)).keys.add(claim.key)
@@ -71,14 +76,14 @@ class Bursts:
         return True
 
     def remaining_s(self, zone: ObjectKey) -> float:
-        """Return how long a zone's batch still waits if no more changes arrive, or 0."""
+        """Return the seconds until a zone's delayed changes are due if no more arrive, or 0 if none are delayed."""
         batch = self._batches.get(zone)
         if batch is None:
             return 0.0
         return max(min(batch.deadline, self._last_gathered + PAUSE_S) - self._clock(), 0.0)
 
     def waiting(self, zone: ObjectKey) -> AbstractSet[ObjectKey]:
-        """Return the RecordSets that a reconcile should leave for later. A batch that is due is released."""
+        """Return the RecordSets whose changes a reconcile should not write yet. Once they are due, forget them."""
         if self.remaining_s(zone):
             return self._batches[zone].keys
         self._batches.pop(zone, None)

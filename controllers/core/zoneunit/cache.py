@@ -33,7 +33,10 @@ from zonemodel.name import ancestors
 from zonemodel.records import RecordType
 
 MAX_RESUMED: Final = 100
-"""The RecordSets that one reconcile takes back from those that were set aside. An edit waits for no more than these."""
+"""The number of RecordSets that one reconcile takes out of `CompositionCache.set_aside` and checks.
+
+The limit keeps a reconcile short, so that an edit does not wait for the check of a whole large zone.
+"""
 
 CacheKey = tuple[object, ...]
 _Labels = Mapping[str, str] | None
@@ -53,14 +56,18 @@ class _CacheEntry:
 
 @dataclass(slots=True)
 class CompositionCache:
-    """The cached evaluations and up-to-date statuses of one zone. All fields but `progress` only save work.
+    """What the core controller remembers about one zone, so that a reconcile can skip unchanged RecordSets.
 
-    `converged` contains accepted RecordSets whose item, finalizer and status are up to date. They are left out of
-    compositions until one of their inputs changes. The zone's other RecordSets are `pending`. `namespaces` counts both,
-    under their own namespace and their tenant's.
+    All fields but `progress` only save work.
 
-    The RecordSets in `set_aside` count as converged only until `resume` takes them back. They either wait for the provider,
-    and need a status if that takes long, or look finished but have not been composed by this leader.
+    Attributes:
+        namespaces: The number of RecordSets per namespace. A RecordSet counts for its own namespace and its tenant's.
+        pending: The RecordSets that the next composition includes.
+        converged: The accepted RecordSets whose item, finalizer and status are up to date. Compositions leave these
+            RecordSets out until one of their inputs changes.
+        set_aside: The RecordSets that are in `converged` only until `resume` makes them pending again. Either the
+            provider is still applying their change, and they need a status if that takes long. Or their status looks
+            finished, but this leader has not checked them yet.
     """
 
     namespaces: Counter[str] = field(default_factory=Counter)
@@ -94,7 +101,10 @@ class CompositionCache:
                 del self.namespaces[namespace]
 
     def fork(self) -> CompositionCache:
-        """Return a copy for a trial composition, which leaves this cache as it is. It has no confirmed changes."""
+        """Return a copy of the cache for previewing a change, so that the preview leaves this cache as it is.
+
+        The copy does not remember which changes a user has confirmed to the change guard.
+        """
         return CompositionCache(
             namespaces=self.namespaces.copy(),
             pending=self.pending.copy(),
@@ -110,11 +120,14 @@ class CompositionCache:
         )
 
     def mark_pending(self, keys: Iterable[ObjectKey]) -> None:
-        """Include these RecordSets in the next composition."""
+        """Move these RecordSets from `converged` to `pending`, so that the next composition checks them again."""
         self.pending.update((key, self.converged.pop(key)) for key in list(keys) if key in self.converged)
 
     def set_aside_finished(self) -> None:
-        """Leave the RecordSets that an earlier leader has finished for later, except those that one reconcile takes."""
+        """After a change of leader, postpone the check of the RecordSets whose item and status look up to date.
+
+        The first MAX_RESUMED of these RecordSets stay pending, and `resume` brings back the others in later reconciles.
+        """
         items = self._merged.items
         finished = [key for key, claim in self.pending.items() if _looks_finished(claim, items.get(key))]
         for key in finished[MAX_RESUMED:]:
@@ -122,14 +135,21 @@ class CompositionCache:
             self.set_aside.add(key)
 
     def resume(self, is_quiet: Callable[[ObjectKey], object]) -> None:
-        """Include some of the RecordSets that were set aside in the next composition, unless they are still quiet."""
+        """Include up to MAX_RESUMED of the RecordSets in `set_aside` in the next composition.
+
+        A RecordSet stays aside while `is_quiet` is true for it, which means that its status is not due yet.
+        """
         due = (key for key in self.set_aside if not is_quiet(key))
         resumed = list(islice(due, MAX_RESUMED))
         self.mark_pending(resumed)
         self.set_aside.difference_update(resumed)
 
     def merge(self, inputs: ZoneInputs) -> MergedZoneUnit:
-        """Return the combined view of the parts. RecordSets that changed parts or namespaces affect become pending."""
+        """Return the zone's parts merged into one view, and mark the RecordSets that need another composition.
+
+        A RecordSet becomes pending if its item or provider result has changed, or a delegation above its name, or the
+        labels of its namespace.
+        """
         before = self._merged
         self._merged, changed = before.updated(inputs.units)
         self.mark_pending(changed)
@@ -145,14 +165,19 @@ class CompositionCache:
         return self._merged
 
     def mark_if_converged(self, claim: RecordSet, item: UnitRecordSet | None) -> None:
-        """Mark an accepted RecordSet with an up-to-date status as converged, unless it needs more work."""
+        """Move a RecordSet to `converged`, so that later compositions skip it, unless it still needs work.
+
+        The caller has checked that the RecordSet is accepted and needs no status write.
+        """
         entry = self._entries.get(claim.key)
         if entry is None or entry.claim is not claim:
             return
         if isinstance(entry.acceptance, ConversionRequest):
-            return  # The conversion queue discards the results that a reconcile does not request.
+            # Keep a RecordSet pending if it needs a conversion webhook. The conversion queue discards a result unless
+            # each reconcile requests it again.
+            return
         if self.pending.get(claim.key) is not claim:
-            return  # It changed during the reconcile.
+            return  # A newer version of the RecordSet has arrived during the reconcile.
         if claim.deleting or CORE_FINALIZER not in claim.meta.finalizers:
             return
         is_stored = item is not None and entry.result is item
@@ -191,7 +216,10 @@ class CompositionCache:
         return entry.result
 
     def reuse_if_equal(self, previous: UnitRecordSet, item: UnitRecordSet) -> UnitRecordSet:
-        """Return `previous` if it equals the `item` from `evaluate`, so that later comparisons can use identity."""
+        """Return the stored item `previous` if it equals the newly evaluated `item`, or else `item`.
+
+        The cache then keeps `previous`, so later reconciles can recognize the unchanged item with `is`.
+        """
         is_equal = previous is item or previous == item
         if not is_equal:
             return item
@@ -199,7 +227,10 @@ class CompositionCache:
         return previous
 
     def pair_validator(self) -> PairValidator:
-        """Return the pair validator for the Zone last passed to `precheck_zone`."""
+        """Return the function that checks whether two record sets of different types can share a name.
+
+        The function applies to the Zone that was last passed to `precheck_zone`.
+        """
         return self._validate_pair if self._rules is not None else validate_cname_exclusivity
 
     @property
@@ -215,7 +246,7 @@ class CompositionCache:
         self._up_to_date[key] = cache_key
 
     def retain(self, claims: set[ObjectKey]) -> None:
-        """Drop the entries of all RecordSets except `claims` and the converged ones."""
+        """Forget the cached results of all RecordSets except those in `claims` and in `converged`."""
         self.progress.gave_way &= claims
         for key in self._up_to_date.keys() - claims:
             del self._up_to_date[key]
@@ -230,7 +261,10 @@ class CompositionCache:
             del self._pairs[pair]
 
     def _invalidate_if_changed(self, zone: Zone, inputs: ZoneInputs) -> None:
-        """Clear the cached evaluations if the Zone, its class's settings, the included Zone or its Provider have changed."""
+        """Clear the cached results of all RecordSets if something that they all depend on has changed.
+
+        That is the Zone's spec, the ZoneClass's settings, the included Zone, the Provider, or the places of a move.
+        """
         versions, provider = inputs.versions, inputs.provider
         provider_revision = (provider.meta.uid, provider.meta.generation) if provider is not None else None
         class_settings = (name_server_names(zone, inputs.zone_class), minimum_ttl_s(inputs.zone_class))
@@ -287,7 +321,11 @@ def _looks_finished(claim: RecordSet, item: UnitRecordSet | None) -> bool:
 def _affected_by_delegations(
     old: MergedZoneUnit, new: MergedZoneUnit, changed: Iterable[ObjectKey]
 ) -> Iterator[ObjectKey]:
-    """Yield the items that a changed delegation may hide or reveal: those below it, and possible glue below any cut."""
+    """Yield the items whose warning about being hidden may change, because a delegation has changed.
+
+    These are the items at or below the changed NS records. A and AAAA items below any other delegation are included,
+    because the change can decide whether they are glue, which is not hidden.
+    """
     versions = ((old.delegations.get(key), new.delegations.get(key)) for key in changed)
     names = {cut.name for before, after in versions if before != after for cut in (before, after) if cut is not None}
     if not names:
@@ -312,7 +350,10 @@ def _same_spec_and_labels(first: Zone | RecordSet, other: Zone | RecordSet) -> b
 
 
 def _cache_keys_match(first: CacheKey, other: CacheKey) -> bool:
-    """Compare by identity, except for ConditionResults, which every reconcile creates again."""
+    """Return whether two cache keys consist of the same objects.
+
+    ConditionResults are compared by value, because every reconcile creates them again.
+    """
     return len(first) == len(other) and all(map(_key_parts_match, first, other))
 
 

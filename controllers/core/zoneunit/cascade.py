@@ -20,10 +20,13 @@ _log = structlog.get_logger(__name__)
 
 
 async def read_cascades(client: Client, inputs: ZoneInputs, composition: Composition) -> ZoneInputs:
-    """Return `inputs`, or a corrected copy if a protected zone's deletions were composed from outdated knowledge.
+    """Ask the API server whether deleted RecordSets are part of the deletion of a namespace or of the RecordSet CRD.
 
-    Watches of different kinds are not ordered, so a RecordSet's deletion can arrive before the one that caused it.
-    The API server is therefore asked before each deletion is written. Raises KubeError.
+    Deletion protection blocks such deletions. But watches of different kinds are not ordered: when namespace `shop` is
+    deleted, the events for its RecordSets can arrive before the event for the namespace. So this check runs before each
+    deletion is written in a protected zone.
+
+    Return `inputs` itself if the informers were right, or else a corrected copy. Raises KubeError.
     """
     if not inputs.has_deletion_protection:
         return inputs
@@ -49,7 +52,10 @@ def _namespaces_with_new_deletions(inputs: ZoneInputs, composition: Composition)
 
 
 async def _is_terminating(client: Client, ref: ResourceRef, name: str) -> bool:
-    """Return whether a cluster-scoped object is being deleted. If that is unknown, it is safer to assume so."""
+    """Return whether a namespace or CRD is being deleted.
+
+    If the object is missing or may not be read, return True, so that deletion protection keeps the records.
+    """
     try:
         return ObjectMeta.parse(await client.get(ref, name=name)).deleting
     except (Forbidden, NotFound) as error:

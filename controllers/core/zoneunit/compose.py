@@ -1,11 +1,15 @@
 """Computation of a zone's desired ZoneUnits and Accepted conditions, without I/O.
 
-The steps are the same for every zone. An optional feature takes part through a *rule*: a function that runs after
-one step, and returns a `Hold` for each change that must wait. A rule can also add its own fields to the draft.
+The steps are the same for every zone. An optional feature takes part through a *rule*: a function that runs after one
+step, and returns a `Hold` for each change that must wait. A rule can also add its own fields to the draft.
 
-An *item* is the entry of an admitted RecordSet in a ZoneUnit. An item is removed only after the provider has confirmed
-the requested deletion. When state is unknown, items are left unchanged. For example, a RecordSet that is missing
-during a restore keeps both the item and the published records.
+Suppose that `shop` deletes its RecordSet for `www A`. The step that updates items sets `deletionRequested` on the item,
+which is the RecordSet's entry in the ZoneUnit. If the change guard's rule then returns a hold, the item gets its stored
+value back and `www` stays published. Otherwise, the provider deletes the records, and a later composition removes the
+item once the provider has confirmed the deletion.
+
+When state is unknown, items are left unchanged. For example, if a RecordSet is missing during a restore, its item and
+the published records stay.
 """
 
 from __future__ import annotations
@@ -60,12 +64,13 @@ def _compose_record_sets(draft: Draft) -> None:
     composer.update_items()
     _apply_rules(draft, after=Step.UPDATE_ITEMS)
 
-    # Check new RecordSets in the same way, and then for DNS ownership and CNAME exclusivity.
-    # This follows the rules for updates. If the change guard holds the deletion of `www`, no other tenant may get `www`.
+    # Check the grants and payloads of new RecordSets, and then check them for conflicts with existing items. This step
+    # must run after the rules for updates. If the change guard holds the deletion of `www`, the name is still taken,
+    # and no other tenant may get `www`.
     hostnames = composer.admit_record_sets()
     _apply_rules(draft, after=Step.ADMIT_RECORD_SETS)
 
-    # Put the accepted items into ZoneUnit specs. The provider decides the second stage of their acceptance.
+    # Put the accepted items into ZoneUnit specs. The provider then accepts or rejects each item in turn.
     composer.finish(hostnames)
     _apply_rules(draft, after=Step.BUILD_SPECS)
 
@@ -75,7 +80,8 @@ def _compose_deletions(draft: Draft) -> None:
     deletion.delete_items(draft)
     _apply_rules(draft, after=Step.UPDATE_ITEMS)
 
-    # A terminating Zone waits for its RecordSets, and then for the deletion of its ZoneUnits.
+    # The ZoneUnits of a terminating Zone are deleted once no RecordSet needs them. The Zone's finalizer is removed
+    # after that.
     draft.delete_units = deletion.can_delete_units(draft)
     _apply_rules(draft, after=Step.DELETE_UNITS)
 
@@ -85,8 +91,8 @@ def _compose_deletions(draft: Draft) -> None:
 
 def _apply_rules(draft: Draft, *, after: Step) -> None:
     for rule in RULES[after]:
-        # A rule sees the holds of earlier rules. Collecting this rule's holds before applying any keeps the result
-        # independent of the order of the RecordSets.
+        # Run the rule to its end before applying any of its holds. Applying a hold changes the draft, so the rule's
+        # result would otherwise depend on the order of the RecordSets. Later rules do see these holds.
         for hold in list(rule(draft)):
             draft.hold(hold)
 
@@ -110,9 +116,10 @@ RULES: Final[Mapping[Step, tuple[Rule, ...]]] = {
         replacement.hold_for_other_types,
         rename.hold_for_replacement_zone,
         include.hold_for_included_records,
-        # The guard does not count what the rules above have held.
+        # The change guard follows the rules above, so that it does not count the changes that they have held.
         change_guard.hold_unconfirmed,
-        # Returning names to the parent ends the zone, so deletion protection must see these deletions first.
+        # This rule follows the change guard, because deletion protection does not count held deletions. A child zone
+        # that returns its names to the parent is still being deleted, which may need confirmation.
         rename.hold_for_parent,
     ),
     Step.ADMIT_RECORD_SETS: (replacement.hold_in_accepted_zone,),
@@ -128,7 +135,8 @@ RULES: Final[Mapping[Step, tuple[Rule, ...]]] = {
         withdrawal.add_withdrawals,
         secondary.freeze,
         move.hold_for_standby,
-        # A tenant can cause most of the holds above, so evictions come last and ignore them.
+        # Evictions come last and ignore all holds. A tenant can cause most of the holds above, and could otherwise
+        # delay the eviction of its own records.
         eviction.evict,
     ),
 }

@@ -35,20 +35,21 @@ from kube.objects import ObjectKey
 
 @dataclass(frozen=True, slots=True)
 class Composition:
-    """The desired state of one zone.
+    """The ZoneUnit specs, finalizers and Accepted results that the core controller should write for one zone.
 
     Attributes:
-        current: The ZoneUnit state that the composition is based on.
-        zone_result: The Zone's Accepted result, or None to leave it unchanged.
-        record_results: The Accepted results. The status of a RecordSet without a result stays unchanged.
+        current: The stored ZoneUnits that the composition started from.
+        zone_result: The Zone's Accepted result, or None to leave that condition unchanged.
+        record_results: The Accepted result of each RecordSet. A RecordSet without a result keeps its status.
         parts: The desired specs by part number, or None to leave the ZoneUnits unchanged.
-        needs_finalizer: The RecordSets that keep or get the finalizer. Other terminating RecordSets are released.
-        holds: Everything that waits, in the order of the rules.
+        needs_finalizer: The RecordSets that keep or get the finalizer. Other terminating RecordSets lose it.
+        holds: The holds that the rules have returned for the Zone and for its RecordSets.
         change_set: The unconfirmed changes that the change guard has counted.
         inventory: The results of the zone's withdrawals.
-        stale_results: The RecordSets whose provider result cannot be trusted, for example because it belongs to a
-            previous object with the same name.
-        write_error: The Zone's Programmed result if changes cannot be written, for example because the API server rejects them.
+        stale_results: The RecordSets whose provider result cannot be trusted, for example because the result belongs to
+            a previous object with the same name.
+        write_error: The Zone's Programmed result if changes cannot be written, for example because the API server
+            rejects the ZoneUnit.
     """
 
     current: MergedZoneUnit
@@ -92,17 +93,17 @@ class Composition:
 
     @property
     def recheck_s(self) -> float:
-        """The seconds until a hold must be checked again, or 0 if events end them all."""
+        """The seconds until the first hold must be checked again, or 0 if a watch event will end every hold."""
         return min((hold.recheck_s for hold in self.holds if hold.recheck_s), default=0.0)
 
     @property
     def blocked_change(self) -> BlockedChange | None:
-        """What a user has to confirm next."""
+        """The first change that is held until a user confirms it, for the Zone's `status.blockedChange`."""
         return next((hold.blocked_change for hold in self.holds if hold.blocked_change is not None), None)
 
     @property
     def frozen_hold(self) -> Hold | None:
-        """The hold that reports the names that an edit of the source settings has left out."""
+        """The hold that lists names which are still published although `spec.sources` no longer selects them."""
         for hold in self.holds:
             if hold.blocked_change is not None and hold.blocked_change.cause is BlockCause.FROZEN_NAMES:
                 return hold
@@ -110,11 +111,15 @@ class Composition:
 
     @property
     def stuck_result(self) -> ConditionResult | None:
-        """The Zone's Programmed result while some changes cannot reach the provider. False comes before Unknown."""
+        """The Zone's Programmed result if a hold on the Zone or a failed write keeps changes from the provider.
+
+        If there are several results, one with status False is preferred to one with status Unknown.
+        """
         results = [hold.condition for hold in self.zone_holds if hold.condition is not None]
         if self.write_error is not None:
             if self.write_error.status is ConditionStatus.FALSE:
-                return self.write_error  # A wait for a confirmation must not hide it.
+                # Report the failed write even if a hold asks for a confirmation, whose result can be False too.
+                return self.write_error
             results.append(self.write_error)
         return min(results, key=lambda result: result.status is not ConditionStatus.FALSE, default=None)
 

@@ -119,7 +119,11 @@ from zonemodel.name import ancestors, is_at_or_below
 
 
 class OverlapTracker:
-    """A tracker of Zones whose domains are equal or nested, where a change to one can affect another's acceptance."""
+    """A tracker of Zones with equal or nested domains, such as example.com and lab.example.com.
+
+    Whether one such Zone is accepted depends on the ZoneUnits of the other. The tracker keeps the two from taking the
+    same names in concurrent reconciles, and finds the Zones to requeue when one of them changes.
+    """
 
     def __init__(self, informers: CoreInformers) -> None:
         self._informers = informers
@@ -127,14 +131,22 @@ class OverlapTracker:
         self._writing: set[ObjectKey] = set()
 
     def must_wait(self, inputs: ZoneInputs, composition: Composition) -> bool:
-        """Return whether a composition acquires names that an overlapping Zone may just have acquired."""
+        """Return whether a composition must be retried later, because an overlapping Zone is writing its ZoneUnit.
+
+        This applies if the composition creates a ZoneUnit or adds items. The other Zone may just have taken the same
+        names, and the informer cache would not show that yet.
+        """
         if inputs.zone is None or not _acquires_names(inputs, composition):
             return False
         return self._has_unseen_write(inputs.zone, is_new=not inputs.units)
 
     @contextmanager
     def writing(self, inputs: ZoneInputs, composition: Composition) -> Iterator[None]:
-        """Make overlapping Zones wait while a composition that acquires names is written, and until any write is cached."""
+        """Mark a Zone as having ZoneUnit writes that the informer cache does not show, for `must_wait` of other Zones.
+
+        A composition that creates a ZoneUnit or adds items is marked from the start of the block, and any other from
+        the end. The mark is removed once the cache shows the writes of the block.
+        """
         if _acquires_names(inputs, composition):
             self._writing.add(inputs.key)
         try:
@@ -145,7 +157,10 @@ class OverlapTracker:
             writes.call_when_cached(partial(self._writing.discard, inputs.key))
 
     def _has_unseen_write(self, zone: Zone, *, is_new: bool) -> bool:
-        """Return whether an overlapping Zone has a ZoneUnit write that could affect this Zone and is not in the informer cache yet."""
+        """Return whether a Zone with an equal or nested domain has a ZoneUnit write that the cache does not show yet.
+
+        Two cases count: the other Zone has no cached ZoneUnit, or this Zone is new and lies within the other's domain.
+        """
         for other in self.zones_at(*overlap_keys(zone.spec.domain_name)):
             units = self._informers.all_units.by_index(ZONE_INDEX, other.key)
             relevant = not units or (is_new and is_at_or_below(zone.spec.domain_name, other.spec.domain_name))
@@ -154,7 +169,7 @@ class OverlapTracker:
         return False
 
     def zones_at(self, *index_keys: str) -> Iterator[Zone]:
-        """Yield the Zones under these keys of the domain index."""
+        """Yield the Zones that the informer's domain index lists under these keys."""
         for index_key in index_keys:
             yield from self._informers.zones.by_index(DOMAIN_INDEX, index_key)
 
@@ -162,24 +177,33 @@ class OverlapTracker:
         return (zone.key for zone in self.zones_at(*overlap_keys(domain)) if self._directory.unit_of(zone) is None)
 
     def keys_for_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
-        """Yield the Zones that depend on this Zone's grants, evictions and selectors, or wait for its admission."""
+        """Yield the Zones with an equal or nested domain that must be reconciled after a Zone event.
+
+        Zones without a ZoneUnit are always yielded, because the changed Zone may be what keeps them from being
+        accepted. A new spec also affects child Zones and other views, which read the grants, evictions and selectors.
+        """
         for domain in {zone.spec.domain_name for zone in (change.old, change.new) if zone}:
             yield from self._keys_without_unit(domain)
             if change.old is None or change.new is None or change.old.spec != change.new.spec:
                 yield from (zone.key for zone in self.zones_at(f".{domain}"))
                 yield from (zone.key for zone in self.zones_at(domain))
-            if change.new is not None and change.new.deleting:  # Its tenants may now enter the parent.
+            # The tenants of a terminating child Zone may now get their names in the parent Zones.
+            if change.new is not None and change.new.deleting:
                 yield from (zone.key for zone in self.zones_at(*ancestors(domain)))
 
     def keys_for_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
-        """Yield the overlapping Zones to requeue after a ZoneUnit event. Ordinary record changes skip accepted Zones."""
+        """Yield the Zones with an equal or nested domain that must be reconciled after a ZoneUnit event.
+
+        A change to ordinary records yields only the Zones without a ZoneUnit, and terminating Zones of that domain.
+        """
         old, new = change.old, change.new
         for domain in {unit.spec.zone.domain_name for unit in (old, new) if unit}:
             if old is None or new is None or old.meta.uid != new.meta.uid or consent_inputs(old) != consent_inputs(new):
                 yield from (zone.key for zone in self.zones_at(*overlap_keys(domain)))
             elif old.meta.generation != new.meta.generation:
                 yield from self._keys_without_unit(domain)
-                # A terminating Zone may be waiting for its replacement to accept its records.
+                # A terminating Zone keeps its records until the Zone that replaces it has items for them, and this
+                # write may have added those items.
                 yield from (zone.key for zone in self.zones_at(domain) if zone.deleting)
 
 
@@ -192,7 +216,10 @@ ClaimStatus = ZoneStatus | RecordSetStatus | RecordWithdrawalStatus
 
 @dataclass(frozen=True, slots=True)
 class _Plan:
-    """A composition and its inputs, which leave out the postponed RecordSets of the `backlog`."""
+    """A composition together with the inputs that it was computed from.
+
+    `backlog` has the postponed RecordSets that were left out of the inputs, because their turn is still far off.
+    """
 
     inputs: ZoneInputs
     composition: Composition
@@ -253,14 +280,18 @@ class CoreReconciler:
         self._blocked_zones.close()
 
     def set_read_error(self, message: str) -> None:
-        """Report on every Zone that the caches are stale. An empty message clears the error."""
+        """Make every Zone report that the informer caches may be stale. An empty message clears the error."""
         if message != self._read_error:
             self._read_error = message
             for key, _ in self._informers.zones.items():  # noqa: PERF102 - not a dict
                 self.controller.enqueue(key)
 
     def find_rejection(self, key: ObjectKey, changed: Sequence[RecordSet]) -> tuple[ConditionStatus, str] | None:
-        """Do the same as `dry_run.find_rejection`, without reading the zone's converged RecordSets."""
+        """Return the Accepted status and message of a `changed` RecordSet that would not be accepted, or None.
+
+        This is a trial composition that writes nothing. It is faster than `dry_run.find_rejection`, because the zone's
+        cache lets it skip the RecordSets that are up to date.
+        """
         cache = self._caches[key].fork() if key in self._caches else CompositionCache()
         for claim in changed:
             cache.observe(claim.key, claim)
@@ -270,12 +301,14 @@ class CoreReconciler:
         """Reconcile one zone's ZoneUnits, finalizers and statuses."""
         zones = self._informers.zones
         if key in zones.undecodable:
-            # The Zone exists, so nothing may treat it as deleted. Its deletion would cause no event either.
+            # The Zone exists but cannot be parsed, so it must not be composed as if it were missing. Poll, because the
+            # informer may send no event when such a Zone is deleted.
             return Requeue(POLL_S)
         cache = self._caches[key]
         cache.progress.forget_sent()
         cache.resume(is_quiet=self._unreported.remaining_s)
-        # The authority rule needs current inputs, so no other task runs between gathering and `writing`.
+        # No other task may run between reading the inputs and `_overlaps.writing`. Otherwise, a Zone with an
+        # overlapping domain could take the same names in between, and this composition would not see that.
         inputs = await self._gather_current(key, cache)
         if await self._yield_to_move(inputs):
             return Requeue(POLL_S)
@@ -304,7 +337,8 @@ class CoreReconciler:
         zone = self._informers.zones.get(key)
         if zone is None:
             return
-        # observedGeneration stays, because the other fields may not describe the latest edit.
+        # Change only the conditions, and keep `status.observedGeneration`. The reconcile has failed, so the other
+        # status fields may not describe the latest edit of the Zone.
         stored = ProjectedStatus(zone.status, provisional=False)
         status = with_reconcile_error(stored, zone, message, format_time(self._wall_clock())).status
         if status != zone.status:
@@ -319,7 +353,10 @@ class CoreReconciler:
         return burst_wait_s if all(each in gathered for each in postponed) else BATCH_DELAY_S
 
     async def _gather_current(self, key: ObjectKey, cache: CompositionCache) -> ZoneInputs:
-        """Return inputs that are current on return, even if other tasks had to run first."""
+        """Read a zone's inputs from the informers, and return inputs that are still current.
+
+        Evaluating many RecordSets lets other tasks run, which can change the caches. The inputs are then read again.
+        """
         inputs = self._gather(key, cache)
         if cache.is_new and _may_check_later(inputs):
             cache.set_aside_finished()
@@ -330,7 +367,11 @@ class CoreReconciler:
         return self._complete_inputs(inputs, cache)
 
     async def _yield_to_move(self, inputs: ZoneInputs) -> bool:
-        """Return whether it is the move controller's turn. Only then does this method let other tasks run."""
+        """Return whether this reconcile must stop, because it is not yet agreed which place of a moving zone is active.
+
+        If so, first update the Zone's status to describe the place that `status.move` names. When the result is False,
+        this method has not awaited anything, so the caller's inputs are still current.
+        """
         zone, all_units = inputs.zone, self._informers.all_units.by_index(ZONE_INDEX, inputs.key)
         if zone is None or may_compose(zone, all_units):
             return False
@@ -340,7 +381,10 @@ class CoreReconciler:
         return True
 
     async def _confirm_deletions(self, plan: _Plan, cache: CompositionCache) -> _Plan:
-        """Decide again if the API server knows of a cascading deletion that the informers do not show yet."""
+        """Compose again if the API server shows that a namespace or the RecordSet CRD is being deleted.
+
+        The informers can learn of that later than of the deleted RecordSets, which would bypass deletion protection.
+        """
         corrected = await read_cascades(self._client, plan.inputs, plan.composition)
         if corrected is plan.inputs:
             return plan
@@ -348,7 +392,11 @@ class CoreReconciler:
         return self._decide(corrected, cache, plan.backlog)
 
     async def _write_units(self, plan: _Plan, cache: CompositionCache) -> tuple[Composition, Mapping[ObjectKey, str]]:
-        """Write one share of each tenant's changes. Return what was stored, and the finalizers that could not be added."""
+        """Add finalizers and write the ZoneUnits, postponing each tenant's changes beyond the limit of one reconcile.
+
+        Return the composition with the postponed and failed changes accounted for, and the error message for each
+        RecordSet whose finalizer could not be added.
+        """
         inputs, waiting = plan.inputs, cache.progress.postponed
         composition, postponed = postpone_excess(inputs, plan.composition, waiting, self._bursts.waiting(inputs.key))
         remaining = {*postponed, *plan.backlog}
@@ -383,7 +431,11 @@ class CoreReconciler:
         return [*cache.pending.values(), *cache.converged.values()]
 
     def _decide(self, inputs: ZoneInputs, cache: CompositionCache, backlog: Collection[ObjectKey]) -> _Plan:
-        """Compose, deferring guarded changes while their batch is open."""
+        """Compose a zone, and hold the changes that the change guard is still collecting.
+
+        The first composition shows which changes the guard counts. If more such changes may still arrive, a second
+        composition holds them, so that all are counted together.
+        """
         composition = compose(inputs, cache)
         change_set = composition.change_set or GuardedChangeSet()
         allowed = change_set.without(composition.find_held()).allowed
@@ -404,7 +456,10 @@ class CoreReconciler:
         return with_pending_claims(inputs, cache)
 
     async def _warm_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> bool:
-        """Evaluate uncached RecordSets in time slices, and return whether other tasks have run."""
+        """Evaluate the RecordSets that have no cached result, and return whether other tasks ran in the meantime.
+
+        The work yields to the event loop at intervals, so that a large zone does not block the other controllers.
+        """
         zone = inputs.zone
         if zone is None or not validate_references(zone, inputs).accepted:
             return False
@@ -422,7 +477,10 @@ class CoreReconciler:
             self.conversions.forget(inputs.key)
 
     async def _write_statuses(self, inputs: ZoneInputs, composition: Composition, cache: CompositionCache) -> float:
-        """Write changed statuses. Provisional ones are delayed, because a final status usually follows at once.
+        """Write the statuses of the Zone, its RecordSets and its withdrawals that are out of date.
+
+        A provisional status, such as "Waiting for the provider", is written only after a short delay. The final status
+        usually follows within that delay, which saves a write.
 
         Return the seconds until the next delayed or rejected write is due, or 0 if there is none.
         """
@@ -442,7 +500,8 @@ class CoreReconciler:
                 if remaining_s > 0:
                     delays_s.append(remaining_s)
                     continue
-            # A rejected status is not sent again for a while. It would otherwise use up the share in every reconcile.
+            # A status that the API server has rejected is not sent again for a while. Do not count it against the
+            # tenant's limit of status writes, or it would use up that limit in every reconcile.
             is_rejected = self._rejections.remaining_s(object_id) is not None
             if not is_rejected and not shares.try_acquire(claim):
                 delays_s.append(BATCH_DELAY_S)
@@ -459,14 +518,21 @@ class CoreReconciler:
             self._provisional.pop(inputs.key, None)
         await run_concurrently(writes)
         retries_s = (due_s for object_id in written if (due_s := self._rejections.remaining_s(object_id)) is not None)
-        # A RecordSet that is not quiet, or has stopped being so during this reconcile, is due at once.
+        # The RecordSets in `set_aside` were left out of this composition. Requeue for the time at which one of them
+        # must report its progress. If that time has passed or does not apply, requeue at once.
         overdue_in_s = (self._unreported.remaining_s(key) or BATCH_DELAY_S for key in cache.set_aside)
         return min((*delays_s, *retries_s, *quiet_s.values(), *overdue_in_s), default=0.0)
 
     def _find_unattended(self, inputs: ZoneInputs) -> set[ObjectKey]:
-        """Return the changed RecordSets that need no progress reports, because they are generated or change in bulk."""
+        """Return the changed RecordSets whose status need not report that the change is in progress.
+
+        These are generated RecordSets, and hand-written ones if their namespace changes more than SHARE_OBJECTS at
+        once. Skipping the report saves a status write for each.
+        """
         if inputs.zone is None or inputs.zone.deleting:
-            return set()  # The endpoint controller reads from Accepted whether a hostname may leave such a Zone.
+            # Delay no status if the Zone is missing or terminating. The endpoint controller reads a RecordSet's
+            # Accepted condition to decide whether the hostname may leave such a Zone.
+            return set()
         changed = [claim for claim in inputs.record_sets if claim.key in self._unreported]
         by_hand = Counter(claim.meta.namespace for claim in changed if not is_for_source(claim))
         return {claim.key for claim in changed if is_for_source(claim) or by_hand[claim.meta.namespace] > SHARE_OBJECTS}
@@ -474,7 +540,10 @@ class CoreReconciler:
     def _projections(
         self, inputs: ZoneInputs, composition: Composition, cache: CompositionCache, quiet: Collection[ObjectKey]
     ) -> Iterator[tuple[ResourceRef, Claim, ProjectedStatus]]:
-        """Yield the claims whose status is out of date, with their desired status. The `quiet` RecordSets omit progress."""
+        """Yield the Zone, withdrawals and RecordSets whose status is out of date, each with its desired status.
+
+        A RecordSet in `quiet` is skipped if its new status would only say that a change is in progress.
+        """
         now = format_time(self._wall_clock())
         if (zone := inputs.zone) is not None:
             projected = self._project_zone(zone, inputs, composition, now)
@@ -535,7 +604,8 @@ class CoreReconciler:
             status = await self._write_status_with_fallback(ref, claim.meta, status, claim.status, inputs.provider)
         regarding = ObjectReference.from_meta(ref, claim.meta)
         related = ObjectReference.from_key(ZONES, inputs.key) if ref is not ZONES else None
-        is_dynamic = DYNAMIC_LABEL in claim.meta.labels  # The client of a dynamic update has had its answer.
+        # A dynamic update gets no routine Events, because its client gets the result in the reply.
+        is_dynamic = DYNAMIC_LABEL in claim.meta.labels
         for condition in _conditions_for_events(claim.status, status):
             message = summarize_condition(condition)
             if ref is not RECORD_SETS or not _is_routine(condition, claim.status.conditions):
@@ -591,7 +661,10 @@ class CoreReconciler:
             watches.watch(informers.withdrawals.waivers, self._keys_for_waiver, self.controller)
 
     def _enqueue_unfinished(self) -> None:
-        """Put the zones that changed while no controller ran ahead of the initial pass."""
+        """At startup, enqueue the zones that have a deletion or an unreported edit, ahead of the check of all zones.
+
+        Such changes were made while no controller ran, and should not wait behind zones that need no work.
+        """
         for key, zone in self._informers.zones.items():
             claims: list[Zone | RecordSet] = [zone, *self._record_sets_of(key)]
             if any(each.deleting or each.status.observed_generation != each.meta.generation for each in claims):
@@ -655,11 +728,15 @@ class CoreReconciler:
 
 
 def _may_check_later(inputs: ZoneInputs) -> bool:
-    """Return whether a new leader may trust the statuses of a zone for a moment, so that an edit can go first."""
+    """Return whether a new leader may check a zone's finished-looking RecordSets over several reconciles.
+
+    An edit then need not wait until every RecordSet of a large zone has been checked. This requires a healthy Zone.
+    """
     zone = inputs.zone
     if zone is None or not is_healthy(zone) or zone.status.blocked_change is not None:
         return False
-    # The guard must count at once all that a new setting changes, such as the minimum TTL of the ZoneClass.
+    # With a change guard, check all RecordSets at once. A new setting, such as the ZoneClass's minimum TTL, can change
+    # every item, and the guard must count those changes together.
     return inputs.change_guard is None
 
 
@@ -694,7 +771,10 @@ def _changed_record_sets(
     quiet: Collection[ObjectKey],
     unreported: UnreportedChanges,
 ) -> Iterator[tuple[RecordSet, ProjectedStatus]]:
-    """Yield the RecordSets whose status is out of date. Remember the others, so that later reconciles skip them."""
+    """Yield each RecordSet whose status is out of date, with its desired status.
+
+    The cache records the RecordSets whose status is already right, so that later reconciles can skip them.
+    """
     current = composition.current
     held = composition.find_held()
     hidden = _find_hidden_claims(inputs, composition)
@@ -725,21 +805,25 @@ def _changed_record_sets(
         if isinstance(projected.status, RecordSetStatus) and adds_only_progress(claim, projected.status):
             if key in quiet:
                 cache.mark_up_to_date(key, cache_key)
-                # Hand-written ones stay pending, because only their number there makes them quiet.
-                # During a move, the change guard looks there for the new form of a deleted RecordSet.
+                # Leave this RecordSet out of later compositions until its item changes or its status is due. There are
+                # two exceptions. Hand-written RecordSets stay in the inputs, because `_find_unattended` counts them
+                # there. In a moving zone, the change guard searches the inputs for the RecordSet that replaces a
+                # deleted one.
                 if acceptance == ACCEPTED and is_for_source(claim) and not has_moves:
                     cache.mark_if_converged(claim, item)
                     cache.set_aside.add(key)
                 continue
             if key in unreported and not unreported.remaining_s(key):
-                # Doctor and the alerts take the age of a wait from its conditions.
+                # The change is overdue and is reported now. Date its conditions from the start of the change, because
+                # `dns-api doctor` and the alerts read how long it has taken from `lastTransitionTime`.
                 projected = project(format_time(unreported.began(key)))
         projected = with_reporter(projected, claim.spec.provider, inputs.zone)
         if projected.status != claim.status:
             yield claim, projected
             continue
         cache.mark_up_to_date(key, cache_key)
-        # A warning depends on other RecordSets, so it is evaluated again in every reconcile.
+        # Skip the RecordSet in later reconciles only if it is accepted without a warning. A warning depends on other
+        # RecordSets, so it must be evaluated again each time.
         if acceptance == ACCEPTED:
             cache.mark_if_converged(claim, item)
 
@@ -756,9 +840,13 @@ def _find_hidden_claims(inputs: ZoneInputs, composition: Composition) -> dict[Ob
 
 
 def _request_removals(zone: Zone, composition: Composition) -> tuple[Removal, ...]:
-    """Return what other controllers should remove, because nothing else delays the deletion of a Zone."""
+    """Return a terminating Zone's `status.removals`: the delegation or standby place that must be removed next.
+
+    The delegation controller and the move controller act on that field.
+    """
     removals = {hold.removal for hold in composition.holds if hold.removal is not None}
-    # This request stays, so that a parent never starts to delegate to the zone again.
+    # Once the removal of the delegation has been requested, keep requesting it. Otherwise, the parent could start to
+    # delegate to the terminating zone again.
     if is_removal_requested(zone, Removal.DELEGATION):
         removals.add(Removal.DELEGATION)
     return tuple(sorted(removals))
@@ -799,10 +887,11 @@ def _finalizer_retry_s(rejection: str) -> float:
 
 
 def _conditions_for_events(old: ClaimStatus, new: ClaimStatus) -> list[Condition]:
-    """Return the conditions that deserve an Event."""
+    """Return the conditions that have changed between two statuses. The caller can emit an Event for each."""
     before: Sequence[Condition] = old.conditions
     if _block_cause(new) not in (None, _block_cause(old)):
-        # A change that starts to need a confirmation has the same reason as one that waits for the provider.
+        # Treat Programmed as changed when a Zone starts to need a confirmation. The comparison could miss that, because
+        # a blocked change and a change that the provider is applying both have the reason ProviderChangePending.
         before = [each for each in before if each.type != ConditionType.PROGRAMMED]
     return changed_conditions(before, new.conditions)
 
@@ -813,7 +902,7 @@ def _block_cause(status: ClaimStatus) -> BlockCause | None:
 
 
 def _is_final(status: RecordSetStatus) -> bool:
-    """Return whether a status ends the work on its RecordSet."""
+    """Return whether a RecordSet's status has both Accepted=True and Programmed=True."""
     return all(is_condition_true(status.conditions, kind) for kind in ConditionType)
 
 
@@ -824,7 +913,8 @@ def _is_routine(condition: Condition, before: Sequence[Condition]) -> bool:
 
 
 def _is_expected(condition: Condition) -> bool:
-    # A busy provider leaves many changes pending. A Warning for each would add to the load.
+    # ProviderChangePending counts as a normal step. A busy provider leaves many changes pending, and a Warning Event
+    # for each would add load.
     return condition.reason in (Reason.ACCEPTED, Reason.PROGRAMMED, Reason.RECONCILING, Reason.PROVIDER_CHANGE_PENDING)
 
 

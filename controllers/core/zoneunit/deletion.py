@@ -1,4 +1,9 @@
-"""The steps for a Zone that is not accepted: the deletion of items, and of a terminating Zone's ZoneUnits."""
+"""The steps for a Zone that is not accepted: the deletion of items, and of a terminating Zone's ZoneUnits.
+
+Suppose that the Zone for example.com is deleted while `shop` has a hand-written RecordSet for `www`. The Zone stays
+terminating, and `www` stays published. When `shop` deletes the RecordSet, its item requests the deletion of the
+records. Once the provider has confirmed that, the ZoneUnits are deleted, and then the Zone's finalizer is removed.
+"""
 
 from __future__ import annotations
 
@@ -61,7 +66,8 @@ def _empty_terminating_zone(draft: Draft) -> None:
     remaining = _find_with_stored_item(draft)
     _accept_remaining(draft, remaining)
     if not remaining or is_ready_for_parent(draft):
-        # The remaining items go with the ZoneUnits, so deletion protection must see them as deletions.
+        # The ZoneUnits are about to be deleted with the remaining items in them. Request the deletion of each item, so
+        # that deletion protection counts these records and can hold the Zone.
         for key in draft.items:
             draft.request_deletion(key)
 
@@ -71,18 +77,19 @@ def _find_with_stored_item(draft: Draft) -> list[RecordSet]:
 
 
 def _accept_remaining(draft: Draft, remaining: Sequence[RecordSet]) -> None:
-    """Set the results of the RecordSets that have items in a terminating Zone.
+    """Decide which RecordSets of a terminating Zone stay accepted.
 
     The endpoint controller deletes a generated RecordSet that is no longer accepted. So generated RecordSets are
-    rejected only once all other RecordSets are terminating. If the Zone's deletion is cancelled before then, an Ingress
-    of `shop` still holds `www`.
+    rejected only once all other RecordSets are terminating. If the Zone's deletion is canceled before then, an Ingress
+    of `shop` still has its RecordSet for `www`.
     """
     is_kept_by_others = any(not claim.deleting and not is_kept_by_source(draft, claim.key) for claim in remaining)
     for claim in remaining:
         is_from_source = is_kept_by_source(draft, claim.key)
         if is_from_source and not is_kept_by_others:
             continue
-        # Deletion increments the generation, so a terminating RecordSet never matches its item.
+        # Check `deleting` separately. Deleting a RecordSet increments its generation, so a terminating RecordSet never
+        # matches its item.
         if claim.deleting or item_matches_claim(claim, draft.stored.items[claim.key]):
             draft.results[claim.key] = ACCEPTED
         elif is_from_source:
@@ -91,7 +98,7 @@ def _accept_remaining(draft: Draft, remaining: Sequence[RecordSet]) -> None:
 
 
 def is_kept_by_source(draft: Draft, key: ObjectKey) -> bool:
-    """Return whether the endpoint controller has yet to delete a RecordSet."""
+    """Return whether a RecordSet was generated for a source, such as an Ingress, and is not being deleted yet."""
     claim = draft.claims[key]
     if claim.deleting:
         return False
@@ -110,7 +117,10 @@ def can_delete_units(draft: Draft) -> bool:
 
 
 def finish(draft: Draft) -> None:
-    """Set the parts of a draft that adds and updates no item. The rest of each part stays as it is."""
+    """Build the desired ZoneUnit specs for a Zone that is not accepted.
+
+    Only the deletion of items changes a part. The other items and fields stay as they are stored.
+    """
     if draft.delete_units:
         _report_unit_deletion(draft)
     elif draft.state is ZoneState.UNDELETING:
@@ -122,25 +132,30 @@ def finish(draft: Draft) -> None:
 
 
 def _report_unit_deletion(draft: Draft) -> None:
-    """Set the last results. The Zone, and RecordSets that still have an item, are released once the ZoneUnits are gone."""
+    """Set the Accepted results of the RecordSets while the ZoneUnits of a terminating Zone are being deleted.
+
+    The Zone and the RecordSets that still have an item keep their finalizers until the ZoneUnits are gone.
+    """
     draft.record_holds.clear()
     draft.results.clear()
     is_zone_disappearing = not draft.inputs.units and not has_only_foreign_finalizers(draft.zone.meta)
     if is_zone_disappearing:
-        return  # The next reconcile reports the Zone as missing.
+        return  # The Zone is about to be gone. The next reconcile reports on the RecordSets that their Zone is missing.
     remaining = (key for key, claim in draft.claims.items() if not claim.deleting)
     draft.results.update(dict.fromkeys(remaining, zone_deleting(draft)))
 
 
 def _release_for_undeletion(draft: Draft) -> None:
-    """Release a terminating Zone and its terminating RecordSets without touching the ZoneUnits.
+    """Let a terminating Zone and its terminating RecordSets be deleted, without changing the ZoneUnits.
 
-    The stored items then wait for the objects to be created again, as they do during a restore.
+    This cancels a Zone's deletion. The stored items keep the records published until the objects are created again, as
+    they do during a restore.
     """
     released = [item.key for item in draft.new_deletions() if draft.claims[item.key].deleting]
     for key in released:
         del draft.items[key]
-    # The Zone goes last, because without the Zone, the deletion of those RecordSets would proceed.
+    # Keep the Zone's finalizer until those RecordSets are gone. Only the Zone's annotation asks for the undeletion, so
+    # without the Zone, the next reconcile would delete the records of the terminating RecordSets.
     draft.zone_needs_finalizer = bool(released)
 
 
@@ -152,7 +167,7 @@ def _with_items(spec: ZoneUnitSpec, draft: Draft) -> ZoneUnitSpec:
 
 
 def report_foreign_finalizers(draft: Draft) -> None:
-    """Set the results of cleaned-up RecordSets that only third-party finalizers still retain."""
+    """Report on each terminating RecordSet whose item is gone that only third-party finalizers block its deletion."""
     for key, claim in draft.claims.items():
         if key not in draft.current.items and has_only_foreign_finalizers(claim.meta):
             message = f"Cleanup is complete; {describe_finalizers(claim.meta)}."

@@ -25,34 +25,42 @@ from zonemodel.overlay import OverlayDict
 
 
 class ZoneState(Enum):
-    """What a composition may do to a zone."""
+    """The state of a Zone, which decides what a composition may do to the items and ZoneUnits."""
 
     ACCEPTED = auto()
-    """Add, update and delete items."""
+    """The Zone is accepted, so items can be added, updated and deleted."""
     REJECTED = auto()
-    """Only delete items. The Zone may recover."""
+    """The Zone is not accepted, but may be later. Items can be deleted, but not added or updated."""
     UNBOUND = auto()
-    """Only delete items. The Zone is missing, or the ZoneUnits belong to an earlier Zone with the same name."""
+    """The Zone is missing, or the ZoneUnits belong to an earlier Zone with this name. Items can only be deleted."""
     MERGING = auto()
-    """Move all items to part 0, and change none of them."""
+    """The zone has several parts, but its Provider supports only one. All items move to part 0 unchanged."""
     TERMINATING = auto()
-    """Delete items, and then the ZoneUnits."""
+    """The Zone is being deleted. The items are deleted first, and then the ZoneUnits."""
     KEEPING_RECORDS = auto()
-    """Delete the ZoneUnits with their items still in them, so that the provider deletes no record."""
+    """The Zone is being deleted, but its records must stay at the provider.
+
+    The ZoneUnits are deleted with the items still in them, so the provider gets no request to delete a record.
+    """
     UNDELETING = auto()
-    """Release the terminating objects and keep the ZoneUnits, so that the objects can be created again."""
+    """A user has canceled the deletion of the Zone, which Kubernetes itself cannot do.
+
+    The terminating Zone and RecordSets lose their finalizers, so that they can be created again. The ZoneUnits stay.
+    """
 
 
 @dataclass(slots=True)
 class Draft:
-    """The desired state of one zone, while it is being composed. `Composition` describes the fields that it copies.
+    """The desired state of one zone, which the steps and rules of a composition edit in turn.
+
+    The fields that are not listed here are copied to `Composition`, and are described there.
 
     Attributes:
-        stored: The state that the draft started from, which is `current` in the Provider's storage version.
-        claims: The RecordSets of `inputs` by key.
-        items: The desired items. One that has not changed is the same object as in `stored`.
+        stored: The items that the draft started from: `current`, converted to the Provider's storage version.
+        claims: The RecordSets of `inputs` by key. RecordSets that need no work are usually left out.
+        items: The desired items. An item that has not changed is the same object as in `stored`.
         payloads: The provider-specific fields of an accepted Zone, in the storage version.
-        additions: The RecordSets that have asked for a new item, oldest first.
+        additions: The active RecordSets that had neither an item nor a hold before admission, oldest first.
     """
 
     inputs: ZoneInputs
@@ -90,7 +98,11 @@ class Draft:
 
     @property
     def can_hold_deletions(self) -> bool:
-        """Whether the draft deletes records for a Zone, on which a user can end the wait."""
+        """Whether rules may hold the deletion of records in this state of the Zone.
+
+        If the Zone is missing, nothing is held, because a user could not annotate the Zone to end the hold. In the
+        other excluded states, either the ZoneUnits are not this Zone's or no records are deleted.
+        """
         return self.state in (ZoneState.ACCEPTED, ZoneState.REJECTED, ZoneState.TERMINATING)
 
     @property
@@ -114,7 +126,7 @@ class Draft:
 
     @property
     def keys_with_item(self) -> frozenset[ObjectKey]:
-        """The RecordSets that have an item."""
+        """The keys of the RecordSets in `claims` that have an item in the draft."""
         return frozenset(key for key in self.claims if key in self.items)
 
     def request_deletion(self, key: ObjectKey) -> None:
@@ -127,17 +139,24 @@ class Draft:
         self.items[key] = with_disabled(requested, disabled=is_disabled)
 
     def _is_given_up(self, claim: RecordSet) -> bool:
-        """Return whether a RecordSet is deleted because its source no longer asks for the name."""
+        """Return whether a generated RecordSet is being deleted because its source no longer asks for the name.
+
+        That is not the case if the RecordSet is deleted along with the Zone or the Zone's namespace.
+        """
         terminating = self.inputs.namespaces.terminating
         is_zone_leaving = self.state is ZoneState.TERMINATING or self.inputs.key.namespace in terminating
         if not claim.deleting or not is_for_source(claim) or is_zone_leaving:
             return False
-        # The deletion of a namespace can reach the RecordSet before the source.
+        # Deleting a namespace can delete the RecordSet before the source, such as an Ingress. The endpoint controller
+        # has then not set the annotation, so the deletion of the tenant's namespace counts too.
         is_namespace_deleted = self.inputs.tenant_of(claim) in terminating
         return is_namespace_deleted or claim.meta.annotations.get(LEAVING_ANNOTATION) == RELEASED
 
     def hold(self, hold: Hold) -> None:
-        """Undo the change to the hold's subject, and report why."""
+        """Apply a hold: restore the held RecordSet's stored item, or cancel the deletion of a held Zone's ZoneUnits.
+
+        The hold's condition becomes the Accepted result of a held RecordSet.
+        """
         key = hold.subject
         if key is None:
             self.zone_holds.append(hold)
@@ -163,7 +182,7 @@ class Draft:
         self.results.update(dict.fromkeys(self.claims, result))
 
     def find_claim(self, key: ObjectKey) -> RecordSet | None:
-        """Return a RecordSet of the zone, even if it has converged."""
+        """Return a RecordSet of the zone by key, even if it was left out of `claims` because it needs no work."""
         return self.claims.get(key) or self.cache.converged.get(key)
 
     def find_without_item(self) -> list[RecordSet]:
@@ -171,7 +190,10 @@ class Draft:
         return [claim for key, claim in self.claims.items() if key not in self.items and key not in self.record_holds]
 
     def new_deletions(self) -> Iterator[UnitRecordSet]:
-        """Yield the items whose deletion this draft requests. Unlike stored requests, these can still be undone."""
+        """Yield the items whose deletion this draft requests, and whose stored version does not request it yet.
+
+        The provider has not seen these requests, so a rule can still hold them.
+        """
         for key in self.keys_with_item:
             item = self.items[key]
             if item.deletion_requested and not self.stored.items[key].deletion_requested:

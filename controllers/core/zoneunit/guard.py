@@ -1,10 +1,13 @@
 """The change guard and deletion protection, which block changes to a zone's records until a user confirms them.
 
-The guard blocks mass deletion or modification. Clients send changes one at a time, so changes are batched over a
-short window before they are counted. Deletion protection blocks the deletions that the guard exempts: those that
-follow from deleting a Zone, a namespace or the RecordSet CRD. A generated record still follows its source.
+The change guard blocks mass deletion or modification. Suppose that a zone has 100 programmed record sets and a limit of
+30 percent, and a bad sync deletes 40 RecordSets of `blog`. The deletions arrive one at a time, so they are collected
+for a short time and counted together. All 40 are blocked, and the Zone's status shows a hash that confirms them.
 
-Both count, batch and confirm per namespace. While a mass deletion by `blog` is blocked, `shop` can still edit `www`.
+Deletion protection blocks the deletions that follow from deleting a Zone, a namespace or the RecordSet CRD. But if the
+namespace of an Ingress is deleted and the Zone is in another namespace, the records of that Ingress are deleted.
+
+Both count, batch and confirm per namespace. While the deletions of `blog` are blocked, `shop` can still edit `www`.
 """
 
 from __future__ import annotations
@@ -95,10 +98,10 @@ Changes = frozenset[GuardedChange]
 
 @dataclass(frozen=True, slots=True)
 class GuardedChangeSet:
-    """The unconfirmed changes to a zone.
+    """The unconfirmed changes to a zone, sorted by what the change guard and deletion protection do with them.
 
     Attributes:
-        allowed: The changes within the guard's limit, which are applied when their batch closes.
+        allowed: The changes within the guard's limit. They are applied after a short wait for related changes.
         excessive: The changes that the guard blocks.
         protected: The deletions that deletion protection blocks.
         report: The Zone's `status.blockedChange`, if any change is blocked.
@@ -121,7 +124,11 @@ class GuardedChangeSet:
         return self.excessive | self.protected
 
     def confirmed_by(self, annotation: str) -> Changes:
-        """Return the blocked changes that a comma-separated list of hashes confirms: all, or those of namespaces."""
+        """Return the blocked changes that the Zone's confirmation annotation confirms.
+
+        The annotation is a comma-separated list of hashes. A hash covers either all blocked changes, or all blocked
+        changes of one namespace.
+        """
         hashes = {each.strip() for each in annotation.split(",")}
         groups = (self.blocked, *_by_namespace(self.blocked).values())
         return frozenset(change for group in groups if confirmation_hash(group) in hashes for change in group)
@@ -194,17 +201,23 @@ def _protected_changes(inputs: ZoneInputs, changes: Changes) -> Changes:
 
 
 def _goes_with_its_application(inputs: ZoneInputs, claim: RecordSet) -> bool:
-    """Return whether a RecordSet is deleted along with the namespace of the application that it exists for."""
+    """Return whether deletion protection exempts a RecordSet because its application's namespace is being deleted.
+
+    When namespace `shop` is deleted, the records that were generated for its Ingresses, and its ACME challenges, should
+    go too. Other RecordSets of `shop` stay protected.
+    """
     namespace = claim.meta.namespace
-    # Deleting the Zone's own namespace deletes the Zone, and protecting a Zone means keeping all of its records.
+    # Nothing is exempt in the Zone's own namespace. Deleting that namespace deletes the Zone, and deletion protection
+    # keeps all records of a deleted Zone.
     is_application_deleted = namespace in inputs.namespaces.terminating and namespace != inputs.key.namespace
-    # An ACME client that is deleted during a challenge leaves its token behind, which is of no use to anyone.
+    # An ACME client that is deleted during a challenge cannot remove its TXT record, and that record is not worth
+    # protecting.
     is_acme_token = claim.spec.type == RecordType.TXT and is_challenge(claim.spec.name)
     return is_application_deleted and (is_acme_token or has_source_beside_it(namespace, claim.meta.labels))
 
 
 def _deleted_container(inputs: ZoneInputs, key: ObjectKey) -> str:
-    """Name the object whose deletion a RecordSet's deletion is part of, or return "" if there is none."""
+    """Return the namespace, CRD or Zone that is being deleted along with a RecordSet, for a message, or else ""."""
     if key.namespace in inputs.namespaces.terminating:
         return f"namespace {key.namespace}"
     if inputs.guard.is_crd_terminating:
@@ -213,13 +226,16 @@ def _deleted_container(inputs: ZoneInputs, key: ObjectKey) -> str:
 
 
 def _counted_changes(inputs: ZoneInputs, current: MergedZoneUnit, changes: Changes) -> Changes:
-    """Return the changes that the guard counts."""
+    """Return the changes that count toward the change guard's limit.
+
+    Only changes to programmed records count, and none do in a zone with fewer than `minRecords` of those.
+    """
     guard = inputs.change_guard
     if guard is None or not _has_at_least(_programmed_keys(current), guard.min_records):
         return frozenset()
     live = (change for change in changes if change.key.namespace not in inputs.namespaces.terminating)
-    # An automatic PTR record, for example, follows an address change that the forward zone has already let pass, or
-    # gives way to a hand-written record.
+    # Do not count derived records that only fill a gap, such as automatic PTR records. A PTR record changes because an
+    # address has changed, which is subject to the forward zone's guard, or because a hand-written record replaces it.
     exempt = {claim.key for claim in inputs.record_sets if gives_way(claim)}
     exempt.update(_converted_for_move(inputs, current, changes))
     exempt.update(_confirmed_removals(inputs))
@@ -227,7 +243,10 @@ def _counted_changes(inputs: ZoneInputs, current: MergedZoneUnit, changes: Chang
 
 
 def _confirmed_removals(inputs: ZoneInputs) -> Iterator[ObjectKey]:
-    """Yield the RecordSets that are deleted because of an edit of the source settings, which a user has confirmed."""
+    """Yield the generated RecordSets whose deletion a user has already confirmed after editing `spec.sources`.
+
+    The change guard does not ask for a second confirmation of these deletions.
+    """
     confirmed = inputs.sources.history.confirmed if inputs.sources.history is not None else None
     if confirmed is None:
         return
@@ -237,7 +256,11 @@ def _confirmed_removals(inputs: ZoneInputs) -> Iterator[ObjectKey]:
 
 
 def _converted_for_move(inputs: ZoneInputs, current: MergedZoneUnit, changes: Changes) -> Iterator[ObjectKey]:
-    """Yield the generated record sets whose names keep their targets in another form, such as a CNAME for an alias."""
+    """Yield the changed, generated RecordSets of a moving zone whose names still lead to the same targets.
+
+    The new provider may need another form of a record, such as a CNAME in place of a Route 53 alias. The endpoint
+    controller then replaces the RecordSet. The change guard does not count that, because the target stays the same.
+    """
     if inputs.zone is None or not inputs.zone.spec.moves:
         return
     generated = {claim.key: claim for claim in inputs.record_sets if OWNER_NAME_LABEL in claim.meta.labels}
@@ -248,7 +271,7 @@ def _converted_for_move(inputs: ZoneInputs, current: MergedZoneUnit, changes: Ch
 
 
 def _targets_of(records: RecordSetSpec | UnitRecordSet) -> bytes:
-    """Return a value that is equal for record sets that lead one name to the same targets in the same way."""
+    """Return a record set's name, data and options as one comparable value, in which an alias counts as a CNAME."""
     options = dict(records.options or {})
     bodies = records.model_dump(mode="json", exclude_none=True, include=set(RecordBodies.model_fields))
     if target := Field("", options.pop("alias", None)).child("dnsName").text:
@@ -258,16 +281,18 @@ def _targets_of(records: RecordSetSpec | UnitRecordSet) -> bytes:
 
 def _find_excessive(guard: ChangeGuard, current: MergedZoneUnit, changes: Changes) -> Changes:
     """Return the changes of the namespaces that exceed the limit."""
-    # Count only as many programmed record sets as are needed to show that the changes are within the limit.
+    # Shortcut: if the zone is so large that all changes together are within the limit, no namespace exceeds it. This
+    # check stops counting as soon as it has seen enough programmed record sets.
     if _has_at_least(_programmed_keys(current), -(-len(changes) * 100 // guard.max_percent)):
         return frozenset()
     programmed = Counter(current.items[key].tenant for key in _programmed_keys(current))
     limit = programmed.total() * guard.max_percent // 100
     groups = _by_namespace(changes)
     blocked = {namespace for namespace, group in groups.items() if len(group) > limit}
-    # A bad sync can also empty many small namespaces at once. So add up the namespaces that each change a large share
-    # of their own records, but leave out the largest. Otherwise, with a limit of 30, `blog` could change 30 record sets
-    # in order to block the edit of the only record set of `shop`.
+    # A bad sync can also empty many small namespaces, each of which stays below the zone's limit. So add up the changes
+    # of the namespaces that change more than the allowed percentage of their own records, and block them all if the sum
+    # exceeds the limit. Leave the largest out of the sum. Otherwise, with a limit of 30, `blog` could change 30 record
+    # sets in order to block the edit of the only record set of `shop`.
     shares = {
         namespace: len(group)
         for namespace, group in groups.items()
@@ -335,11 +360,11 @@ class _OpenWindow:
 
 
 class BatchWindow:
-    """A debounce of the allowed changes, per zone and namespace.
+    """A short delay of guarded changes, so that changes which arrive one at a time are counted together.
 
-    A batch closes when the zone has had no new change for QUIET_PERIOD_S, so that a sync of several namespaces is
-    counted together. Changes by `blog` keep the batch of `shop` open for at most MAX_SHARED_WAIT_S after the last change
-    by `shop`. No batch is open for longer than MAX_WINDOW_S.
+    Each namespace has its own batch in a zone. The batches close when the zone has had no new change for
+    QUIET_PERIOD_S, so that a sync of several namespaces is counted together. Changes by `blog` keep the batch of `shop`
+    open for at most MAX_SHARED_WAIT_S after the last change by `shop`. No batch is open for longer than MAX_WINDOW_S.
     """
 
     def __init__(self, clock: Callable[[], float] = system.monotonic) -> None:
@@ -347,7 +372,10 @@ class BatchWindow:
         self._windows: dict[ObjectKey, dict[str, _OpenWindow]] = {}
 
     def remaining_s(self, zone: ObjectKey, changes: Changes) -> dict[str, float]:
-        """Return the seconds until each open batch of a zone closes, by namespace."""
+        """Record a zone's waiting changes, and return the seconds until each namespace's changes may be applied.
+
+        A namespace is left out of the result if its changes may be applied now.
+        """
         previous = self._windows.pop(zone, {})
         if not changes:
             return {}
@@ -355,7 +383,8 @@ class BatchWindow:
         windows = self._windows[zone] = {}
         for namespace, group in _by_namespace(changes).items():
             window = previous.get(namespace, _OpenWindow(group, now, now))
-            # A closed batch shrinks while it is written in several reconciles. That must not open it again.
+            # Restart the wait only if the namespace has a new change. A large batch is written over several reconciles,
+            # so its set of changes shrinks, and that must not delay the remaining changes again.
             has_new_changes = not group <= window.changes
             windows[namespace] = _OpenWindow(group, window.opened_at, now if has_new_changes else window.changed_at)
         quiet_at = max(window.changed_at for window in windows.values()) + QUIET_PERIOD_S

@@ -1,4 +1,4 @@
-"""The one way in which a rule of the composition delays a change."""
+"""The `Hold` that a composition rule returns to delay a change to a Zone or RecordSet."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from controllers.api.zone import BlockedChange, Removal
 from kube.objects import ObjectKey
 
 POLL_S: Final = 5.0
-"""The interval at which a reconcile checks for something that causes no event."""
+"""The seconds between reconciles of a zone that depends on something for which no watch event will arrive."""
 ZONE: Final = None
 """The subject of a hold that concerns the Zone itself."""
 
@@ -19,16 +19,17 @@ ZONE: Final = None
 class Hold:
     """A rule's request to delay a change.
 
-    A held RecordSet keeps its stored item and its finalizer. A held Zone keeps its ZoneUnits and its finalizer, and
-    its RecordSets can still change. Holds are not stored: each composition asks the rules again.
+    A held RecordSet keeps its stored item and its finalizer. A held Zone keeps its ZoneUnits and its finalizer, but the
+    Zone's RecordSets can still change. Holds are not stored: each composition runs the rules again.
 
     Attributes:
-        subject: The key of a RecordSet, or ZONE.
-        condition: The reason for the wait. A RecordSet reports it as Accepted, and a Zone as Programmed.
-            With None, the hold reports nothing.
-        recheck_s: The seconds until the next check, or 0 if an event ends the wait.
-        blocked_change: What a user can confirm on the Zone to end the wait.
-        removal: What another controller must remove to end the wait. The request goes into the status of the Zone.
+        subject: The key of the held RecordSet, or ZONE if the Zone is held.
+        condition: The reason for the delay. It becomes the Accepted condition of a RecordSet, or the Programmed
+            condition of a Zone. With None, the hold reports nothing.
+        recheck_s: The seconds until the zone is reconciled again, or 0 if a watch event will end the hold.
+        blocked_change: The change that a user can confirm on the Zone to end the hold.
+        removal: What another controller must remove to end the hold, such as the Zone's delegation. The core controller
+            asks for that in the Zone's status.
     """
 
     subject: ObjectKey | None

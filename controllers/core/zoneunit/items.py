@@ -1,4 +1,10 @@
-"""The steps for an accepted Zone: updating items, admitting new RecordSets, and building the parts."""
+"""The steps for an accepted Zone: updating items, admitting new RecordSets, and building the parts.
+
+Existing items are handled first, so that new RecordSets are checked against the result. Suppose that `shop` edits the
+address of `www A`, while `blog` creates both `www A` and `news A`. `update_items` puts the new address into the item of
+`shop`. `admit_record_sets` rejects the `www` of `blog` as a conflict, and adds an item for `news`. `finish` puts the
+items into ZoneUnit specs.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +49,7 @@ class ItemComposer:
         self.current = draft.current
         self.cache = draft.cache
         self.updates: dict[ObjectKey, UnitRecordSet] = {}
-        """The new items of edited RecordSets."""
+        """The items that edited RecordSets should get, before they are checked for size and conflicts."""
         self._pending = self._pending_keys()
         self._capacity = UnitCapacity(draft.inputs, draft.stored)
 
@@ -54,7 +60,7 @@ class ItemComposer:
         self._apply_updates(self._capacity)
 
     def admit_record_sets(self) -> HostnameIndex:
-        """Admit new RecordSets into the names that are free. Return the holders of the hostnames."""
+        """Add items for the new RecordSets that are valid and have no conflict. Return the index of hostnames."""
         draft = self.draft
         draft.additions = sort_by_age(claim for claim in draft.find_without_item() if is_active(claim))
         reserved = find_reserved(draft)
@@ -67,28 +73,33 @@ class ItemComposer:
         return hostnames
 
     def finish(self, hostnames: HostnameIndex) -> None:
-        """Set the remaining results, and the parts."""
+        """Set the Zone's result, the warnings and the results of disabled RecordSets, and build the ZoneUnit specs."""
         self.draft.zone_result = self._add_warnings(hostnames)
         self._evaluate_disabled()
         self._mark_stale_results()
         self.draft.parts = self._build_parts(self._pending, self.draft.additions)
 
     def _pending_keys(self) -> list[ObjectKey]:
-        """Return the keys of the existing items that are not converged."""
+        """Return the keys of the stored items that may need work: all except those whose RecordSet is up to date."""
         items, converged = self.current.items, self.cache.converged
         claimed = [key for key in self.draft.claims if key in items]
         has_items_without_claim = len(claimed) + len(converged) < len(items)
-        # Only items without a RecordSet require a scan of the whole zone.
+        # An item whose RecordSet is missing can only be found by scanning all items. Scan only if the counts show that
+        # such an item exists.
         return [key for key in items if key not in converged] if has_items_without_claim else claimed
 
     def _reconcile_item(self, key: ObjectKey) -> None:
-        """Drop an existing item, request its deletion or evaluate its RecordSet."""
+        """Bring one stored item in line with its RecordSet.
+
+        The item is removed if the provider has confirmed its deletion. Deletion is requested if the RecordSet is
+        terminating or disabled, or can no longer use this item. Otherwise, the RecordSet is checked for an edit.
+        """
         draft = self.draft
         if self.current.is_deleted(key):
             del draft.items[key]
             return
         claim, item = draft.claims.get(key), draft.items[key]
-        if claim is None:  # The RecordSet may be restored, so its records stay.
+        if claim is None:  # The RecordSet is missing and may be restored, so keep the item and the records.
             return
         if key in draft.record_holds:
             return
@@ -96,7 +107,8 @@ class ItemComposer:
             draft.request_deletion(key)
             draft.results[key] = ACCEPTED
             return
-        # The name and type are immutable, so they differ only if the RecordSet was re-created.
+        # A RecordSet's DNS name and type are immutable. If they differ from the item's, the RecordSet was deleted and
+        # created again for another record, and the old records must be deleted first.
         is_other_record = (claim.spec.name, claim.spec.type) != (item.name, item.type)
         if is_other_record or may_be_replaced(draft, item) or self.draft.refused_items.is_giving_way(claim, item):
             draft.request_deletion(key)
@@ -107,13 +119,18 @@ class ItemComposer:
         self._evaluate_with_item(claim, item)
 
     def _evaluate_with_item(self, claim: RecordSet, item: UnitRecordSet) -> None:
-        """Evaluate a RecordSet that already has an item. If it is rejected, the item keeps any records."""
+        """Validate a RecordSet that already has an item, and add any edit to `updates`.
+
+        If the RecordSet is rejected, the item keeps its previous content, so the published records stay.
+        """
         evaluated = self.cache.evaluate(claim, self.zone, self.draft.inputs)
         if isinstance(evaluated, ConditionResult):
             self.draft.results[claim.key] = evaluated
             if evaluated.reason is Reason.NOT_ALLOWED_BY_ZONE:
                 item = item.model_copy(update={"allowed": False})
-                # Any other rejection becomes a refusal once the provider has seen that the grant is gone.
+                # An item that has lost its grant normally stays, to keep its records. Delete the item if the provider
+                # reports a conflict and has no records for it. If the provider has rejected the item for another
+                # reason, it reports a conflict once it sees that the grant is gone.
                 if self.draft.refused_items.is_refused(claim.key) and self.draft.refused_items.holds_nothing(claim.key):
                     item = self.draft.refused_items.give_way(item)
             self.draft.items[claim.key] = with_adoption_right(item, claim, self.zone, self.draft.inputs)
@@ -123,12 +140,17 @@ class ItemComposer:
             self.updates[claim.key] = evaluated
 
     def _apply_updates(self, capacity: UnitCapacity) -> None:
-        """Apply the updates that fit and pass the Provider's pair rules, oldest RecordSet first."""
+        """Put the edited items into the draft, oldest RecordSet first.
+
+        An edit is rejected if it makes the ZoneUnit too large, or if the Provider's CEL rules forbid the edited item
+        beside another record set at the same name.
+        """
         self._reject_oversized_updates(capacity)
         if not self.updates:
             return
         conflicts: dict[ObjectKey, ConditionResult] = {}
-        # An update keeps its name and type, so only rules that read other fields can make it conflict.
+        # An edit cannot change the name or type, so the built-in conflict checks still pass. Only the Provider's CEL
+        # rules, which can read other fields, can find a new conflict.
         if self.cache.has_pair_rules:
             edited = sort_by_age(self.draft.claims[key] for key in self.updates)
             owners = self._build_owner_index(self._find_related(edited))
@@ -148,7 +170,10 @@ class ItemComposer:
     def _order_valid(
         self, additions: Sequence[RecordSet], hostnames: HostnameIndex
     ) -> list[tuple[RecordSet, UnitRecordSet]]:
-        """Reject the invalid RecordSets, and return the others with their items in the order of their precedence."""
+        """Reject the invalid new RecordSets, and return the valid ones with their items in the order of admission.
+
+        If two RecordSets ask for the same name, the earlier one in the result gets the name.
+        """
         valid = []
         local_holders = functools.cache(self._index_holders)
         for claim in additions:
@@ -158,7 +183,8 @@ class ItemComposer:
             elif not (taken := self.draft.inputs.authority.check_inherited(evaluated, self.zone)).accepted:
                 self.draft.results[claim.key] = taken
             elif not (taken := self._check_relatives(claim, evaluated, local_holders)).accepted:
-                # The name's holder is in a parent or child zone, whose changes cause no event here.
+                # The name conflicts with records in a parent or child zone. Poll, because this zone is not reconciled
+                # when those records are deleted.
                 self.draft.hold(Hold(claim.key, taken, POLL_S))
             else:
                 valid.append((claim, evaluated))
@@ -177,17 +203,18 @@ class ItemComposer:
         relatives = self.draft.inputs.authority.relatives
         if relatives is None or derivation_of(claim) is not None or self._inherits_above_child(claim, item):
             return ACCEPTED
-        # The owner chooses the Zone of a hand-written RecordSet on purpose. The owner's Ingresses choose no Zone, so
-        # generated RecordSets are checked like any tenant's.
+        # A hand-written RecordSet of the Zone's owner names this Zone on purpose, so only its adoption is checked. An
+        # Ingress of the owner names no Zone, so a generated RecordSet is checked like that of any other tenant.
         if item.tenant == self.zone.meta.namespace and not is_for_source(claim):
             return relatives.check_adoption(item)
         return relatives.check(item, local_holders)
 
     def _inherits_above_child(self, claim: RecordSet, item: UnitRecordSet) -> bool:
-        """Return whether an equal request inherits a name that this zone still answers for an undelegated child.
+        """Return whether a new item continues a deleted item's records, at a name in an undelegated child zone.
 
-        Suppose that `shop` and `blog` request the same address for `api.eu`, and `shop` leaves. Resolvers do not reach
-        the child `eu` yet, so `api.eu` would go offline unless the parent admits the request of `blog`.
+        Suppose that Ingresses of `shop` and `blog` request the same address for `api.eu`, and `shop` deletes its
+        Ingress. A child Zone for `eu` exists, but resolvers do not reach the child yet. So `api.eu` would go offline
+        unless the parent admits the RecordSet of `blog`.
         """
         relatives = self.draft.inputs.authority.relatives
         if relatives is None or not is_heir(self.draft, claim, item):
@@ -230,7 +257,8 @@ class ItemComposer:
             result = owners.admit(evaluated, *hiding, hostnames, usage, capacity, displaced=displaced)
             draft.results[claim.key] = result
             if not result.accepted:
-                for key in refused:  # A refused item gives way only to a request that is admitted.
+                # The new item was rejected, so the refused items that it would have displaced keep their names.
+                for key in refused:
                     hostnames.add(draft.items[key])
                     occlusion.add(draft.items[key])
                 continue
@@ -247,7 +275,7 @@ class ItemComposer:
         return all_displaced
 
     def _add_warnings(self, hostnames: HostnameIndex) -> ConditionResult:
-        """Warn about published records that could not be admitted today, and return the Zone's Accepted result."""
+        """Warn about published items that share a hostname with another tenant. Return the Zone's Accepted result."""
         results = self.draft.results
         accepted = [self.draft.items[key] for key, result in results.items() if result.accepted]
         zone_result, warnings = hostnames.warn(accepted)
@@ -255,7 +283,10 @@ class ItemComposer:
         return zone_result
 
     def _evaluate_disabled(self) -> None:
-        """Validate and authorize the disabled RecordSets whose records are gone. They hold no name, so none conflicts."""
+        """Validate the disabled RecordSets that have no item, and check their grants.
+
+        Such a RecordSet publishes nothing and reserves no name, so it is not checked for conflicts.
+        """
         draft = self.draft
         for claim in draft.find_without_item():
             if claim.spec.disabled and not claim.deleting:
@@ -274,13 +305,18 @@ class ItemComposer:
         return owners
 
     def _mark_stale_results(self) -> None:
-        """Hide the results of items that change without a new generation, because their RecordSet was re-created."""
+        """Mark the provider's result as stale for each item whose content changes while its generation stays the same.
+
+        That happens if a RecordSet is deleted and created again with other content. The old result has a matching
+        generation, and would otherwise report the new content as Programmed.
+        """
         for key, item in self.updates.items():
             is_applied = self.draft.items[key] is item
             stored = self.current.items[key]
             if not is_applied or stored.observed_generation != item.observed_generation:
                 continue
-            # The tenant and its rights come from labels and grants, which change without a new generation.
+            # Ignore the tenant and the right to adopt. They come from labels and grants, so they can change at the same
+            # generation although the RecordSet was not recreated.
             from_policy = {"tenant_namespace": item.tenant_namespace, "may_adopt": item.may_adopt}
             if stored.model_copy(update=from_policy) != item:
                 self.cache.progress.mark_result_stale(key, self.current.part_of[key], self.draft.inputs.units)
@@ -289,7 +325,8 @@ class ItemComposer:
         """Return the desired spec of every part that is still needed."""
         existing = {unit.spec.part: unit.spec for unit in self.draft.inputs.units}
         placed = self._place_items(existing, pending, additions)
-        # List a part only after it exists, so that a listed but missing part always indicates data loss.
+        # Part 0 lists the other parts. Add a part to that list only after the part has been created, so that a listed
+        # but missing part always indicates data loss.
         listed = tuple(sorted((placed.keys() & existing.keys()) - {0}))
         assert self.draft.payloads is not None, "the Zone is accepted"
         empty = build_empty_part(self.zone, self.draft.inputs, self.draft.payloads)
@@ -301,7 +338,7 @@ class ItemComposer:
     def _place_items(
         self, specs: Mapping[int, ZoneUnitSpec], pending: Iterable[ObjectKey], additions: Sequence[RecordSet]
     ) -> dict[int, Sequence[UnitRecordSet]]:
-        """Group the items by part. Parts that hold only converged items are reused without reading them."""
+        """Return the items of each part, by part number. Parts without a change are passed on without being read."""
         changed = {self.current.part_of[key] for key in pending}
         if not self.cache.converged or self.current.has_duplicates or not self.draft.inputs.supports_parts:
             changed = set(specs)
@@ -319,9 +356,13 @@ class ItemComposer:
 def _build_part(
     empty: ZoneUnitSpec, part: int, items: tuple[UnitRecordSet, ...], stored: ZoneUnitSpec | None
 ) -> ZoneUnitSpec:
-    """Return the spec of a part. It is `stored` itself if that is up to date, which is cheap to recognize later."""
+    """Return the desired spec of one part with these items.
+
+    If nothing has changed, the result is the `stored` object itself, so later steps can skip the part with `is`.
+    """
     if stored is not None and not stored.parts and not stored.withdrawals:
-        # Tuples compare their members by identity first, so the items of an unchanged part are not read.
+        # This comparison is cheap for an unchanged part. A tuple compares its members by identity first, and an
+        # unchanged item is the same object.
         is_current = (stored.record_sets, stored.zone, stored.provider) == (items, empty.zone, empty.provider)
         if is_current:
             return stored

@@ -24,7 +24,7 @@ NO_CONDITION_REASON: Final = "NotJudged"
 
 
 class UnprogrammedMetrics:
-    """A tracker of unprogrammed objects by kind and reason, updated from informer events."""
+    """The gauges of Zones and RecordSets that are not programmed, by kind and reason. Informer events update them."""
 
     def __init__(self, clock: Callable[[], float] = system.time) -> None:
         self._clock = clock
@@ -39,7 +39,10 @@ class UnprogrammedMetrics:
         ]
 
     def observe(self, kind: str, change: Change[Zone] | Change[RecordSet]) -> None:
-        """Handle an informer event. An object keeps its start time when its reason changes."""
+        """Move a changed Zone or RecordSet to the gauge of its new reason, or remove it if it is programmed or gone.
+
+        If only the reason changes, the object keeps the time since which it has not been programmed.
+        """
         now = self._clock()
         before, after = _pending_reason(change.old, now), _pending_reason(change.new, now)
         since = self._gauges.series(kind, before[0]).pop(change.key, None) if before is not None else None
@@ -58,14 +61,18 @@ def _pending_reason(claim: Zone | RecordSet | None, now: float) -> tuple[str, fl
     """Return the reason and Unix start time for an unprogrammed object, or None if it is programmed or deleted."""
     if claim is None:
         return None
-    # A Zone whose ownership tracking does not work cannot program new records.
+    # Count a Zone with OwnershipTracked=False as not programmed too, because new records cannot be published in such a
+    # zone.
     for kind in (*ConditionType, AdvisoryType.OWNERSHIP_TRACKED):
         condition = find_condition(claim.status.conditions, kind)
         if condition is None and isinstance(kind, ConditionType):
             return NO_CONDITION_REASON, datetime.fromisoformat(claim.meta.creation_timestamp).timestamp()
         if condition is not None and condition.status is not ConditionStatus.TRUE:
             if condition.reason == Reason.RECORD_SET_CONFLICT and OWNER_NAME_LABEL in claim.meta.labels:
-                return None  # It can be an equal request. If not, the gauges count its hostname.
+                # Do not count the conflict of a generated RecordSet. Its source may ask for the same records that the
+                # hostname's holder publishes, which is no problem. Otherwise, the gauges count the source's hostname
+                # instead.
+                return None
             since = condition.last_transition_time or claim.meta.creation_timestamp
             return condition.reason, datetime.fromisoformat(since).timestamp()
     is_edit_unreported = claim.status.observed_generation not in (None, claim.meta.generation)
@@ -76,7 +83,7 @@ def _pending_reason(claim: Zone | RecordSet | None, now: float) -> tuple[str, fl
 
 @contextmanager
 def export_orphans(zones: Informer[Zone]) -> Iterator[None]:
-    """Export the number of each Zone's orphans during the block."""
+    """Export a gauge of each Zone's orphaned records while the `with` block runs."""
     unsubscribe = zones.subscribe(_observe_orphans)
     try:
         yield
@@ -93,11 +100,11 @@ def _observe_orphans(change: Change[Zone]) -> None:
 
 
 def count_orphans(zone: Zone | None) -> int:
-    """Return how many record sets someone should remove, including those at the destination of a move."""
+    """Return the number of a Zone's orphaned record sets that need cleanup, at both places if the zone is moving."""
     if zone is None:
         return 0
     places = [zone.status.ownership]
     if zone.status.move is not None and zone.status.move.standby is not None:
         places.append(zone.status.move.standby.ownership)
-    # If another cluster uses the same owner ID, its live records look like orphans.
+    # Skip a place where a second cluster uses the same owner ID, because that cluster's live records look like orphans.
     return sum(each.unretained_orphan_count for each in places if each is not None and not each.has_duplicate_owner)

@@ -1,9 +1,11 @@
-"""Back-pressure: one reconcile takes at most one share of each kind of work from each tenant.
+"""Back-pressure: a limit on the work that one reconcile does for each tenant.
 
-A zone is reconciled as a whole, so without shares, one edit by `shop` would wait for 1,000 new RecordSets of `blog`.
-The kinds of work are RecordSets to change, parts to write and statuses to write. Work that exceeds a share is
-*postponed* until the next reconcile.
-The Zone's own namespace has no limit.
+A zone is reconciled as a whole. If `blog` creates 1,000 RecordSets, one edit by `shop` would have to wait until all are
+written. So each tenant gets one *share* per reconcile: at most SHARE_OBJECTS objects or about SHARE_BYTES. The
+reconcile writes 24 RecordSets of `blog` and the edit of `shop`, and *postpones* the rest to later reconciles.
+
+There are separate shares for RecordSets to change, parts to write and statuses to write. The Zone's own namespace has
+no limit.
 """
 
 from __future__ import annotations
@@ -33,12 +35,19 @@ from zonemodel.name import APEX
 SHARE_OBJECTS: Final = 24
 SHARE_BYTES: Final = 96 * 1024
 MAX_DYNAMIC_CHANGES: Final = 256
-"""The number up to which dynamic updates stay together. There must be a limit, because a tenant can set their label itself."""
+"""The most changes by dynamic updates that one reconcile writes together for a tenant, beyond the usual limit.
+
+A dynamic update must not be split. But a tenant can put the label of dynamic updates on any RecordSet, so this
+exception needs a limit too.
+"""
 
 
 @dataclass(slots=True)
 class Share:
-    """What one tenant has used of one kind of work. The last object may exceed SHARE_BYTES, so that any object fits."""
+    """The number and size of the objects that one reconcile has written for one tenant.
+
+    The limits are checked before an object is added, so an object that is larger than SHARE_BYTES can still be written.
+    """
 
     objects: int = 0
     size_bytes: int = 0
@@ -54,7 +63,7 @@ class Share:
 
 @dataclass(frozen=True, slots=True)
 class _Change:
-    """The work for one RecordSet: a new version of its `item` in `part`, or else only a change to its finalizer."""
+    """The write that one RecordSet needs: a new `item` in `part`, or only a finalizer change if `item` is None."""
 
     claim: RecordSet
     item: UnitRecordSet | None = None
@@ -66,10 +75,11 @@ class _Change:
 
 
 def find_backlog(inputs: ZoneInputs, waiting: Sequence[ObjectKey], items: Collection[ObjectKey]) -> set[ObjectKey]:
-    """Return the new, generated RecordSets that are too far back in `waiting` for the next share.
+    """Return the postponed RecordSets that this reconcile need not compose, because their turn will not come yet.
 
-    They need not be composed, which would repeat the work for thousands of them with every share. The exceptions are
-    those that must keep their precedence over another tenant, or be written together with another RecordSet.
+    These are new, generated RecordSets beyond the first SHARE_OBJECTS of their tenant in `waiting`. Composing thousands
+    of them in each reconcile, only to postpone them again, would be wasted work. A RecordSet is composed anyway if it
+    could lose its name to another tenant, or must be written together with another RecordSet at its name.
     """
     zone = inputs.zone
     if len(waiting) <= SHARE_OBJECTS or zone is None or zone.deleting or zone.spec.moves or not _can_postpone(inputs):
@@ -81,11 +91,13 @@ def find_backlog(inputs: ZoneInputs, waiting: Sequence[ObjectKey], items: Collec
         tenant = inputs.tenant_of(claim)
         positions[tenant] += 1
         is_addition = is_for_source(claim) and is_active(claim) and claim.key not in items
-        # The Zone's own namespace has no share, and waits only for the end of a burst.
+        # The Zone's own namespace has no limit per reconcile. Its RecordSets are in `waiting` only until a burst of
+        # generated changes ends, and are then all written, so they must be composed.
         if is_addition and positions[tenant] > SHARE_OBJECTS and tenant != inputs.key.namespace:
             backlog[claim.key] = tenant
 
-    # The RecordSets that wait have been accepted together, so only the others can conflict with them.
+    # Collect the tenants of the RecordSets that are not in `waiting`. Those in `waiting` were accepted in the same
+    # composition, so they cannot conflict with each other.
     tenants_by_subtree: dict[str, set[str]] = defaultdict(set)
     for key in claims.keys() - waiting:
         tenants_by_subtree[_subtree_of(claims[key])].add(inputs.tenant_of(claims[key]))
@@ -101,7 +113,11 @@ def find_backlog(inputs: ZoneInputs, waiting: Sequence[ObjectKey], items: Collec
 
 
 def _subtree_of(claim: RecordSet) -> str:
-    """Return the label below the apex that a name shares with all that it can conflict with, or else APEX."""
+    """Return the last label of a RecordSet's relative name, such as `eu` for `api.eu`, to group possible conflicts.
+
+    Names with different last labels cannot conflict. The exceptions return APEX: the apex itself, and names that end in
+    `*` or in an underscore label, such as `_acme-challenge`.
+    """
     label = claim.spec.name.rpartition(".")[2]
     return APEX if label == "*" or label.startswith("_") else label
 
@@ -109,10 +125,15 @@ def _subtree_of(claim: RecordSet) -> str:
 def postpone_excess(
     inputs: ZoneInputs, composition: Composition, waiting: Sequence[ObjectKey], gathered: Collection[ObjectKey] = ()
 ) -> tuple[Composition, tuple[ObjectKey, ...]]:
-    """Return the composition without the changes that exceed their tenant's share, and the RecordSets of those changes.
+    """Limit the changes that one reconcile writes for each tenant.
 
-    `waiting` is the previous reconcile's list. Those changes go first, so changes that always fail cannot starve them.
-    A tenant whose changes are all `gathered` gets no share yet. See `bursts`.
+    Return the composition without the changes beyond the limit, and the keys of the RecordSets that were postponed.
+
+    Args:
+        waiting: The RecordSets that the previous reconcile postponed. They go first, so that changes which always fail
+            cannot use up the limit every time.
+        gathered: The RecordSets that are delayed until a burst of generated changes ends; see `bursts`. If all changes
+            of a tenant are among them, all are postponed.
     """
     owner = inputs.key.namespace
     claims = {claim.key: claim for claim in inputs.record_sets if gathered or inputs.tenant_of(claim) != owner}
@@ -149,40 +170,47 @@ def _postpone(
 
 
 def _keeps_finalizer_while_postponed(claim: RecordSet) -> bool:
-    # A terminating RecordSet is not released, and another one does not get the finalizer yet.
+    # Postponing leaves the finalizer as it is. A terminating RecordSet keeps the finalizer, and a RecordSet without the
+    # finalizer does not get it yet.
     return claim.deleting or CORE_FINALIZER in claim.meta.finalizers
 
 
 class StatusShares:
-    """The status writes of one reconcile."""
+    """A counter that limits the status writes of each tenant in one reconcile."""
 
     def __init__(self, inputs: ZoneInputs) -> None:
         self._inputs = inputs
         self._shares: dict[str, Share] = defaultdict(Share)
 
     def try_acquire(self, claim: Zone | RecordSet | RecordWithdrawal) -> bool:
-        """Count a status write, or return False if it must wait."""
+        """Count a status write for the object's tenant, or return False if the tenant has reached its limit."""
         tenant = self._inputs.tenant_of(claim) if isinstance(claim.spec, RecordSetSpec) else claim.meta.namespace
         if tenant == self._inputs.key.namespace or _is_verified_withdrawal(claim):
             return True
         share = self._shares[tenant]
         if share.is_spent:
             return False
-        # The API server processes the whole object, however small the status is.
+        # Count the size of the spec. For a status write, the API server processes the whole object, however small the
+        # status is.
         share.add(_size_bytes(claim))
         return True
 
 
 def _is_verified_withdrawal(claim: Zone | RecordSet | RecordWithdrawal) -> bool:
-    """Return whether a status says that an address can be released. If that may be wrong, its correction never waits."""
+    """Return whether an object is a RecordWithdrawal whose stored status says that its address can be released.
+
+    A change to such a status is never postponed, because someone could release the address while the status is wrong.
+    """
     is_withdrawal = isinstance(claim.spec, RecordWithdrawalSpec)
     return is_withdrawal and is_condition_true(claim.status.conditions, WithdrawalCondition.READY)
 
 
 def _can_postpone(inputs: ZoneInputs) -> bool:
-    # ZoneUnits that are rebuilt must have every record at once, because the provider may still publish them all.
+    # Postpone nothing if the zone has no ZoneUnits. They may have been lost while the provider still publishes all
+    # records, so the new ZoneUnits must have every record from the start.
     is_new = not inputs.units
-    # The items of a part must change their storage version together.
+    # Postpone nothing during a change of the Provider's storage version. A part has one version for all its items, so
+    # they must be converted together.
     is_migrating = bool(inputs.versions.previous)
     return not is_new and not is_migrating
 
@@ -190,7 +218,7 @@ def _can_postpone(inputs: ZoneInputs) -> bool:
 def _find_changes(
     inputs: ZoneInputs, composition: Composition, claims: Mapping[ObjectKey, RecordSet]
 ) -> dict[ObjectKey, _Change]:
-    """Return the work that the composition has for `claims`."""
+    """Return, for each RecordSet in `claims`, the change to its item or finalizer that the composition makes."""
     current = composition.current
     stored_specs = {id(unit.spec) for unit in inputs.units}
     changed_specs = [spec for spec in (composition.parts or {}).values() if id(spec) not in stored_specs]
@@ -199,7 +227,8 @@ def _find_changes(
         for item in spec.record_sets:
             if item.key in claims and item != current.items.get(item.key):
                 changes[item.key] = _Change(claims[item.key], item, spec.part)
-    # The old items of a replacement follow its new ones, which may belong to another namespace.
+    # Do not count the deletion of an item that a new item replaces. That deletion is written or postponed together with
+    # the new item, which may belong to another tenant.
     for replacement in current.find_started_replacements(changed_specs):
         for key in replacement.old:
             changes.pop(key, None)
@@ -214,23 +243,30 @@ def _changes_finalizer(claim: RecordSet, composition: Composition) -> bool:
 
 
 def _is_enforced_by_owner(change: _Change, inputs: ZoneInputs) -> bool:
-    """Return whether the Zone's owner caused a change, by deleting the Zone, revoking a grant or evicting."""
+    """Return whether the Zone's owner caused a change, by deleting the Zone, revoking a grant or evicting records.
+
+    Such a change is never postponed, so a tenant cannot delay it by making many other changes.
+    """
     is_revoked = change.item is not None and not change.item.allowed
     return inputs.zone is None or is_revoked or is_claim_evicted(change.claim, inputs.zone, inputs.include.zone)
 
 
 def _find_excess(changes: Sequence[_Change], current: MergedZoneUnit) -> list[ObjectKey]:
-    """Return the keys of one tenant's changes that must wait."""
+    """Return the keys of one tenant's changes that exceed the limit of this reconcile."""
     taken = [*_take_share(changes, current), *_take_dynamic_updates(changes)]
     keys = {change.claim.key for change in taken}
-    # The items at one name change together, because a Provider's pair rules compare them.
+    # Write all of the tenant's changes at one DNS name together, even beyond the limit. The Provider's CEL rules
+    # compare the items at a name, and could reject a mix of old and new items.
     names = {change.item.name for change in taken if change.item is not None}
     keys.update(change.claim.key for change in changes if change.item is not None and change.item.name in names)
     return [change.claim.key for change in changes if change.claim.key not in keys]
 
 
 def _take_share(changes: Sequence[_Change], current: MergedZoneUnit) -> list[_Change]:
-    """Return the first changes that fit in a share of RecordSets, and whose parts fit in a share of parts."""
+    """Return the first of a tenant's changes that one reconcile may write.
+
+    Two limits apply: the number and size of the changed RecordSets, and the number and size of the parts to rewrite.
+    """
     record_sets, parts = Share(), Share()
     unwritten = {unit.spec.part: unit.spec for unit in current.units}
     taken = []
@@ -247,7 +283,11 @@ def _take_share(changes: Sequence[_Change], current: MergedZoneUnit) -> list[_Ch
 
 
 def _take_dynamic_updates(changes: Sequence[_Change]) -> list[_Change]:
-    """Return all changes by dynamic updates. Each is atomic (RFC 2136 section 3.7), and nothing shows where one ends."""
+    """Return all of a tenant's changes that come from dynamic updates, or none if they exceed the larger limit.
+
+    Each dynamic update must be published atomically (RFC 2136 section 3.7). The RecordSets do not show which update
+    they belong to, so the changes are all written together.
+    """
     updates = [change for change in changes if change.item is not None and DYNAMIC_LABEL in change.claim.meta.labels]
     fits = len(updates) <= MAX_DYNAMIC_CHANGES and sum(change.size_bytes for change in updates) <= MAX_UNIT_BYTES
     return updates if fits else []

@@ -1,7 +1,10 @@
 """Projection of provider results from ZoneUnit status onto Zones and RecordSets.
 
-A result applies only to the generation that it was computed for. Conditions, `cause` and `provider.data` are
-copied unchanged; `provider.state` is never copied.
+A result applies only to the generation that it was computed for. Suppose that `shop` edits its RecordSet for `www`,
+which makes generation 2, while the ZoneUnit has Programmed=True for generation 1. The RecordSet does not get that
+result. Its desired status is Programmed=Unknown until the provider has reported on generation 2.
+
+Conditions, `cause` and `provider.data` are copied unchanged; `provider.state` is never copied.
 """
 
 from __future__ import annotations
@@ -51,7 +54,11 @@ AWAITING_PROVIDER: Final = condition_unknown(Reason.RECONCILING, "Waiting for th
 DISABLED: Final = ConditionResult(
     ConditionStatus.TRUE, Reason.PROGRAMMED, "The RecordSet is disabled, so its records are not published."
 )
-"""The provider has the requested state, so tools that wait for Programmed see a disabled RecordSet as healthy."""
+"""The Programmed result of a disabled RecordSet whose records are gone.
+
+The status is True because that is the requested state. Tools that wait for Programmed then see the RecordSet as
+healthy.
+"""
 MAX_LISTED_CLAIMS: Final = 5
 
 
@@ -70,8 +77,8 @@ def project_record_set(
     """Return the desired status of the RecordSet `claim`.
 
     Args:
-        acceptance: The core controller's verdict on the RecordSet. If it is positive, the provider's Accepted
-            condition is reported instead.
+        acceptance: Whether the core controller accepts the RecordSet. If it does, the status has the provider's
+            Accepted condition instead.
         item: The RecordSet's entry in the ZoneUnit spec, which can be from an earlier generation.
         result: The provider's entry for that item in the ZoneUnit status.
         is_held: Whether a hold delays the change. Programmed then keeps describing the generation in `item`.
@@ -108,7 +115,8 @@ def project_record_set(
         conditions=with_health(merged, generation, before),
         cause=cause,
     )
-    # A Programmed condition that is no longer true must not linger while a provisional status is delayed.
+    # A provisional status is written only after a delay. Do not delay a status that removes the Programmed condition,
+    # because the stored condition is no longer true.
     removes_condition = len(before) < len(claim.status.conditions)
     is_provisional = _is_provisional(desired) or _is_on_its_way(claim, accepted_condition, programmed)
     return ProjectedStatus(status, provisional=is_provisional and not removes_condition)
@@ -128,7 +136,8 @@ def _record_set_conditions(
         return accepted, conflict, claim.status.cause
     if in_unit is None and not acceptance.accepted:
         return accepted, None, None
-    if in_unit is None and claim.spec.disabled:  # No provider will see it, so the core controller's result is final.
+    # A disabled RecordSet without an item never reaches the provider, so the core controller's result is final.
+    if in_unit is None and claim.spec.disabled:
         accepted = build_condition(ConditionType.ACCEPTED, acceptance, generation)
         return accepted, build_condition(ConditionType.PROGRAMMED, DISABLED, generation), None
     if in_unit is not None and is_held and _stays_published(in_unit.item, claim):
@@ -142,36 +151,53 @@ def _record_set_conditions(
 def _find_lasting_conflict(
     claim: RecordSet, acceptance: ConditionResult, in_unit: _StoredRecords | None
 ) -> Condition | None:
-    """Return the provider's last refusal of a RecordSet that has given way to another. See `declaration.refused`."""
+    """Return the ProviderConflict condition that a RecordSet keeps although the provider has no current result.
+
+    When another tenant's request displaces an item that the provider has refused, the item's result is deleted. The
+    RecordSet's own condition then records that it was refused, which lowers its rank in `declaration.refused`.
+    """
     conflict = find_provider_conflict(claim.status.conditions)
     if conflict is None or not is_active(claim):
         return None
     has_live_item = in_unit is not None and not in_unit.item.deletion_requested
     if not has_live_item and not acceptance.accepted:
         return conflict
-    # It has its turn again. The provider is expected to give the same answer, unless the request has changed.
+    # The RecordSet has an item again, or is about to get one. Keep the conflict if the RecordSet is accepted and has
+    # not been edited, because the provider is expected to give the same answer.
     is_same_request = acceptance.accepted and conflict.observed_generation == claim.meta.generation
     return conflict if is_same_request else None
 
 
 def adds_only_progress(claim: RecordSet, status: RecordSetStatus) -> bool:
-    """Return whether a status would tell its readers no more than that the RecordSet's latest change is in progress."""
+    """Return whether a new status would only say that the RecordSet's latest change is in progress.
+
+    The caller can skip writing such a status for a generated RecordSet or a bulk change.
+    """
     if find_unmet(claim.status.conditions):
-        return False  # Other controllers act on a stored conflict or refusal, so it must not outlive its cause.
+        # The stored status has a condition that is not True, such as a conflict. Other controllers act on that
+        # condition, so it must be replaced as soon as it no longer applies.
+        return False
     if any(each.is_failure(status.cause) for each in changed_conditions(claim.status.conditions, status.conditions)):
         return False
     if status.provider is not None and (status.provider.data or {}).get("pending"):
-        return False  # The operator of an external zone has to enter these records.
+        # The status lists records that a person must enter at an external provider, so it must be written.
+        return False
     unmet = find_unmet(status.conditions)
     if any(each.status is ConditionStatus.UNKNOWN and each.reason == Reason.PROVIDER_CHANGE_PENDING for each in unmet):
-        return False  # All name servers but stale ones have the records, which is a result.
-    # In a new installation, RecordSets are generated while the ZoneClass and its credentials are still being checked.
+        # The hosted provider reports this when all name servers serve the records, except those that have stopped
+        # updating. That is a result, so write it.
+        return False
+    # For a RecordSet without a status, an unresolved ZoneClass or identity counts as progress too. In a new
+    # installation, RecordSets are generated while the ZoneClass and its credentials are still being checked.
     starting = () if claim.status.conditions else (Reason.ZONE_CLASS_NOT_RESOLVED, Reason.IDENTITY_NOT_RESOLVED)
     return bool(unmet) and all(is_progress(each.reason, status.cause) or each.reason in starting for each in unmet)
 
 
 def _is_on_its_way(claim: RecordSet, accepted: Condition, programmed: Condition | None) -> bool:
-    """Return whether the first status of a generation would only say that the provider has not finished yet."""
+    """Return whether the first status of a generation would only say that the provider is applying the change.
+
+    The caller delays such a status briefly, because the final status may follow at once.
+    """
     is_pending = programmed is not None and programmed.reason == Reason.PROVIDER_CHANGE_PENDING
     is_first = claim.status.observed_generation != claim.meta.generation
     return is_pending and is_first and accepted.status is ConditionStatus.TRUE and not claim.deleting
@@ -201,13 +227,17 @@ class _StoredRecords:
 def _with_healthy(
     conditions: Sequence[Condition], in_unit: _StoredRecords | None, generation: int, now: str
 ) -> Sequence[Condition]:
-    """Copy the Healthy condition of the published records. Like the provider's data, it stays while a change is applied."""
+    """Return `conditions` with the Healthy condition from the provider's result, or without it if there is none.
+
+    While the provider has not reported on the item's latest generation, the previous Healthy condition stays.
+    """
     if in_unit is not None and in_unit.result is None:
         return conditions
     healthy = find_condition(in_unit.conditions, AdvisoryType.HEALTHY) if in_unit is not None else None
     if healthy is None:
         return _without_condition(conditions, AdvisoryType.HEALTHY)
-    # A recreated RecordSet can have a lower generation than the item of its predecessor.
+    # Never report a generation above the RecordSet's own. A recreated RecordSet starts again at generation 1, while the
+    # item can still have the higher generation of the deleted RecordSet.
     observed = min(healthy.observed_generation or 0, generation)
     return merge_conditions(conditions, [healthy.model_copy(update={"observed_generation": observed})], now)
 
@@ -217,13 +247,17 @@ def _current_record_conditions(
 ) -> tuple[Condition, ...]:
     """Return the provider's conditions that apply to the RecordSet as it is now."""
     if claim.spec.disabled and in_unit.item.disabled and find_failure(in_unit.result):
-        return in_unit.conditions  # The provider has answered, so Accepted no longer waits for it.
-    is_unwanted = not is_active(claim) or not in_unit.item.allowed  # The latter is an eviction.
+        # The provider has failed to remove the disabled records. Report all its conditions, so that Accepted does not
+        # say that the provider has yet to answer.
+        return in_unit.conditions
+    # The item of an active RecordSet can be deleted too: an eviction requests the deletion and clears `allowed`.
+    is_unwanted = not is_active(claim) or not in_unit.item.allowed
     if is_unwanted and in_unit.item.deletion_requested:
-        # The item keeps its generation, so a True condition predates the request. Report only what delays the provider.
+        # A deletion request does not change the item's generation, so a True condition may be from before the request.
+        # Report only the other conditions, which show what delays the deletion.
         return tuple(condition for condition in in_unit.conditions if condition.status is not ConditionStatus.TRUE)
     if claim.spec.disabled:
-        return ()  # They describe records that are still published.
+        return ()  # The RecordSet is disabled, but the provider's conditions still describe the published records.
     return in_unit.conditions if _item_is_current(claim, in_unit.item, acceptance) else ()
 
 
@@ -232,7 +266,10 @@ def _stays_published(item: UnitRecordSet, claim: RecordSet) -> bool:
 
 
 def _programmed_while_held(claim: RecordSet, in_unit: _StoredRecords) -> tuple[Condition | None, Cause | None]:
-    """Return the Programmed condition of the generation that stays published, and its cause."""
+    """Return the Programmed condition and its cause for a RecordSet whose edit or deletion is held.
+
+    The previous records stay published, so the condition describes the generation in the stored item.
+    """
     reported = find_condition(in_unit.conditions, ConditionType.PROGRAMMED)
     if reported is None:
         return find_condition(claim.status.conditions, ConditionType.PROGRAMMED), claim.status.cause
@@ -274,7 +311,10 @@ def _ignores_adoption(claim: RecordSet, zone_key: ObjectKey, item: UnitRecordSet
 
 
 def _is_unproxied_tunnel(claim: RecordSet, provider: ProviderRef) -> bool:
-    """Return whether a CNAME leads to a Cloudflare Tunnel, which has no public address, without the proxy."""
+    """Return whether a CNAME points to a Cloudflare Tunnel, but is not proxied by Cloudflare.
+
+    A tunnel has no public address, so clients cannot reach it through such a record.
+    """
     spec = claim.spec
     if spec.cname is None or not is_tunnel(spec.cname.target):
         return False
@@ -291,9 +331,10 @@ def _find_warning(
     ignores_adoption: bool = False,
     lacks_proxy: bool = False,
 ) -> ConditionResult | None:
-    """Return the core controller's warning. It has a condition of its own, because the provider's messages stay unchanged.
+    """Return the Warning condition of a Zone or RecordSet, or None if there is nothing to warn about.
 
-    It has the reason of the most serious remark, and the messages of all.
+    If several warnings apply, the result has the reason of the most serious one and the messages of all. Warnings need
+    a separate condition, because the provider's messages in Accepted and Programmed are copied unchanged.
     """
     remarks: dict[Reason, str] = {}
     if hidden_by is not None:
@@ -330,7 +371,8 @@ def _with_warning(
 def _record_set_data(claim: RecordSet, in_unit: _StoredRecords | None) -> ProviderData | None:
     if in_unit is None:
         return None
-    if in_unit.result is None:  # The previous data stays until the provider has applied the change.
+    # The provider has not reported on this generation yet, so keep the data in the RecordSet's status.
+    if in_unit.result is None:
         return claim.status.provider
     return _public_data(in_unit.result.provider)
 
@@ -352,9 +394,12 @@ def project_zone(
 ) -> ProjectedStatus:
     """Return a Zone's desired status.
 
-    For a terminating Zone, `remaining` RecordSets, `withdrawals` and `blocked_reason` explain what deletion is
-    waiting for. `stuck` is the Programmed result while some changes cannot reach the provider. A `read_error` means that the
-    inputs may be stale, so the Zone is not reported as Programmed.
+    Args:
+        remaining: The RecordSets that delay the deletion of a terminating Zone.
+        stuck: The Programmed result while a hold or a failed write keeps some changes from the provider.
+        withdrawals: The RecordWithdrawals that delay the deletion of a terminating Zone.
+        blocked_reason: Further text on what delays the deletion, and how to finish or cancel it.
+        read_error: Why the informer caches may be stale. If this is set, the Zone is not reported as Programmed.
     """
     generation = zone.meta.generation
     unit = units[0] if units else None
@@ -377,9 +422,11 @@ def project_zone(
 
     before: Sequence[Condition] = zone.status.conditions
     if find_condition(desired, ConditionType.PROGRAMMED) is None:
-        before = [each for each in before if not _is_reconcile_error(each)]  # No other result will replace it.
+        # This status has no new Programmed condition to overwrite an earlier ReconcileError, so remove that error.
+        before = [each for each in before if not _is_reconcile_error(each)]
     merged = _with_warning(merge_conditions(before, desired, now), _find_warning(acceptance), generation, now)
-    # The name servers, provider data and ownership keep their last values while the provider's result is stale.
+    # Until the provider has reported on the Zone's current generation, keep the name servers, provider data and
+    # ownership that the Zone's status already has.
     name_servers, provider, ownership = zone.status.name_servers, zone.status.provider, zone.status.ownership
     if reported and (result := units[0].status.zone) is not None:
         name_servers, provider, ownership = result.name_servers, _public_data(result.provider), result.ownership
@@ -402,7 +449,11 @@ def project_zone(
 def _programmed_while_stuck(
     reported: Condition, stuck: ConditionResult, blocked: BlockedChange | None, generation: int
 ) -> Condition:
-    """Return `stuck`, unless it only asks for a confirmation and would hide a failure, which stops other changes too."""
+    """Return the Programmed condition of a Zone in which a hold or a failed write delays some changes.
+
+    That is normally `stuck`. But if `stuck` only asks for a confirmation while the provider reports a failure, return
+    the failure. The failure also stops the changes that need no confirmation, so the user must see it.
+    """
     asks_for_confirmation = blocked is not None and blocked.needs_person and is_progress(stuck.reason, None)
     has_failed = reported.status is not ConditionStatus.TRUE and not is_progress(reported.reason, None)
     if asks_for_confirmation and has_failed:
@@ -413,9 +464,10 @@ def _programmed_while_stuck(
 def _summarize(
     status: object, conditions: Iterable[Condition], generation: int | None, before: Iterable[Condition]
 ) -> tuple[Condition, ...]:
-    """Append Stalled or Reconciling to the new conditions of a status, taking a Zone's blocked change into account."""
+    """Return the conditions with Stalled or Reconciling added, which GitOps tools read as the object's health."""
     blocked = status.blocked_change if isinstance(status, ZoneStatus) else None
-    # While a Zone is Reconciling, Argo CD keeps waiting, and does not apply the commit that undoes the change.
+    # Report a change that needs confirmation as Stalled. If the Zone were Reconciling, Argo CD would keep waiting for
+    # it, and would not apply a later commit that undoes the change.
     unconfirmed = blocked.with_instructions() if blocked is not None and blocked.needs_person else ""
     return with_health(conditions, generation, before, unconfirmed=unconfirmed)
 
@@ -428,7 +480,8 @@ def with_reconcile_error(projected: ProjectedStatus, zone: Zone, message: str, n
     """Report in the Programmed condition of a Zone that the core controller keeps failing."""
     status, generation, before = projected.status, zone.meta.generation, zone.status.conditions
     failure = build_condition(ConditionType.PROGRAMMED, condition_false(Reason.RECONCILE_ERROR, message), generation)
-    # The transition time comes from the stored condition, so that a repeated error needs no write.
+    # Merge with the stored Programmed condition to keep its `lastTransitionTime`. The same error then gives the same
+    # status, which needs no write.
     stored = [each for each in before if each.type == ConditionType.PROGRAMMED]
     others = _without_condition(status.conditions, ConditionType.PROGRAMMED)
     conditions = _summarize(status, merge_conditions([*others, *stored], [failure], now), generation, before)
@@ -436,10 +489,11 @@ def with_reconcile_error(projected: ProjectedStatus, zone: Zone, message: str, n
 
 
 def _find_tracking_block(units: Sequence[ZoneUnit], reported: Iterable[Condition]) -> ConditionResult | None:
-    """Return the Programmed result of a Zone that its provider has, but in which tracking lets no record be programmed.
+    """Return Programmed=False for a Zone in which an ownership tracking problem keeps every record unprogrammed.
 
-    Tools that read only Programmed would otherwise show it as healthy. The ZoneUnit keeps the provider's condition, so
-    delegations and moves are not affected.
+    The provider reports such a zone as Programmed, because the zone itself exists. Tools that read only that condition
+    would show the Zone as healthy. The ZoneUnit keeps the provider's condition, so delegations and moves are not
+    affected. Return None for any other Zone.
     """
     if not is_condition_true(reported, ConditionType.PROGRAMMED):
         return None
@@ -457,7 +511,10 @@ def _find_tracking_block(units: Sequence[ZoneUnit], reported: Iterable[Condition
 def _with_ownership_tracked(
     conditions: Sequence[Condition], ownership: OwnershipStatus | None, generation: int, now: str
 ) -> Sequence[Condition]:
-    """Set or remove the OwnershipTracked condition. It only informs, because most changes need no ownership records."""
+    """Set the OwnershipTracked condition from the provider's report, or remove it if the zone has no tracking.
+
+    The condition is only advisory, because most changes can be applied without writing ownership entries.
+    """
     if ownership is None:
         return _without_condition(conditions, AdvisoryType.OWNERSHIP_TRACKED)
     result = ConditionResult(ConditionStatus.TRUE, Reason.TRACKED)
@@ -467,7 +524,11 @@ def _with_ownership_tracked(
 
 
 def with_reporter(projected: ProjectedStatus, declared: ProviderRef, zone: Zone | None) -> ProjectedStatus:
-    """Name the provider behind a status if the zone has moved, so that admission applies that provider's schema."""
+    """Set `status.provider.name` if the zone has moved to another provider than the object's spec names.
+
+    Admission validates `status.provider.data` against a provider's schema. The name selects the schema of the provider
+    that wrote the data.
+    """
     status = projected.status
     if zone is None or not zone.spec.moves or isinstance(status, RecordWithdrawalStatus):
         return projected
@@ -521,7 +582,7 @@ def strip_provider_status(
     update = {"conditions": _summarize(status, conditions, status.observed_generation, before), "provider": None}
     programmed = find_condition(status.conditions, ConditionType.PROGRAMMED)
     if isinstance(status, RecordSetStatus) and programmed not in conditions:
-        update["cause"] = None  # It explains the condition that was replaced.
+        update["cause"] = None  # The cause belongs to the Programmed condition that was just replaced.
     return status.model_copy(update=update)
 
 
@@ -530,7 +591,10 @@ def _known_reasons(condition: Condition, reasons: Reasons) -> Collection[Reason]
 
 
 def _fallback_condition(condition: Condition, message: str, before: Condition | None) -> Condition:
-    """Replace a rejected condition with ReconcileError, keeping the transition time stable."""
+    """Return a ReconcileError condition in place of a condition whose reason admission does not allow.
+
+    If the stored condition `before` is Unknown already, its `lastTransitionTime` is kept.
+    """
     acceptance = condition_unknown(
         Reason.RECONCILE_ERROR, f"Cannot report the provider's reason {condition.reason}: {message}"
     )
@@ -546,10 +610,10 @@ def _fallback_condition(condition: Condition, message: str, before: Condition | 
 
 
 def _current_zone_conditions(zone: Zone, unit: ZoneUnit) -> tuple[Condition, ...]:
-    """Return the provider's conditions for the Zone, unless they are stale.
+    """Return the provider's conditions for the Zone, or none if they describe an earlier generation.
 
-    For a terminating Zone, they are current from when the provider observes the ZoneUnit's deletion. Its finalizer
-    can have any name, so nothing shows whether it has finished.
+    For a terminating Zone, the conditions count as current once the provider has observed the ZoneUnit's deletion. The
+    provider's finalizer can have any name, so the finalizers do not show whether the provider has finished.
     """
     composed = unit.spec.zone.observed_generation
     if zone.meta.deleting:
@@ -582,15 +646,16 @@ def _item_is_current(claim: RecordSet, item: UnitRecordSet, acceptance: Conditio
     """Return whether an item is known to describe this RecordSet, and not a deleted one with the same name."""
     if not item_matches_claim(claim, item):
         return False
-    # That comparison skips the options and adoption, because the item may store them in another provider version. It is
-    # enough if neither side has any. It is also enough for an accepted RecordSet: the composition updates its item, and
-    # hides the old result if that changes anything (`Composition.stale_results`).
+    # `item_matches_claim` skips the options and adoption, because the item may store them in another Provider version.
+    # That check is enough if neither side has these fields. It is also enough for an accepted RecordSet: the
+    # composition updates the item, and marks the old result as stale if the item changes.
     payloads = (claim.spec.options, claim.spec.adoption, item.options, item.adoption)
     if acceptance.accepted or all(payload is None for payload in payloads):
         return True
-    # The item of a rejected RecordSet is not updated, so it may have the options of a deleted one. The status tells the
-    # cases apart. A recreated object starts without one and gets only AWAITING_PROVIDER, so any other Programmed
-    # condition for this generation shows that the item was current before the RecordSet was rejected.
+    # The item of a rejected RecordSet is not updated, so the item may have the options of a deleted RecordSet with the
+    # same name. The RecordSet's status shows whether that is so. A recreated object starts without a status and gets
+    # only AWAITING_PROVIDER. Any other Programmed condition for this generation proves that the item was current before
+    # the RecordSet was rejected.
     reported = find_condition(claim.status.conditions, ConditionType.PROGRAMMED)
     if reported is None or reported.observed_generation != claim.meta.generation:
         return False

@@ -1,7 +1,8 @@
 """Rules for a zone whose Provider does not set `zoneUnit.parts`, and which must therefore fit in one ZoneUnit.
 
-Such a provider takes every ZoneUnit for a whole zone. An emptied part would tell it to delete all records, and a
-terminating part to delete the zone.
+Such a provider treats every ZoneUnit as a whole zone. If example.com had a second part, the provider would delete all
+records when that part is emptied, and the zone when that part is deleted. So the core controller rejects new RecordSets
+once the one ZoneUnit is full, and merges any existing parts into part 0.
 """
 
 from __future__ import annotations
@@ -15,16 +16,20 @@ from controllers.core.state.inputs import ZoneInputs, contracts_of
 from controllers.core.state.parts import MAX_UNIT_BYTES, WITHDRAWAL_BYTES, MergedZoneUnit
 
 MAX_GROWN_UNIT_BYTES: Final = 1280 * 1024
-"""New items stop at MAX_UNIT_BYTES. Edits may go on to this size, so that the records of a full zone stay editable."""
+"""The size up to which edits may grow a ZoneUnit.
+
+New items are rejected at the lower MAX_UNIT_BYTES. The margin keeps the records of a full zone editable.
+"""
 
 MERGING: Final = condition_unknown(Reason.RECONCILING, "Merging the zone's ZoneUnits into one.")
 
 
 @dataclass(slots=True)
 class UnitCapacity:
-    """An AdmissionRule for the size of the ZoneUnit. It has no effect if the Provider supports parts.
+    """A check that new and edited items fit in the zone's only ZoneUnit. It passes if the Provider supports parts.
 
-    Room is reused only once it is free in `stored`, because a later step can still undo a change that would free it.
+    A deletion or a smaller edit in the same composition frees no space, because a rule can still hold that change. The
+    space is available once the change is stored.
     """
 
     inputs: ZoneInputs
@@ -39,7 +44,8 @@ class UnitCapacity:
         limit_bytes = MAX_GROWN_UNIT_BYTES if item.key in self.stored.items else MAX_UNIT_BYTES
         if not growth_bytes or self._measure() + growth_bytes <= limit_bytes:
             return ACCEPTED
-        # The message has no current size, which would rewrite the status of every waiting RecordSet on each edit.
+        # Leave the current size out of the message. The size changes with each edit in the zone, and the status of
+        # every rejected RecordSet would then have to be written again.
         return condition_false(
             Reason.DENIED_BY_POLICY,
             f"The zone is full: these records would make ZoneUnit {self.inputs.key} larger than {limit_bytes // 1024} KiB, "
@@ -48,7 +54,7 @@ class UnitCapacity:
         )
 
     def add(self, item: UnitRecordSet) -> None:
-        """Take an admitted item or edit into account."""
+        """Add the growth from an admitted item or edit to the size that later checks use."""
         if not self.inputs.supports_parts:
             self._used_bytes = self._measure() + self._growth_bytes(item)
 
@@ -64,11 +70,12 @@ class UnitCapacity:
 
 
 def merge_blocked_reason(inputs: ZoneInputs, stored: MergedZoneUnit) -> ConditionResult | None:
-    """Return why a zone's unsupported parts must stay as they are, or None if they can be merged into part 0."""
+    """Return why the parts of a zone cannot be merged into part 0 now, or None if they can be."""
     problem = (
         f"The zone has {len(inputs.units)} ZoneUnits, but {contracts_of(inputs)[1].label} does not set zoneUnit.parts."
     )
-    # Such a controller keeps its state in the parts. In an upgrade, its Provider may just not have been applied yet.
+    # The provider's controller does handle parts, and stores its state in them, which a merge would lose. This happens
+    # in an upgrade, if the controller runs before its new Provider object is applied.
     if any(map(_is_handled_as_part, inputs.units)):
         fix = "Set it, because the provider's controller supports parts."
     elif _size_bytes(inputs, stored) > MAX_GROWN_UNIT_BYTES:
@@ -79,7 +86,10 @@ def merge_blocked_reason(inputs: ZoneInputs, stored: MergedZoneUnit) -> Conditio
 
 
 def _is_handled_as_part(unit: ZoneUnit) -> bool:
-    """Return whether the provider has reported on a part's records without reporting on it as a zone."""
+    """Return whether the status of a part other than part 0 shows that the provider supports parts.
+
+    Such a provider reports results for the part's items, but no `status.zone`.
+    """
     return bool(unit.spec.part and unit.status.record_sets) and unit.status.zone is None
 
 

@@ -23,9 +23,11 @@ _ITEM_INDEX: Final = re.compile(r"spec\.recordSets\[(\d+)\]")
 
 @dataclass(frozen=True, slots=True)
 class WriteFailure:
-    """A rejected write of one part. `stored` is the spec that it has instead, or None if it was not created.
+    """A write of one ZoneUnit part that the API server has rejected.
 
-    `errors` is split by RecordSet, so that namespace `blog` does not see the errors of `shop`.
+    Attributes:
+        stored: The spec that the part has instead of the desired one, or None if the part was not created.
+        errors: The API server's messages by RecordSet, so that namespace `blog` does not see the errors of `shop`.
     """
 
     part: int
@@ -62,19 +64,23 @@ def apply_finalizer_failures(composition: Composition, finalizer_failures: Mappi
         return composition
     results = dict(composition.record_results)
     for key, message in finalizer_failures.items():
-        if message:  # A conflict has no message, and is retried without being reported.
+        if message:  # An empty message means a resourceVersion conflict, which is retried without being reported.
             results[key] = condition_unknown(Reason.RECONCILE_ERROR, f"Failed to add the finalizer: {message}")
     return replace(revert_changes(composition, finalizer_failures), record_results=results)
 
 
 def revert_changes(composition: Composition, keys: Collection[ObjectKey]) -> Composition:
-    """Return the composition without its changes to the given items, and without the replacements that need them."""
+    """Return the composition without its changes to the items in `keys`.
+
+    If such an item replaces other items at its name, the deletion of those items is left out too.
+    """
     if composition.parts is None:
         return composition
     current = composition.current
     replacements = current.find_started_replacements(composition.parts.values())
     reverted = {*keys, *blocked_members(replacements, keys), *_find_second_steps(composition, keys)}
-    # A part that part 0 lists must stay even if it is empty now, or providers would take it for lost.
+    # Keep every part that `spec.parts` of part 0 lists, even if the part is empty now. A provider treats a listed but
+    # missing part as data loss.
     listed = (part for spec in composition.parts.values() for part in spec.parts)
     needed = {0, *listed, *current.part_of.values()}
     parts = {}
@@ -86,9 +92,11 @@ def revert_changes(composition: Composition, keys: Collection[ObjectKey]) -> Com
 
 
 def _find_second_steps(composition: Composition, keys: Collection[ObjectKey]) -> set[ObjectKey]:
-    """Return the items that come and go at each name where one of `keys` follows a deleted item of its tenant.
+    """Return the further items to revert if one of `keys` is a new item that follows a deleted item of its tenant.
 
-    Only the deleted item shows who holds the name, so it must stay until its replacement is stored.
+    Suppose that the provider has deleted the `www A` of `shop`, and the new `www CNAME` of `shop` is postponed. Only
+    the old item shows that `shop` holds `www`, so that item must stay until the CNAME is stored. The result has the old
+    item and all new items at that name.
     """
     current = composition.current
     items = (item for spec in (composition.parts or {}).values() for item in spec.record_sets)
@@ -103,7 +111,7 @@ def _find_second_steps(composition: Composition, keys: Collection[ObjectKey]) ->
 
 
 def apply_write_failures(composition: Composition, write_failures: Mapping[int, WriteFailure]) -> Composition:
-    """Report ReconcileError on the claims whose changes could not be written, and on their Zone."""
+    """Report ReconcileError on the RecordSets whose changes could not be written, and on their Zone."""
     results, zone_result = dict(composition.record_results), composition.zone_result
     parts = composition.parts or {}
     replacements = composition.current.find_started_replacements(parts.values())
@@ -113,7 +121,8 @@ def apply_write_failures(composition: Composition, write_failures: Mapping[int, 
         stuck |= unwritten
         for key in unwritten:
             results[key] = condition_unknown(Reason.RECONCILE_ERROR, failure.message_for(key))
-        # A replaced RecordSet is not at fault. It names its replacement, preferably one that the API server named.
+        # An old RecordSet can be unwritten only because its replacement was rejected. Its status then names the
+        # replacement, preferably one that the API server's error mentions.
         blockers = blocked_members(replacements, unwritten) | blocked_members(replacements, failure.errors)
         for key in blockers.keys() & results.keys():
             if key in composition.current.items:
@@ -128,7 +137,10 @@ def apply_write_failures(composition: Composition, write_failures: Mapping[int, 
 
 
 def blocked_members(replacements: Iterable[Replacement], failed: Collection[ObjectKey]) -> dict[ObjectKey, ObjectKey]:
-    """Map all members of each replacement that cannot proceed to its new item that `failed`."""
+    """For each replacement with a new item in `failed`, map all its old and new items to that failed item.
+
+    If the new `www CNAME` cannot be written, the deletions of `www A` and `www AAAA` must not be written either.
+    """
     blockers = {}
     for replacement in replacements:
         for key in replacement.new:
@@ -153,10 +165,11 @@ def errors_by_claim(error: KubeError, spec: ZoneUnitSpec) -> dict[ObjectKey, str
 def fallback_specs(
     old: ZoneUnitSpec, new: ZoneUnitSpec, invalid: Collection[ObjectKey] = frozenset()
 ) -> Iterator[ZoneUnitSpec]:
-    """Yield reduced versions of a rejected spec, so that one RecordSet cannot block the others.
+    """Yield smaller versions of a spec that the API server has rejected, in the order in which to try them.
 
-    The first omits the changes to `invalid` items, the second the change that grows most, and the last all
-    content changes. Deletions and `allowed` flags are always kept.
+    This keeps one RecordSet from blocking the other changes in its part. The first version omits the changes to the
+    `invalid` items, the second the change that grows most, and the last all changes to record content. Every version
+    keeps the deletion requests and the `allowed` flags.
     """
     before = {item.key: item for item in old.record_sets}
     changed = [item for item in new.record_sets if _with_control_fields(before.get(item.key), item) != item]
@@ -181,11 +194,12 @@ def _revert_items(
 
 
 def _with_control_fields(old: UnitRecordSet | None, new: UnitRecordSet) -> UnitRecordSet | None:
-    """Return the old item with the flags of the new item."""
+    """Return an item with the records of `old`, but the deletion request and permissions of `new`."""
     if old is None:
         return None
     if new.deletion_requested and not old.deletion_requested:
-        # The request may need a generation of its own; see `with_deletion_request`.
+        # Copy the generation too. `with_deletion_request` may have raised it, so that an old provider result cannot
+        # pass for the confirmation of this deletion.
         old = old.model_copy(update={"observed_generation": new.observed_generation})
     flags = {name: getattr(new, name) for name in ("allowed", "may_adopt", "deletion_requested")}
     return with_disabled(old, disabled=new.disabled).model_copy(update=flags)

@@ -1,11 +1,11 @@
 """API writes of the core controller: finalizers, ZoneUnits and statuses.
 
-ZoneUnit specs and finalizers are written with a resourceVersion precondition, so a stale cache causes a conflict
-rather than a wrong write.
+ZoneUnit specs and finalizers are written with a resourceVersion precondition, so a stale cache causes a conflict rather
+than a wrong write.
 
-A *claim* is a Zone or RecordSet, and an *item* is a RecordSet's entry in a ZoneUnit part. If the API server rejects a part,
-a reduced spec is written instead. The items whose changes it leaves out are *unwritten*, and the changes that depend on
-them are reverted too. A `WriteFailure` describes the outcome for one part.
+Suppose that one part has edits by `shop` and `blog`, and the API server rejects the part because the item of `blog` is
+invalid. The writer then sends the part again without the edit of `blog`, so the edit of `shop` is stored. The item of
+`blog` is *unwritten*, and changes that depend on it are left out too. A `WriteFailure` describes the outcome.
 """
 
 from __future__ import annotations
@@ -49,14 +49,16 @@ _log = structlog.get_logger(__name__)
 
 @dataclass(slots=True)
 class _PartWrites:
-    """The state of one pass over a zone's changed parts.
+    """The state of one call of `write_zone_units`, which writes a zone's changed parts one after another.
 
     Attributes:
-        replacements: The replacements that the pass starts. Each is written completely or not at all.
-        moved: The items that the pass moves to another part.
-        needs_mark: Whether a change spans several parts, so that providers must wait until all are written.
+        replacements: The new items that replace old items at the same name. The new item and the old item's deletion
+            request are written together or not at all.
+        moved: The items that move to another part.
+        needs_mark: Whether one change spans several parts. The first part then gets the write-in-progress annotation,
+            which makes providers wait until all parts are written.
         marked: The parts that have the write-in-progress annotation.
-        unwritten: The RecordSets whose changes were left out of the parts that the pass has tried so far.
+        unwritten: The RecordSets whose changes had to be left out, because the API server rejected their part.
     """
 
     inputs: ZoneInputs
@@ -71,9 +73,10 @@ class _PartWrites:
         return next((unit for unit in self.inputs.units if unit.spec.part == part), None)
 
     def revert_dependents(self, spec: ZoneUnitSpec, unwritten: Collection[ObjectKey]) -> ZoneUnitSpec:
-        """Return `spec` without the replacements and moves that need an `unwritten` item.
+        """Return `spec` without the changes that depend on the `unwritten` items, which could not be stored.
 
-        Otherwise, old records would be removed although the item that takes their place is not stored.
+        If a new `www CNAME` was not stored, the deletion of the `www A` that it replaces is left out. An item that was
+        not stored in its new part stays in the old part. Otherwise, records would be removed with no successor.
         """
         dependents = {*blocked_members(self.replacements, unwritten), *self.moved.intersection(unwritten)}
         return self.current.revert(spec, dependents)
@@ -98,13 +101,17 @@ class ZoneUnitWriter:
             for claim in inputs.record_sets
             if _needs_finalizer(claim.meta) and claim.key in composition.needs_finalizer
         )
-        # The RecordSets of a dynamic update are published together, so one conflict postpones them all.
+        # The RecordSets of a dynamic update must be published together. If adding the finalizer to one of them hit a
+        # conflict, report a conflict for all changed dynamic RecordSets of that namespace.
         dynamic = _find_dynamic_changes(inputs, composition) if failures else {}
         postponed = {key.namespace for key in dynamic if failures.get(key) == ""}
         return {key: "" for key in dynamic if key.namespace in postponed} | failures
 
     async def remove_finalizers(self, inputs: ZoneInputs, composition: Composition) -> Mapping[ObjectKey, str]:
-        """Remove the finalizer from terminating claims that are cleaned up. Return failures like `add_finalizers`."""
+        """Remove the finalizer from each terminating Zone or RecordSet that the composition no longer needs.
+
+        Return an error message for each object that failed ("" for a conflict).
+        """
         terminating = [
             (RECORD_SETS, claim.meta)
             for claim in inputs.record_sets
@@ -121,10 +128,12 @@ class ZoneUnitWriter:
         changed = _changed_specs(inputs, composition)
         replacements = composition.current.find_started_replacements(changed)
         moved = composition.current.moved_keys(changed)
-        # Servers may answer from a copy at once, so a provider must never see only some of its parts.
+        # The standby copy of a moving zone is one change too. The standby provider's name servers may be queried at any
+        # time, so that provider must not apply only some of the parts.
         is_copy = len(changed) > 1 and bool(changed[0].zone.standby)
         needs_mark = is_copy or bool(moved) or _spans_parts(inputs, composition, changed, replacements)
-        # A mark that an interrupted pass left behind is removed at the end of this one.
+        # An interrupted reconcile can leave the write-in-progress annotation on a part. Collect those parts, so that
+        # the annotation is removed below.
         marked = {unit.key for unit in inputs.units if WRITE_IN_PROGRESS in unit.meta.annotations}
         writes = _PartWrites(inputs, composition.current, replacements, moved, needs_mark, marked)
         failures: dict[int, WriteFailure] = {}
@@ -144,10 +153,11 @@ class ZoneUnitWriter:
         return failures
 
     async def would_undo_edit(self, inputs: ZoneInputs, composition: Composition) -> bool:
-        """Return whether an item would go back to an older generation only because the RecordSet cache is behind.
+        """Return whether the composition would undo a published edit, because the cached RecordSet is out of date.
 
-        A new leader's watch can lack an edit that its predecessor has published. A recreated RecordSet looks the same,
-        so the API server decides. One is enough to show that the watch is behind. Raises KubeError.
+        A new leader's cache can still have generation 4 of a RecordSet whose generation 5 the previous leader wrote to
+        the ZoneUnit. A recreated RecordSet also has a lower generation than its item, so the RecordSet is read from the
+        API server. Reading one RecordSet is enough to show that the cache is behind. Raises KubeError.
         """
         claim = _find_reverted(inputs, composition)
         if claim is None:
@@ -157,16 +167,21 @@ class ZoneUnitWriter:
         return stored is not None and ObjectMeta.parse(stored).generation >= published
 
     async def write_status(self, ref: ResourceRef, meta: ObjectMeta, status: Model) -> bool:
-        """Replace an object's status. Return False if it was deleted or edited, and raise Conflict if it was recreated."""
+        """Replace an object's status. Return False if the object has been deleted or edited since it was read.
+
+        Raises Conflict if another object with the same name has taken its place.
+        """
         operations: list[PatchOperation] = [
             {"op": "test", "path": "/metadata/uid", "value": meta.uid},
-            # A request of a former leader can arrive late. It must not replace the status of a later generation.
+            # Test the generation too. A request from a previous leader can reach the API server late, and must not
+            # replace the status of a later generation.
             {"op": "test", "path": "/metadata/generation", "value": meta.generation},
             # `add` replaces an existing value (RFC 6902 section 4.1).
             {"op": "add", "path": "/status", "value": status.dump()},
         ]
         if isinstance(status, ZoneStatus) and status.move is not None:
-            # That field belongs to the move controller, so an outdated copy must not replace it.
+            # The move controller writes `status.move`, and this patch replaces the whole status. Require the same
+            # resourceVersion, so that a cached copy of that field cannot overwrite a newer value.
             operations.append(resource_version_precondition(meta.resource_version))
         try:
             await self._client.patch_json(
@@ -177,19 +192,25 @@ class ZoneUnitWriter:
         except Invalid as error:
             if error.causes:
                 raise
-            # A failed JSON Patch `test` has no distinct error code.
+            # An Invalid error without causes may mean that one of the `test` operations failed, which has no error code
+            # of its own. Read the object to find out whether its UID or generation has changed.
             stored = await self._read(ref, meta)
             latest = ObjectMeta.parse(stored) if stored is not None else None
             if latest is None or latest.uid != meta.uid:
                 raise Conflict(error.message, code=error.code, reason=error.reason) from error
-            # An edit causes another reconcile, so it need not fail this one, which other namespaces share.
+            # If the object was edited, return False and do not raise. The edit causes another reconcile anyway, and
+            # failing this reconcile would delay the other tenants of the zone.
             if latest.generation == meta.generation:
                 raise
             return False
         return True
 
     async def _prune_part(self, inputs: ZoneInputs, unit: ZoneUnit, composition: Composition) -> None:
-        """Remove an unneeded part. It is emptied in one reconcile and deleted in the next, as admission requires."""
+        """Take the next step in removing a part that is no longer needed.
+
+        A part of a live zone is emptied in one reconcile and deleted in the next, as admission requires. A terminating
+        part loses the core finalizer once the provider's finalizer is gone.
+        """
         emptied = inputs.supports_parts and composition.parts is not None and unit.spec.part not in composition.parts
         if unit.meta.deleting:
             if PROVIDER_FINALIZERS.isdisjoint(unit.meta.finalizers):
@@ -202,7 +223,7 @@ class ZoneUnitWriter:
     async def _discard_merged_parts(
         self, inputs: ZoneInputs, composition: Composition, failures: Mapping[int, WriteFailure]
     ) -> None:
-        """Remove the unsupported parts whose items part 0 has stored, and have the provider reconcile part 0 again."""
+        """Delete the extra parts of a zone whose Provider does not support parts, once part 0 has all their items."""
         if not inputs.has_unsupported_parts or composition.parts is None or composition.delete_units or failures:
             return
         main = composition.parts.get(0)
@@ -212,11 +233,16 @@ class ZoneUnitWriter:
         for unit in discarded:
             await self._discard(unit)
         if discarded:
-            # The provider may have applied another part last, as if it were the whole zone.
+            # Make the provider apply part 0 again. This provider treats each part as the whole zone, and the part that
+            # it applied last may be one that was just deleted.
             await self._request_reconcile(inputs.units[0].key, f"merged-{discarded[-1].meta.uid}")
 
     async def _discard(self, unit: ZoneUnit) -> None:
-        """Delete a part so that it never has a deletionTimestamp. Raises Conflict if it changes, or regains a finalizer."""
+        """Remove a part's finalizers and then delete the part, so that the part never has a deletionTimestamp.
+
+        A provider without support for parts would delete the whole zone if it saw a terminating part. Raises Conflict
+        if the part changes between the two requests, for example because the provider adds its finalizer again.
+        """
         patch = {"metadata": {"uid": unit.meta.uid, "finalizers": None}}
         with suppress(NotFound):
             released = await self._client.patch_merge(
@@ -245,7 +271,8 @@ class ZoneUnitWriter:
         try:
             await self._send_spec(unit, spec, mark=mark)
         except Conflict:
-            # A provider writes the status at any time. In a busy zone, starting over could lose that race for ever.
+            # The conflict may only be due to the provider's write of the ZoneUnit's status. If the spec is still valid,
+            # send it again at once. In a busy zone, a new reconcile could hit the same conflict every time.
             stored = await self._read(ZONE_UNITS, unit.meta)
             latest = parse_zone_unit(stored) if stored is not None else None
             if latest is None or not _is_still_valid(spec, unit, latest):
@@ -253,7 +280,10 @@ class ZoneUnitWriter:
             await self._send_spec(latest, spec, mark=mark)
 
     async def _read(self, ref: ResourceRef, meta: ObjectMeta) -> dict[str, Any] | None:
-        """Return the object with this name from the API server. It is listed, because the manager may not `get` it."""
+        """Read one object from the API server, bypassing the cache. Return None if it does not exist.
+
+        This uses `list` with a field selector, because the manager's RBAC rules do not allow `get`.
+        """
         listing = await self._client.list(ref, namespace=meta.namespace, field_selector=f"metadata.name={meta.name}")
         return next(iter(listing.items), None)
 
@@ -273,7 +303,10 @@ class ZoneUnitWriter:
             raise _as_conflict(error) from error
 
     async def _write(self, writes: _PartWrites, spec: ZoneUnitSpec) -> None:
-        """Create or update a part. The first write of a change that spans parts also sets the mark."""
+        """Create or update a part, unless it already has this spec.
+
+        If a change spans several parts, the first part that is written also gets the write-in-progress annotation.
+        """
         unit = writes.unit(spec.part)
         if not _differs(unit, spec):
             return
@@ -291,7 +324,8 @@ class ZoneUnitWriter:
         failure = WriteFailure(spec.part, error, unit.spec if unit else None, errors_by_claim(error, spec))
         old = failure.stored or spec.model_copy(update={"record_sets": ()})
         for reduced in fallback_specs(old, spec, failure.errors):
-            # Find the items that would be unwritten if the API server stored `reduced` in place of `spec`.
+            # Find the RecordSets whose changes `reduced` leaves out. Changes that depend on those, such as the deletion
+            # of a replaced record, must be left out too.
             outcome_if_stored = replace(failure, stored=reduced)
             unwritten = set(outcome_if_stored.unwritten_claims(spec.record_sets))
             fallback = writes.revert_dependents(reduced, unwritten)
@@ -324,7 +358,8 @@ class ZoneUnitWriter:
             await self._client.patch_merge(ZONE_UNITS, patch, name=main.name, namespace=main.namespace)
         except NotFound as error:
             raise _as_conflict(error) from error
-        except (TooLarge, Invalid) as error:  # the annotation is user-supplied and must not fail the reconcile
+        # A user sets this annotation, so a value that the API server rejects must not fail the zone's reconcile.
+        except (TooLarge, Invalid) as error:
             _log.warning(
                 "failed to copy the reconcile-request annotation to the ZoneUnit",
                 zone=str(main),
@@ -378,14 +413,15 @@ def _changed_specs(inputs: ZoneInputs, composition: Composition) -> list[ZoneUni
     existing = {unit.spec.part: unit for unit in inputs.units}
     changed = [spec for part, spec in (composition.parts or {}).items() if _differs(existing.get(part), spec)]
     if not existing:
-        # Part 0 comes first, because other parts without it indicate data loss.
+        # For a new zone, create part 0 first. If other parts existed without part 0, that would look like data loss.
         return sorted(changed, key=lambda spec: spec.part)
-    # Moved items and replacements are in the higher part, which must be stored before the lower one gives anything up.
+    # Write the highest part first. An item only moves to a higher part, and a replacement is never in a lower part than
+    # the item that it replaces. So the new item is stored before the old item is removed.
     return sorted(changed, key=lambda spec: spec.part, reverse=True)
 
 
 def _find_reverted(inputs: ZoneInputs, composition: Composition) -> RecordSet | None:
-    """Return a RecordSet whose item is about to get a lower generation than it has."""
+    """Return a RecordSet whose stored item the composition would replace with an older generation, or None."""
     stored = composition.current.items
     published = (claim for claim in inputs.record_sets if claim.key in stored)
     behind = {claim.key: claim for claim in published if claim.meta.generation < stored[claim.key].observed_generation}
@@ -399,9 +435,10 @@ def _find_reverted(inputs: ZoneInputs, composition: Composition) -> RecordSet | 
 
 
 def find_plain_edits(inputs: ZoneInputs, composition: Composition) -> dict[int, ZoneUnitSpec]:
-    """Return the specs that only add RecordSets to an existing part or bring them to a new generation.
+    """Return, by part number, the desired specs that only add items to an existing part or update items.
 
-    The next step is then the provider's. Other changes, such as a deletion or a new part, take several reconciles.
+    After such a write, the core controller has nothing to do until the provider reports, so the write's own watch event
+    needs no reconcile. Other changes, such as a deletion or a new part, take several reconciles.
     """
     edits = {}
     for unit in inputs.units:
@@ -425,7 +462,10 @@ def _is_plain_edit(old: ZoneUnitSpec, new: ZoneUnitSpec) -> bool:
 def _spans_parts(
     inputs: ZoneInputs, composition: Composition, changed: Iterable[ZoneUnitSpec], replacements: Iterable[Replacement]
 ) -> bool:
-    """Return whether a dynamic update or a replacement, which must be published at once, needs several writes."""
+    """Return whether a change that must be published atomically touches more than one part.
+
+    Such a change is a dynamic update, or a new item together with the items that it replaces.
+    """
     if len(set(_find_dynamic_changes(inputs, composition).values())) > 1:
         return True
     part_of = {item.key: spec.part for spec in changed for item in spec.record_sets}
@@ -433,7 +473,10 @@ def _spans_parts(
 
 
 def _find_dynamic_changes(inputs: ZoneInputs, composition: Composition) -> dict[ObjectKey, int]:
-    """Return the part of each item that a dynamic update changes. Revoked grants do not count."""
+    """Return the part number of each changed item whose RecordSet is managed by dynamic updates.
+
+    Items that have lost their grant are left out.
+    """
     dynamic = {claim.key for claim in inputs.record_sets if DYNAMIC_LABEL in claim.meta.labels}
     if not dynamic:
         return {}
@@ -455,12 +498,16 @@ def _differs(unit: ZoneUnit | None, spec: ZoneUnitSpec) -> bool:
 
 
 def _is_still_valid(spec: ZoneUnitSpec, composed_from: ZoneUnit, latest: ZoneUnit) -> bool:
-    """Return whether `spec` can replace the latest version of a part, although it was composed from an earlier one."""
+    """Return whether `spec` can still be written to a part that has changed since `spec` was composed.
+
+    That is safe if the part's spec is the same, and the new status contradicts no deletion in `spec`.
+    """
     is_same_object = latest.meta.uid == composed_from.meta.uid and not latest.deleting
     has_same_spec = latest.meta.generation == composed_from.meta.generation and latest.spec == composed_from.spec
     if not is_same_object or not has_same_spec or spec == latest.spec:
         return False
-    # A terminating item is dropped because the provider had confirmed its deletion. That must still be so.
+    # `spec` may drop an item because the provider had confirmed the item's deletion. The latest status must still have
+    # that confirmation.
     kept = {item.key for item in spec.record_sets}
     dropped = [item.key for item in latest.spec.record_sets if item.deletion_requested and item.key not in kept]
     merged, _ = MergedZoneUnit.empty().updated([latest])
@@ -468,7 +515,11 @@ def _is_still_valid(spec: ZoneUnitSpec, composed_from: ZoneUnit, latest: ZoneUni
 
 
 def _deletes_accepted_item(spec: ZoneUnitSpec, composed_from: ZoneUnit, latest: ZoneUnit) -> bool:
-    """Return whether `spec` deletes an item that was refused when it was composed, and no longer is."""
+    """Return whether `spec` deletes an item for which the provider has stopped reporting a conflict.
+
+    The core controller may delete a refused item, because that item has no records. If the provider has accepted the
+    item since the spec was composed, the deletion would remove live records.
+    """
     were_refused = {result.key for result in composed_from.status.record_sets if result.is_refused}
     are_refused = {result.key for result in latest.status.record_sets if result.is_refused}
     accepted_since = were_refused - are_refused

@@ -1,4 +1,9 @@
-"""The rules for a child zone that takes names from its parent, or that the parent still delegates to."""
+"""The rules for a child zone that takes names from its parent, or that the parent still delegates to.
+
+Suppose that example.com has `api.shop`, and a Zone for shop.example.com is created without `api`. `hold_takeover`
+reports on the child Zone that the name would be lost. When a delegated shop.example.com is deleted,
+`hold_delegated_zone` keeps the zone at its provider until the delegation has been removed and has expired.
+"""
 
 from __future__ import annotations
 
@@ -19,17 +24,22 @@ AWAITING_DELEGATION: Final = Hold(
     condition_unknown(Reason.RECONCILING, "The zone stays until its delegation has been removed and has expired."),
     removal=Removal.DELEGATION,
 )
-"""The hold of a Zone whose deletion can proceed as soon as its generated delegation is gone."""
+"""The hold of a terminating Zone, which asks the delegation controller to remove the parent's NS records."""
 
 
 def hold_takeover(draft: Draft) -> Iterator[Hold]:
-    """Report that a new child zone would hide names of its parent, and waits for those names or a confirmation."""
+    """Report on a new child Zone that it lacks names which its parent has in the child's domain.
+
+    The child does not take over from the parent until the child has those names, or a user confirms their loss.
+    """
     blocked = draft.inputs.delegation.blocked_takeover
     if blocked is None:
         return
-    # An Unknown condition is written late, and the missing RecordSets usually follow their Zone at once.
+    # Use status Unknown, which the controller writes only after a short delay. The missing RecordSets are usually
+    # created right after their Zone, and the user then never sees this condition.
     condition = condition_unknown(Reason.RECONCILING, blocked.with_instructions())
-    yield Hold(ZONE, condition, POLL_S, blocked)  # Deleting the parent's records causes no event here.
+    # Poll, because the child is not reconciled when the missing names are deleted from the parent.
+    yield Hold(ZONE, condition, POLL_S, blocked)
 
 
 def hold_delegated_zone(draft: Draft) -> Iterator[Hold]:
@@ -50,6 +60,7 @@ def hold_delegated_zone(draft: Draft) -> Iterator[Hold]:
         yield AWAITING_DELEGATION
     else:
         return
-    # The provider's deletion policy decides later about the items that have no RecordSet.
+    # While the Zone is held, do not delete the items whose RecordSet is missing. When the ZoneUnits are deleted later,
+    # the provider's deletion policy decides what happens to those records.
     for key in draft.items.keys() - draft.keys_with_item:
         yield Hold(key)

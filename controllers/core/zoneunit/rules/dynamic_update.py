@@ -1,4 +1,9 @@
-"""The rule that makes a dynamic update of several RecordSets atomic (RFC 2136 section 3.7)."""
+"""The rule that makes a dynamic update of several RecordSets atomic (RFC 2136 section 3.7).
+
+Suppose that one update changes both `www A` and `www AAAA`. The update gateway must write the two RecordSets one after
+the other. Until it has finished, an annotation on one RecordSet stores how to undo the update. This rule holds both
+RecordSets while that annotation exists, so the provider never gets half of the update.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +25,13 @@ AWAITING_GATEWAY: Final = condition_unknown(
 
 
 def hold_unfinished(draft: Draft) -> Iterator[Hold]:
-    """Hold the dynamic RecordSets of each namespace in which the update gateway has an undo log."""
+    """Hold the RecordSets that dynamic updates manage, in each namespace that has an unfinished update.
+
+    The update gateway keeps an undo annotation on a RecordSet until it has written or rolled back the whole update.
+    """
     inputs, zone = draft.inputs, draft.inputs.zone
-    # The gateway may never finish an update in a Zone or namespace that is going away, so nothing waits for it there.
+    # Hold nothing if the Zone or the RecordSet's namespace is being deleted. The update gateway may never finish an
+    # update there, and the hold would block the deletion.
     if zone is None or zone.deleting:
         return
     dynamic = [claim for claim in inputs.record_sets if DYNAMIC_LABEL in claim.meta.labels]
@@ -33,7 +42,8 @@ def hold_unfinished(draft: Draft) -> Iterator[Hold]:
         is_cleaned_up = claim.deleting and claim.key not in draft.items
         if namespace not in updating or is_cleaned_up:
             continue
-        # A tenant can write the annotation itself, so the annotation must not delay the revocation of a grant.
+        # Do not hold a RecordSet that has lost its grant. A tenant can write the undo annotation itself, and could
+        # otherwise keep the revocation from reaching the ZoneUnit.
         if not evaluate_record_set_grant(claim, zone, inputs.labels_of(namespace)).accepted:
             continue
         has_undo_log = UNDO_ANNOTATION in claim.meta.annotations

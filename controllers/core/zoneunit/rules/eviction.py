@@ -1,4 +1,8 @@
-"""The rule for a Zone's `spec.evictions`."""
+"""The rule that deletes the records that a Zone's `spec.evictions` lists.
+
+Suppose that the Zone's owner evicts the `login` of `shop`. This rule requests the deletion of that item, although
+`shop` has not deleted its RecordSet. The rule runs last and edits the finished specs, so no hold can delay an eviction.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,8 @@ def evict(draft: Draft) -> Iterable[Hold]:
     }
     if any(parts[part] is not spec for part, spec in specs.items()):
         draft.parts = parts
-        # Statuses are written after the ZoneUnits, when the provider may already have removed these records.
+        # Do not report the stored provider results of these RecordSets. Statuses are written after the ZoneUnits, and
+        # by then the provider may have deleted the records that a result calls Programmed.
         draft.stale_results.update(_find_newly_evicted(zone, draft.inputs, draft.current))
     return ()
 

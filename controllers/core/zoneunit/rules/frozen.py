@@ -1,4 +1,11 @@
-"""The rule for the names of sources that an edit or a new Zone has left out. The endpoint controller keeps their RecordSets."""
+"""The rule that reports generated records which a Zone no longer selects, but which are still published.
+
+Suppose that an edit of the Zone's `spec.sources` misspells an Ingress class, so the Zone stops selecting the Ingress
+for `www`. The endpoint controller keeps the RecordSet for `www`, and marks it as frozen. This rule lists `www` in the
+Zone's status, where a user can confirm the deletion. A new view or child Zone can freeze names in the same way.
+
+See docs/adr/0031-frozen-names.md.
+"""
 
 from __future__ import annotations
 

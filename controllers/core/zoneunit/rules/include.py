@@ -1,4 +1,9 @@
-"""The rule for a Zone that includes the records of another Zone. See docs/adr/0017-views.md."""
+"""The rule that keeps a name resolving when a view's own record is deleted in favor of an included record.
+
+Suppose that the Zone `internal` includes the Zone `public`, and both have `www A`. The record of `internal` is an
+*override*: it keeps the public record from being copied. When the override is deleted, this rule keeps it published
+until the copy exists, so that the provider can swap the two in one step. See docs/adr/0017-views.md.
+"""
 
 from __future__ import annotations
 
@@ -28,11 +33,11 @@ AWAITING_COPY: Final = condition_unknown(
 
 
 def hold_for_included_records(draft: Draft) -> Iterator[Hold]:
-    """Hold the deletions of overrides until the included records that they hide have been copied.
+    """Hold the deletion of a Zone's own record until the included record at that name has been copied.
 
     Suppose that the Zone `internal` includes the Zone `public` and overrides `www`. The include controller copies the
-    public `www` only once the override is being deleted or disabled. Without this hold, `www` would not exist in between,
-    and resolvers would cache that answer. The wait has a time limit, because the copy may be refused.
+    public `www` only once the override is being deleted or disabled. Without this hold, `www` would not exist in
+    between, and resolvers would cache that answer. The hold has a time limit, because the copy may be refused.
     """
     inputs = draft.inputs
     if inputs.include.find_items is None:
@@ -49,17 +54,18 @@ def hold_for_included_records(draft: Draft) -> Iterator[Hold]:
     remaining = _types_by_name((item for item in live if item.key not in copies), names)
     copied = _copied_types(draft, copies.values(), names)
     for item in deletions:
-        # A copy counts only for one type. The copy of an AAAA record must not end the wait for the A record.
+        # Compare by type. If the included Zone has A and AAAA records, a copy of the AAAA record alone must not end the
+        # hold of the A record.
         not_copied = included[item.name] - copied[item.name]
         if _awaits_copy(item.type, not_copied, remaining[item.name]):
             yield Hold(item.key, AWAITING_COPY, POLL_S)
 
 
 def _without_successor(draft: Draft, originals: Iterable[UnitRecordSet]) -> Iterator[UnitRecordSet]:
-    """Yield the included record sets that no waiting RecordSet overrides. The others will not be copied.
+    """Yield the included Zone's items that will be copied, leaving out those that a new RecordSet will override.
 
-    Suppose that the override of `www` changes from A to CNAME. The CNAME waits for the deletion of the A record, so that
-    deletion must not wait for a copy.
+    Suppose that this Zone's own `www` changes from A to CNAME. The CNAME is rejected as a conflict until the A record
+    is deleted, but it already keeps the included `www` from being copied. So the deletion must not wait for a copy.
     """
     waiting: dict[str, list[RecordSet]] = defaultdict(list)
     for claim in filter(_is_waiting_override, draft.find_without_item()):
@@ -72,7 +78,10 @@ def _without_successor(draft: Draft, originals: Iterable[UnitRecordSet]) -> Iter
 
 
 def _is_waiting_override(claim: RecordSet) -> bool:
-    """Read the stored status, because the include controller decides by that too."""
+    """Return whether a RecordSet could override an included record, but is rejected because of a conflict.
+
+    This reads the RecordSet's stored status, as the include controller does when it decides what to copy.
+    """
     accepted = find_condition(claim.status.conditions, ConditionType.ACCEPTED)
     has_conflict = accepted is not None and accepted.reason == Reason.RECORD_SET_CONFLICT
     can_override = derivation_of(claim) is not INCLUDED and not gives_way(claim)
@@ -80,7 +89,10 @@ def _is_waiting_override(claim: RecordSet) -> bool:
 
 
 def _copied_types(draft: Draft, admitted: Iterable[UnitRecordSet], names: set[str]) -> dict[str, set[RecordType]]:
-    """Return the types at each name that have a copy, either among the `admitted` ones or about to be admitted."""
+    """Return, for each of the `names`, the record types that have been copied from the included Zone.
+
+    A copy counts if its item is among `admitted`, or if its RecordSet exists and has yet to be admitted.
+    """
     copied = _types_by_name(admitted, names)
     for claim in draft.claims.values():
         is_copy = derivation_of(claim) is INCLUDED and is_active(claim)
@@ -102,9 +114,12 @@ def _may_wait_for_copy(draft: Draft, item: UnitRecordSet) -> bool:
 
 
 def _awaits_copy(deleted: RecordType, included: set[RecordType], remaining: set[RecordType]) -> bool:
-    """Return whether an included record set will take the place of a deleted one. The arguments are types at one name."""
+    """Return whether the copy of an included record set will replace a deleted record set at the same name.
+
+    `included` has the included Zone's types that are not copied yet, and `remaining` this Zone's own types that stay.
+    """
     for original in included:
-        # Another override can still hide the original.
+        # The included record set is not copied if another of this Zone's own record sets still overrides it.
         is_settled = any(overrides(each, original) for each in remaining)
         if can_replace(original, deleted) and not is_settled:
             return True

@@ -1,4 +1,9 @@
-"""The rule for a zone that is published at two places. See docs/adr/0023-zone-moves.md."""
+"""The rule that makes deletions in a moving zone wait for both providers.
+
+Suppose that example.com is moving from Cloudflare to Route 53, and `shop` deletes its RecordSet for `www`. After
+Cloudflare has deleted the records, Route 53 may still publish its copy. The RecordSet keeps its finalizer until that
+copy is gone too. See docs/adr/0023-zone-moves.md.
+"""
 
 from __future__ import annotations
 
@@ -22,11 +27,14 @@ AWAITING_STANDBY: Final = Hold(
     condition_unknown(Reason.RECONCILING, "Waiting for the other provider of the move to clean up."),
     removal=Removal.STANDBY,
 )
-"""The hold of a Zone whose deletion can proceed as soon as its other place is gone."""
+"""The hold of a terminating Zone, which asks the move controller to delete the zone at the standby provider."""
 
 
 def hold_for_standby(draft: Draft) -> Iterator[Hold]:
-    """Hold a terminating Zone, or a terminating or disabled RecordSet, until the other place has deleted its copy."""
+    """Hold a deletion in a moving zone until the standby provider has deleted its copy too.
+
+    This applies to a terminating Zone, and to a RecordSet that is terminating or disabled.
+    """
     if draft.inputs.move.standby is None:
         return
     if draft.delete_units:

@@ -1,12 +1,12 @@
-"""Replacement of one Zone by another for the same domain, which renames it or moves it to another namespace.
+"""The rules that keep names resolving while one Zone replaces another, to rename it or change its namespace.
 
-Suppose that the Zone `new` replaces `old`, and both declare `www`. The name servers answer from `old` until `old` is
-gone, so deleting `www` there would interrupt the name. `old` therefore keeps every record that `new` also declares.
-When only such records are left and `old` is terminating, the ZoneUnits of `old` are deleted with the records still in
-them, and the provider switches in one step.
+Suppose that the Zone `new` replaces the Zone `old` for the same domain, and both declare `www`. The name servers answer
+from `old` until `old` is gone, so deleting `www` there would interrupt the name. The core controller therefore holds
+the deletion of every record of `old` that `new` also declares. When only such records are left and `old` is
+terminating, the ZoneUnits of `old` are deleted with the records still in them, and the provider switches in one step.
 This applies only if the Provider sets `zoneUnit.zoneReplacement`.
 
-With any provider, a parent replaces its terminating child in the same way, for the names that both zones have.
+With any provider, a parent zone replaces its terminating child in the same way, for the names that both zones have.
 """
 
 from __future__ import annotations
@@ -44,19 +44,27 @@ from zonemodel.records import RecordType
 def find_replacement_zone(
     informers: CoreInformers, inputs: ZoneInputs, record_sets_of: Callable[[ObjectKey], Iterable[RecordSet]]
 ) -> ReplacementZone | None:
-    """Return the Zone that replaces this one: one for the same domain, or else its parent."""
+    """Return the Zone that will answer for this Zone's names once this Zone is deleted, or None.
+
+    That is another Zone for the same domain, or else a parent Zone that has some of the same names.
+    """
     return _find_successor(informers, inputs, record_sets_of) or _find_parent(informers, inputs, record_sets_of)
 
 
 def _find_parent(
     informers: CoreInformers, inputs: ZoneInputs, record_sets_of: Callable[[ObjectKey], Iterable[RecordSet]]
 ) -> ReplacementZone | None:
-    """Return the parent that has names of a terminating Zone, while resolvers may still ask the Zone for them."""
+    """Return the parent Zone that will answer for names of a terminating child Zone, together with those names.
+
+    The child must keep its records for these names while resolvers may still be sent to the child.
+    """
     zone = inputs.zone
     if zone is None or not zone.deleting:
         return None
     if DELEGATION_FINALIZER not in zone.meta.finalizers and not _can_be_replaced(inputs):
-        return None  # The delegation has expired, and this provider needs the records to be deleted before the zone.
+        # No resolver has a delegation to the child any more, so its records need not stay. They also must not, because
+        # this provider needs the records to be deleted before the zone.
+        return None
     family = read_family(Lookups.from_informers(informers), zone.meta.namespace, zone.spec.domain_name)
     child = next((each for each in family.children if each.key == zone.key), None)
     returning = Handover(family, child).find_returning() if child is not None else {}
@@ -72,9 +80,11 @@ def _find_parent(
 
 
 def _find_waiting_at_cut(parent: Parent, record_sets: Iterable[RecordSet], inputs: ZoneInputs) -> Names:
-    """Return what the holder of a child's apex requests at that name in the parent.
+    """Return the record types that the holder of a child zone's apex has requested for that name in the parent.
 
-    A CNAME cannot share its name with the delegation, so the CNAME is admitted only when the NS records are deleted.
+    Suppose that `shop` has an A record at the apex of eu.example.com, and a RecordSet for `eu CNAME` in example.com. A
+    CNAME cannot share its name with the delegation, so the parent has no item for the CNAME until the NS records are
+    deleted. This function therefore reads the parent's RecordSets.
     """
     if parent.generated_ns is None:
         return set()
@@ -88,7 +98,11 @@ def _find_waiting_at_cut(parent: Parent, record_sets: Iterable[RecordSet], input
 def _find_successor(
     informers: CoreInformers, inputs: ZoneInputs, record_sets_of: Callable[[ObjectKey], Iterable[RecordSet]]
 ) -> ReplacementZone | None:
-    """Return the Zone in the move-to annotation, or else the next one for the domain in the same namespace."""
+    """Return the Zone for the same domain that replaces this Zone, or None.
+
+    That is the Zone that the move-to annotation names. Without the annotation, it is the oldest other Zone for the
+    domain in the same namespace.
+    """
     zone = inputs.zone
     if zone is None or not _can_be_replaced(inputs):
         return None
@@ -96,7 +110,8 @@ def _find_successor(
     candidates = [other for other in same_domain if _can_take_over(other, zone, informers)]
     if not candidates:
         namespace, _, name = zone.meta.annotations.get(MOVE_TO, "").rpartition("/")
-        # The owner intends a move, so a misspelled or missing Zone must not turn it into a deletion.
+        # If the move-to annotation names a Zone that is missing or cannot take over, return that name anyway. The
+        # records of a deleted Zone then stay published, so a typo does not turn a move into a deletion.
         return ReplacementZone(ObjectKey(namespace, name), {}, None) if name else None
     key = min(candidates, key=lambda other: (other.meta.creation_timestamp, other.key)).key
     return _read_replacement(informers, zone, key, record_sets_of(key))
@@ -107,14 +122,18 @@ def _read_replacement(
 ) -> ReplacementZone:
     items = (item for unit in informers.zone_units.by_index(ZONE_INDEX, key) for item in unit.spec.record_sets)
     stored = _types_by_name(item for item in items if not item.deletion_requested)
-    # Anyone can create a RecordSet that is never admitted, so only the two Zones' owners can delay a deletion with one.
+    # Count a RecordSet without an item only if it is in the namespace of one of the two Zones. Any namespace can create
+    # a RecordSet that is never admitted, and could otherwise delay the deletion forever.
     owners = (zone.meta.namespace, key.namespace)
     claims = (claim for claim in record_sets if claim.meta.namespace in owners and is_active(claim))
     return ReplacementZone(key, stored, _types_by_name(claim.spec for claim in claims))
 
 
 def _can_be_replaced(inputs: ZoneInputs) -> bool:
-    """Return whether the provider replaces Zones, and this Zone is not itself the one that waits for the domain."""
+    """Return whether the provider supports Zone replacement, and has reported on this Zone without a conflict.
+
+    A Zone that reports ProviderConflict is the new Zone of a replacement: another Zone still serves its domain.
+    """
     storage = inputs.versions.storage
     if not isinstance(storage, Contract) or not storage.version.zone_unit.zone_replacement:
         return False
@@ -128,7 +147,8 @@ def _can_take_over(other: Zone, zone: Zone, informers: CoreInformers) -> bool:
         return False
     classes = (informers.zone_classes.get(class_key_of(each)) for each in (zone, other))
     if len({(each.spec.controller_name, group_of_class(each)) for each in classes if each is not None}) > 1:
-        return False  # Another installation or server group serves that Zone.
+        # The other Zone is served by another installation or server group, so it cannot take over this Zone's queries.
+        return False
     if MOVE_TO in zone.meta.annotations:
         return is_moving_to(zone, other)
     return other.meta.namespace == zone.meta.namespace
@@ -142,7 +162,10 @@ def _types_by_name(records: Iterable[UnitRecordSet | RecordSetSpec]) -> dict[str
 
 
 def hold_for_replacement_zone(draft: Draft) -> Iterator[Hold]:
-    """Hold the deletions of the records that the replacement Zone will serve."""
+    """Hold the deletion of each record that another Zone for the same domain is going to serve.
+
+    The name servers answer from this Zone until it is gone, so an earlier deletion would take the name offline.
+    """
     replacement = draft.inputs.replacement.zone
     if replacement is None or replacement.is_parent or not draft.can_hold_deletions:
         return
@@ -152,7 +175,9 @@ def hold_for_replacement_zone(draft: Draft) -> Iterator[Hold]:
     else:
         fix = f"To finish the move, delete Zone {zone.key} and all its RecordSets, and check that the new ones are accepted."
     result = condition_unknown(Reason.RECONCILING, f"The records stay until Zone {replacement.key} serves them. {fix}")
-    # A Zone in another namespace is admitted only after this one is deleted, so at first its content is unknown.
+    # Hold all deletions of a terminating Zone if the new Zone's records are unknown. They are unknown if the new Zone
+    # is missing. They are also unknown at first for a new Zone in another namespace, which gets no items until this
+    # Zone is deleted.
     is_unknown = replacement.declared is None or (MOVE_TO in zone.meta.annotations and not replacement.stored)
     for item in draft.new_deletions():
         if not draft.claims[item.key].deleting:
@@ -163,7 +188,10 @@ def hold_for_replacement_zone(draft: Draft) -> Iterator[Hold]:
 
 
 def hold_for_parent(draft: Draft) -> Iterator[Hold]:
-    """Hold the deletions of the records that the parent will serve."""
+    """Hold the deletion of each record of a terminating child Zone that the parent Zone is going to serve.
+
+    Resolvers ask the child until its delegation has expired, so an earlier deletion would take the name offline.
+    """
     parent = draft.inputs.replacement.zone
     if parent is None or not parent.is_parent or draft.state is not ZoneState.TERMINATING:
         return
@@ -174,7 +202,7 @@ def hold_for_parent(draft: Draft) -> Iterator[Hold]:
 
 
 def hold_replaced_zone(draft: Draft) -> Iterator[Hold]:
-    """Report on a terminating Zone that its RecordSets wait for the replacement Zone."""
+    """Report on a terminating Zone that its records stay until the Zone that replaces it has taken over."""
     replacement = draft.inputs.replacement.zone
     if replacement is None or draft.state is not ZoneState.TERMINATING or draft.delete_units:
         return
@@ -185,13 +213,16 @@ def hold_replaced_zone(draft: Draft) -> Iterator[Hold]:
 
 
 def is_ready_for_parent(draft: Draft) -> bool:
-    """Return whether only records that the parent will serve are left."""
+    """Return whether a child Zone has only terminating RecordSets left, all for names that its parent will serve."""
     parent = draft.inputs.replacement.zone
     return parent is not None and parent.is_parent and is_ready_to_switch(draft)
 
 
 def is_ready_to_switch(draft: Draft) -> bool:
-    """Return whether every remaining RecordSet is terminating and has its replacement in the other Zone's ZoneUnits."""
+    """Return whether this Zone's ZoneUnits can be deleted, because the Zone that replaces it has all its records.
+
+    Every RecordSet that still has an item must be terminating, and the other Zone must have an item that replaces it.
+    """
     replacement = draft.inputs.replacement.zone
     if replacement is None:
         return False

@@ -1,7 +1,12 @@
 """Rules that keep a replaced record published until its replacement can be admitted.
 
-If the Provider sets `zoneUnit.atomicReplacement`, it swaps the items once both are in the ZoneUnit; see
-`controllers.api.replacement`. Otherwise the old item must go first, and only the records of sources are kept.
+Suppose that `shop` has A and AAAA records at `www`, and replaces them with a CNAME. The two old RecordSets are deleted
+one at a time, and the CNAME conflicts with whichever is left. If the first deletion were applied at once, `www` would
+lack an address family until the second deletion. So the first deletion is held.
+
+If the Provider sets `zoneUnit.atomicReplacement`, the provider swaps the old and new items once both are in the
+ZoneUnit; see `controllers.api.replacement`. Otherwise, the old items must be deleted before the new item is admitted,
+and only the deletions of generated RecordSets are held for a replacement that conflicts.
 """
 
 from __future__ import annotations
@@ -28,21 +33,25 @@ _OTHER_ADDRESS_TYPE: Final = {RecordType.A: RecordType.AAAA, RecordType.AAAA: Re
 AWAITING_DISPLACED: Final = condition_unknown(
     Reason.RECONCILING, "Waiting for the automatic record or refused request at this name to be removed."
 )
-"""The result of a RecordSet that displaces a derived record or a refused item, if the provider cannot swap them in one step."""
+"""The Accepted result of a new RecordSet until an automatic record or a refused item at its name is deleted.
+
+It is used only if the provider cannot swap the old and new records in one step.
+"""
 AWAITING_OTHER_TYPES: Final = condition_unknown(
     Reason.RECONCILING, "The records stay until the other RecordSets of the hostname are deleted too."
 )
 
 
 def hold_for_other_types(draft: Draft) -> Iterator[Hold]:
-    """Hold the deletions at a hostname whose other types are about to be deleted too.
+    """Hold the deletion of one record type at a hostname while the hostname's other types are about to be deleted.
 
-    Suppose that `shop` has A and AAAA records at `www`, and `blog` waits for that hostname. `blog` gets the hostname
-    only when both are gone, so deleting the A record first would leave `www` without an IPv4 address for a while.
-    `shop` can announce a deletion that never comes, so the wait has a time limit.
+    Suppose that `shop` has A and AAAA records at `www`, and `blog` has requested that hostname too. `blog` gets the
+    hostname only when both are gone, so deleting the A record first would leave `www` without an IPv4 address for a
+    while. The hold has a time limit, because `shop` can announce a deletion that never comes.
 
-    Beside a second cluster with this owner ID, the provider leaves the records of a deleted hostname in place. It would
-    take the deletion of the A record alone for a change of address families, and remove that record.
+    The hold also applies if a second cluster uses the same owner ID. The provider then leaves the records of a deleted
+    hostname in place. But it would treat the deletion of the A record alone as a change of address families, and would
+    remove that record.
     """
     can_hand_over = draft.state is ZoneState.ACCEPTED and draft.inputs.has_atomic_replacement
     if not can_hand_over and not has_duplicate_owner(draft.inputs.zone):
@@ -62,7 +71,7 @@ def _have_same_holder(first: UnitRecordSet, second: UnitRecordSet) -> bool:
 
 
 def _is_leaving(claim: RecordSet | None, draft: Draft) -> bool:
-    """Return whether a RecordSet still exists, but the endpoint controller or its namespace will delete it."""
+    """Return whether an active RecordSet is about to be deleted, by the endpoint controller or with its namespace."""
     if claim is None or not is_active(claim):
         return False
     if draft.state is ZoneState.TERMINATING and is_for_source(claim):
@@ -71,16 +80,18 @@ def _is_leaving(claim: RecordSet | None, draft: Draft) -> bool:
 
 
 def is_heir(draft: Draft, claim: RecordSet, item: UnitRecordSet) -> bool:
-    """Return whether a source's new item equals an item that is being deleted.
+    """Return whether a new, generated item asks for the same records as an item that is being deleted.
 
-    Suppose that `shop` holds `www`, and `blog` requests the same address, so both are reported as live. When `shop`
-    leaves, `blog` precedes any older request for another address, and the answer does not change.
+    Such an item is admitted first. Suppose that `shop` holds `www`, and an Ingress of `blog` requests the same address,
+    so both are reported as live. When `shop` deletes its Ingress, `blog` gets `www` ahead of any older request for
+    another address, and the DNS answer does not change.
     """
     if not is_for_source(claim):
         return False
     for key in draft.stored.keys_at.get(item.name, ()):
         old, result = draft.items.get(key) or draft.stored.items[key], draft.stored.results.get(key)
-        # Copying a request that was evicted or refused gives no precedence.
+        # The old item counts only if it was allowed and the provider had not refused it. A tenant must not gain
+        # precedence by copying the records of an evicted or refused item.
         was_rightful = old.allowed and not (result is not None and result.is_refused)
         if old.deletion_requested and was_rightful and is_answered_by(item, old):
             return True
@@ -88,7 +99,11 @@ def is_heir(draft: Draft, claim: RecordSet, item: UnitRecordSet) -> bool:
 
 
 def rank_heirs(draft: Draft, requests: Sequence[tuple[RecordSet, UnitRecordSet]]) -> dict[ObjectKey, int]:
-    """Return a sort key for each heir. A tenant that would add or drop an address family follows one that would not."""
+    """Return a sort key for each new item that asks for the same records as an item that is being deleted.
+
+    The lowest key is admitted first. Suppose that the A and AAAA records of `www` are being deleted. A tenant that
+    requests both unchanged goes before a tenant that requests only the A record, or another AAAA record.
+    """
     heirs = {item.key: item for claim, item in requests if is_heir(draft, claim, item)}
     differences: Counter[tuple[str, str]] = Counter()
     for _, item in requests:
@@ -98,25 +113,31 @@ def rank_heirs(draft: Draft, requests: Sequence[tuple[RecordSet, UnitRecordSet]]
 
 
 def find_vacated(draft: Draft, keys: Iterable[ObjectKey]) -> list[UnitRecordSet]:
-    """Return the items that the draft has dropped, and whose replacements could not be admitted until now."""
+    """Return the items that the draft has just removed, because the provider has confirmed their deletion.
+
+    A provider without atomic replacement must delete `www CNAME` before the `www A` of the same tenant can be admitted.
+    The caller uses the removed item to admit that tenant first. With atomic replacement, the result is empty.
+    """
     if draft.inputs.has_atomic_replacement:
         return []
     dropped = (draft.stored.items[key] for key in keys if key not in draft.items)
-    # An item that was evicted or has given way leaves its tenant no precedence.
+    # Leave out the items that are not `allowed`, such as an evicted item or a refused item that was displaced. The
+    # tenant of such an item gets no precedence for the name.
     return [item for item in dropped if item.allowed]
 
 
 def hold_in_accepted_zone(draft: Draft) -> Iterator[Hold]:
-    """Hold the deletions whose replacement exists but was not admitted.
+    """Hold the deletion of a record whose replacement exists as a RecordSet, but could not be admitted yet.
 
-    The usual case is a CNAME that replaces A and AAAA. They are deleted one at a time, and the CNAME conflicts with
-    the second, so the first must stay until then.
+    The usual case is a CNAME that replaces A and AAAA records. The two old RecordSets are deleted one at a time, and
+    the CNAME conflicts with the one that is left. So the record that is deleted first stays until both are deleted.
     """
     waiting = [claim for claim in draft.additions if _may_be_admitted_later(draft, claim)]
     candidates = _match_deletions(draft, waiting)
     if not candidates:
         return
-    # If another replacement was admitted, it keeps the name resolving and cannot coexist with the old records.
+    # Do not hold an old record if some other new item that replaces it was admitted. That item keeps the name
+    # resolving, and cannot be published beside the old record.
     replaced = {key for each in find_replacements(draft.items.values()) for key in each.old}
     if not draft.inputs.has_atomic_replacement:
         ready = (claim for claim in waiting if _awaits_only_deletions(draft, claim))
@@ -125,7 +146,9 @@ def hold_in_accepted_zone(draft: Draft) -> Iterator[Hold]:
     for key in candidates.keys() - replaced:
         claim = draft.claims[key]
         is_dual_stack = (claim.spec.name, _OTHER_ADDRESS_TYPE.get(claim.spec.type)) in live
-        # A controller always deletes the second RecordSet. A user might not, so that wait has a time limit.
+        # The endpoint controller always deletes the other generated RecordSets at the name, so that hold needs no time
+        # limit. A user might delete the A record and keep the AAAA record, so a hand-written RecordSet is held only for
+        # a short time after its deletion.
         if is_for_source(claim):
             yield Hold(key, awaiting_replacement(candidates[key]))
         elif is_dual_stack and _was_deleted_recently(claim, draft.inputs.replacement.cutoff):
@@ -133,7 +156,10 @@ def hold_in_accepted_zone(draft: Draft) -> Iterator[Hold]:
 
 
 def _awaits_only_deletions(draft: Draft, claim: RecordSet) -> bool:
-    """Return whether a new RecordSet is valid, and conflicts with no item that will stay at its name."""
+    """Return whether a new RecordSet is rejected for a conflict, but every conflicting item at its name can go.
+
+    Each such item is being deleted already, or is an automatic record or a refused item that can be displaced.
+    """
     if draft.results[claim.key].reason is not Reason.RECORD_SET_CONFLICT:
         return False
     at_name = (draft.items[key] for key in draft.stored.keys_at.get(claim.spec.name, ()) if key in draft.items)
@@ -146,17 +172,20 @@ def _can_be_displaced(draft: Draft, key: ObjectKey) -> bool:
 
 
 def find_reserved(draft: Draft) -> set[ObjectKey]:
-    """Return the generated items that `hold_in_accepted_zone` keeps if their replacement is not admitted.
+    """Return the generated items that are being deleted, but must keep other tenants from their hostname.
 
-    Suppose that an Ingress of `shop` changes `www` from A to CNAME. The A item is terminating, but `blog` must not get
-    `www` before the CNAME is admitted.
+    Suppose that an Ingress of `shop` changes `www` from A to CNAME. The A item is being deleted, but `blog` must not
+    get `www` before the CNAME is admitted. If the CNAME is not admitted, `hold_in_accepted_zone` keeps the A item.
     """
     candidates = _match_deletions(draft, draft.additions)
     return {key for key in candidates if is_for_source(draft.claims[key])}
 
 
 def hold_in_rejected_zone(draft: Draft) -> Iterator[Hold]:
-    """Hold the deletions that have a replacement, because nothing can be admitted until the Zone recovers."""
+    """While the Zone is not accepted, hold the deletion of each record that a new RecordSet is meant to replace.
+
+    No new RecordSet is admitted until the Zone is accepted again, so the deletion would take the name offline.
+    """
     if draft.state is not ZoneState.REJECTED:
         return
     waiting = [claim for claim in draft.find_without_item() if is_active(claim)]
@@ -165,7 +194,7 @@ def hold_in_rejected_zone(draft: Draft) -> Iterator[Hold]:
 
 
 def may_be_replaced(draft: Draft, item: UnitRecordSet) -> bool:
-    """Return whether another RecordSet may have taken the name of a terminating item.
+    """Return whether another RecordSet may have taken the name of an item whose deletion was requested.
 
     Suppose that `shop` deletes `www A`, `blog` is admitted as the replacement, and `shop` creates the RecordSet again.
     Reviving the old item would give `www` two owners.
@@ -176,8 +205,9 @@ def may_be_replaced(draft: Draft, item: UnitRecordSet) -> bool:
         return False
 
     def conflicts(key: ObjectKey, tenant: str, kind: RecordType) -> bool:
-        # The provider may still serve a disabled `www A`.
-        # To enable it, `shop` needs that item back, even beside its own `www TXT`.
+        # Suppose that `shop` has disabled `www A`, and enables it again while the provider still serves the records.
+        # `shop` needs the old item back. So another record set of `shop` that can exist beside the item, such as
+        # `www TXT`, does not count as having taken the name.
         is_sibling = item.disabled and tenant == item.tenant and not can_replace(kind, item.type)
         return key != item.key and not is_sibling
 
@@ -186,7 +216,8 @@ def may_be_replaced(draft: Draft, item: UnitRecordSet) -> bool:
         return True
     declared = (each for each in draft.claims.values() if each.spec.name == item.name)
     if item.disabled:
-        # Otherwise, a namespace without a grant could make `shop` give up the records that are still served.
+        # For a disabled item, count only RecordSets that are valid and allowed. Otherwise, `blog` could create a
+        # RecordSet without a grant, and so force the deletion of records of `shop` that are still served.
         declared = (each for each in declared if _is_admissible(draft, each))
     return any(conflicts(each.key, draft.inputs.tenant_of(each), each.spec.type) for each in declared)
 
@@ -201,20 +232,27 @@ def awaiting_replacement(replacement: ObjectKey) -> ConditionResult:
 
 
 def _may_be_admitted_later(draft: Draft, claim: RecordSet) -> bool:
-    """Return whether a new RecordSet was rejected for a reason that can pass without anyone editing it."""
+    """Return whether a new RecordSet was not admitted, but may be later without an edit by a user.
+
+    That is so if the RecordSet is generated, or if it was rejected for a conflict with another RecordSet.
+    """
     if claim.key in draft.items:
         return False
     return is_for_source(claim) or draft.results[claim.key].reason is Reason.RECORD_SET_CONFLICT
 
 
 def _match_deletions(draft: Draft, waiting: Iterable[RecordSet]) -> dict[ObjectKey, ObjectKey]:
-    """Map each new deletion to a `waiting` RecordSet from the same source that would replace it."""
+    """Map each item whose deletion the draft requests to a `waiting` RecordSet that would replace the item.
+
+    The two must have the same DNS name, namespace and tenant, and either the same type or a CNAME on one side.
+    """
     by_requester: dict[_Requester, list[RecordSet]] = defaultdict(list)
     for claim in waiting:
         by_requester[_requester_of(claim)].append(claim)
     matches = {}
     for item in draft.new_deletions():
-        if not item.allowed:  # Without a grant, a namespace has no right to keep the name.
+        # The item has lost its grant, so its tenant may not keep the name by creating a replacement.
+        if not item.allowed:
             continue
         if not draft.inputs.has_atomic_replacement and not is_for_source(draft.claims[item.key]):
             continue
@@ -225,7 +263,11 @@ def _match_deletions(draft: Draft, waiting: Iterable[RecordSet]) -> dict[ObjectK
 
 
 class _Requester(NamedTuple):
-    """The party that declares a name. A rejected RecordSet of `blog` must not delay a deletion by `shop`."""
+    """A DNS name together with the namespace and tenant whose RecordSet asks for the name.
+
+    Only a RecordSet with the same value counts as the replacement of a deleted one. Otherwise, a rejected RecordSet of
+    `blog` could delay a deletion by `shop`.
+    """
 
     namespace: str
     name: str

@@ -1,4 +1,9 @@
-"""The rule for secondary and catalog zones, whose content does not come from items."""
+"""The rule that stops the updates of a secondary or catalog zone whose Zone is no longer accepted.
+
+An ordinary zone stops changing when its Zone is rejected, because the core controller stops updating the items. But a
+secondary zone gets its records by zone transfer. If the ZoneClass stops allowing the secondary Zone of `shop`, the
+transfers would go on. So this rule sets `frozen` in the ZoneUnit.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +18,10 @@ from controllers.core.zoneunit.hold import Hold
 
 
 def freeze(draft: Draft) -> Iterable[Hold]:
-    """Tell the provider to stop updating such a zone if its Zone is missing, terminating or rejected.
+    """Set `frozen` in the ZoneUnit of a secondary or catalog zone whose Zone is missing, terminating or rejected.
 
-    The mark stays while the Zone's result is unknown, and goes when an accepted Zone is composed.
+    The provider then stops updating the zone. The field stays set while the Zone's Accepted result is Unknown, and is
+    cleared when the Zone is accepted again.
     """
     zone, result = draft.inputs.zone, draft.zone_result
     is_rejected = result is not None and result.status is ConditionStatus.FALSE

@@ -1,4 +1,4 @@
-"""The rule for RecordWithdrawals."""
+"""The rule that copies a zone's RecordWithdrawals into its ZoneUnit, so that the provider can verify them."""
 
 from __future__ import annotations
 
@@ -13,7 +13,11 @@ from controllers.core.zoneunit.hold import ZONE, Hold
 
 
 def add_withdrawals(draft: Draft) -> Iterator[Hold]:
-    """Add the withdrawals to part 0. They are evidence, so the Zone cannot be deleted before they are archived."""
+    """Add the zone's RecordWithdrawals to part 0, and hold the Zone while any of them exists.
+
+    A RecordWithdrawal is the evidence that a name no longer resolves to an address. So a deleted Zone keeps its
+    ZoneUnits until a user has archived and deleted the RecordWithdrawals.
+    """
     has_withdrawals = bool(draft.inputs.withdrawals.claims)
     if has_withdrawals:
         yield Hold(ZONE)
