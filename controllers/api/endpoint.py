@@ -288,7 +288,7 @@ class EndpointOptions(CompactModel):
         """Return a copy in which each routing set has `targets`, and the TTL and alias settings of these options.
 
         A set keeps the values that it already has. Call this before `merge_options` combines several sources of one
-        hostname. Afterward, a set without its own values would get the merged targets and settings of all sources.
+        hostname. Otherwise, a set without its own values would get the merged targets and settings of all sources.
         """
         if self.routing is None or not self.routing.sets:
             return self
@@ -712,7 +712,7 @@ CONVERTED_TYPES: Final = (RecordType.A, RecordType.AAAA, RecordType.CNAME)
 
 
 class ConversionStatus(StrEnum):
-    """The outcome of an endpoint conversion."""
+    """Whether a provider could convert a hostname and its targets to records."""
 
     SUCCESS = "Success"
     FAILURE = "Failure"
