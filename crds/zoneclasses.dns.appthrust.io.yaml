@@ -115,7 +115,7 @@ spec:
                     x-kubernetes-list-type: atomic
                     items:
                       type: object
-                      description: Domains that a set of namespaces may claim.
+                      description: Domains for which a set of namespaces may create Zones.
                       properties:
                         selector:
                           type: object

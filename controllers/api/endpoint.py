@@ -229,7 +229,7 @@ class EndpointRouting(Model):
 class UnusableSetting(Model):
     """An invalid or unsupported annotation that only some providers would act on."""
 
-    scope: Annotated[SettingScope, Field(description="Those providers, by their name or by a feature that they have.")]
+    scope: Annotated[SettingScope, Field(description="Providers that would act on it, by name or by feature.")]
     message: Annotated[str, Field(max_length=MAX_STATE_MESSAGE_CHARS, description="The annotation and its problem.")]
 
 
@@ -362,7 +362,7 @@ def _merge_routing_sets(routings: Sequence[EndpointRouting]) -> list[RoutingSet]
 
 
 class EndpointRecords(Model):
-    """Records that are published as they are written."""
+    """Records of a type other than A, AAAA and CNAME, which are published as written."""
 
     type: Annotated[RecordType, Field(description="Record type. Use targets for A, AAAA and CNAME.")]
     ttl: Ttl = None
@@ -390,7 +390,7 @@ ParentKey = tuple[str | None, str | None]
 
 
 class Origin(CompactModel):
-    """The properties by which Zones select the object that requested a hostname."""
+    """The properties of a hostname's source, such as its Ingress class, that the selectors of Zones match."""
 
     kind: Annotated[SourceKind, Field(description="Kind of the object.")]
     ingress_class: Annotated[str | None, Field(max_length=253, description="Class of the Ingress.")] = None
@@ -567,7 +567,7 @@ class HostnameZone(Model):
 
 
 class HostnamePlacement(Model):
-    """The decision of one Zone about a hostname."""
+    """Whether one Zone publishes a hostname, and why."""
 
     ref: Annotated[FullRef, Field(description="Reference to the Zone.")]
     reason: Annotated[

@@ -147,7 +147,7 @@ class UpdateKeySpec(Model):
 
 
 class RecentUpdate(Model):
-    """An update that must not be evaluated again."""
+    """A recent dynamic update, stored so that a replay is not applied again."""
 
     signed_at: Annotated[int, Field(description="Unix time of the signature.")]
     digest: Annotated[str, Field(description="Digest of the signature.")]

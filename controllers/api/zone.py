@@ -110,7 +110,7 @@ class AllowedRecordSets(Model):
     open: Annotated[
         bool | None,
         Field(
-            description="Whether records only allows names that nobody else uses. An open grant gives no right to adopt "
+            description="Whether the grant allows only names that are not in use. An open grant gives no right to adopt "
             "records or to share a name, and cannot have the types NS, DS and DNAME. A grant without records is always open."
         ),
     ] = None
@@ -176,7 +176,7 @@ MAX_TAKEOVERS: Final = 5000
 
 
 class Takeover(Model):
-    """A hostname whose existing addresses, aliases or CNAME at the provider go to a namespace."""
+    """A hostname whose existing addresses, aliases or CNAME at the provider a namespace may replace."""
 
     name: Annotated[str, Field(description="Name relative to the zone, such as www or @. This is not a pattern.")]
     namespace: Annotated[
@@ -490,14 +490,14 @@ class ZoneStatus(Model):
     ] = None
     source_history: Annotated[
         SourceHistory | None,
-        Field(description="What tells an edit of spec.sources, which freezes names, from a change of their sources."),
+        Field(description="Earlier source settings, used to freeze the names that an edit of spec.sources leaves out."),
     ] = None
     served_by: Annotated[ServedBy | None, Field(description="Where the zone is published.")] = None
     removals: Annotated[
         tuple[Removal, ...] | None,
         Field(
-            description="What can be removed, because nothing else delays the Zone's deletion: its Delegation, "
-            "or the Standby place of a move.",
+            description="What controllers can now remove, because nothing else delays the Zone's deletion: "
+            "its Delegation, or the Standby place of a move.",
             json_schema_extra=ATOMIC,
         ),
     ] = None

@@ -39,7 +39,7 @@ class AllowedNamespaces(Model):
 
 
 class AllowedDomains(Model):
-    """Domains that a set of namespaces may claim."""
+    """Domains for which a set of namespaces may create Zones."""
 
     selector: Annotated[LabelSelector, Field(description="Namespace label selector. Must not be empty.")]
     names: Annotated[

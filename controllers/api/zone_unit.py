@@ -152,7 +152,7 @@ class UnitZone(Model):
     ] = None
     standby: Annotated[
         bool | None,
-        Field(description="Whether this place has a copy of another's items, because the Zone is moving."),
+        Field(description="Whether the Zone is moving, and this place has a copy of the active place's items."),
     ] = None
 
     @property
@@ -210,15 +210,11 @@ class Declared(Model):
     ] = None
     disabled: Annotated[
         bool | None,
-        Field(
-            description="Whether the deletion is for a disabled RecordSet. It is not complete while records are kept."
-        ),
+        Field(description="Whether the RecordSet is disabled. Its deletion is incomplete while records are retained."),
     ] = None
     released: Annotated[
         bool | None,
-        Field(
-            description="Whether the deletion is for a source that gave up the name. Any tenant may have kept records."
-        ),
+        Field(description="Whether the source gave up the name, so that any tenant may take over retained records."),
     ] = None
 
 

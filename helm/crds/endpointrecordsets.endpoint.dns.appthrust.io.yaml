@@ -235,7 +235,7 @@ spec:
                             properties:
                               scope:
                                 type: string
-                                description: Those providers, by their name or by a feature that they have.
+                                description: Providers that would act on it, by name or by feature.
                               message:
                                 type: string
                                 description: The annotation and its problem.
@@ -245,7 +245,7 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
-                        description: Records that are published as they are written.
+                        description: Records of a type other than A, AAAA and CNAME, which are published as written.
                         properties:
                           type:
                             type: string
@@ -281,7 +281,8 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
-                        description: The properties by which Zones select the object that requested a hostname.
+                        description: The properties of a hostname's source, such as its Ingress class, that the selectors
+                          of Zones match.
                         properties:
                           kind:
                             type: string
@@ -339,7 +340,8 @@ spec:
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
-                  description: The properties by which Zones select the object that requested a hostname.
+                  description: The properties of a hostname's source, such as its Ingress class, that the selectors of Zones
+                    match.
                   properties:
                     kind:
                       type: string
@@ -395,7 +397,8 @@ spec:
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
-                  description: The properties by which Zones select the object that requested a hostname.
+                  description: The properties of a hostname's source, such as its Ingress class, that the selectors of Zones
+                    match.
                   properties:
                     kind:
                       type: string
@@ -566,7 +569,7 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
-                        description: The decision of one Zone about a hostname.
+                        description: Whether one Zone publishes a hostname, and why.
                         required:
                         - ref
                         - reason

@@ -209,7 +209,7 @@ spec:
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
-                  description: An update that must not be evaluated again.
+                  description: A recent dynamic update, stored so that a replay is not applied again.
                   required:
                   - signedAt
                   - digest

@@ -143,7 +143,7 @@ spec:
                               type: string
                     open:
                       type: boolean
-                      description: Whether records only allows names that nobody else uses. An open grant gives no right to
+                      description: Whether the grant allows only names that are not in use. An open grant gives no right to
                         adopt records or to share a name, and cannot have the types NS, DS and DNAME. A grant without records
                         is always open.
                     maxRecordSets:
@@ -175,7 +175,7 @@ spec:
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
-                  description: A hostname whose existing addresses, aliases or CNAME at the provider go to a namespace.
+                  description: A hostname whose existing addresses, aliases or CNAME at the provider a namespace may replace.
                   properties:
                     name:
                       type: string
@@ -748,7 +748,7 @@ spec:
                     description: What is blocked, and why.
               sourceHistory:
                 type: object
-                description: What tells an edit of spec.sources, which freezes names, from a change of their sources.
+                description: Earlier source settings, used to freeze the names that an edit of spec.sources leaves out.
                 properties:
                   settings:
                     type: array
@@ -780,8 +780,8 @@ spec:
                     minimum: 0
               removals:
                 type: array
-                description: 'What can be removed, because nothing else delays the Zone''s deletion: its Delegation, or the
-                  Standby place of a move.'
+                description: 'What controllers can now remove, because nothing else delays the Zone''s deletion: its Delegation,
+                  or the Standby place of a move.'
                 x-kubernetes-list-type: atomic
                 items:
                   type: string

@@ -234,7 +234,7 @@ spec:
                     x-kubernetes-list-type: atomic
                     items:
                       type: object
-                      description: A hostname whose existing addresses, aliases or CNAME at the provider go to a namespace.
+                      description: A hostname whose existing addresses, aliases or CNAME at the provider a namespace may replace.
                       required:
                       - name
                       - namespace
@@ -254,7 +254,7 @@ spec:
                     minimum: 1
                   standby:
                     type: boolean
-                    description: Whether this place has a copy of another's items, because the Zone is moving.
+                    description: Whether the Zone is moving, and this place has a copy of the active place's items.
               part:
                 type: integer
                 description: Part number. Always 0, unless the Provider sets zoneUnit.parts.
@@ -720,12 +720,10 @@ spec:
                           maximum: 2147483647
                         disabled:
                           type: boolean
-                          description: Whether the deletion is for a disabled RecordSet. It is not complete while records
-                            are kept.
+                          description: Whether the RecordSet is disabled. Its deletion is incomplete while records are retained.
                         released:
                           type: boolean
-                          description: Whether the deletion is for a source that gave up the name. Any tenant may have kept
-                            records.
+                          description: Whether the source gave up the name, so that any tenant may take over retained records.
                     options:
                       type: object
                       description: Provider-specific options, in the Provider's storage version.
