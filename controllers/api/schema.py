@@ -88,7 +88,7 @@ def _resolve(node: Mapping[str, Any], defs: Mapping[str, Any]) -> dict[str, Any]
 def _has_empty_default(node: Mapping[str, Any]) -> bool:
     """Return whether a field's default is null, an empty list or string, or an object.
 
-    Such a default only tells pydantic what an omitted field means. It is left out of the CRD, because the API server
+    Such a default only gives an omitted field a value in pydantic. It is left out of the CRD, because the API server
     would write the default into every object.
     """
     return "default" in node and (isinstance(node["default"], dict) or node["default"] in (None, [], ""))
