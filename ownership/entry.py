@@ -77,7 +77,7 @@ class AmbiguousMarker:
 
     @property
     def covers_whole_name(self) -> bool:
-        """Whether this is a well-formed marker from before version 2, which claims a whole name."""
+        """Whether this is a well-formed marker from before version 2, which covers a whole name."""
         return self.reason == _UNVERSIONED
 
 
@@ -218,7 +218,7 @@ class Entry:
 
     @property
     def is_exact(self) -> bool:
-        """Whether the entry identifies a record. dnsweaver also stores unversioned markers, which claim only a name."""
+        """Whether the entry identifies a record. dnsweaver also stores unversioned markers, which cover a whole name."""
         return isinstance(self.parsed, Marker)
 
     @property
@@ -294,7 +294,7 @@ def build_entry(owner: OwnerID, fqdn: Fqdn, member: Member, metadata: Mapping[st
 
 
 def build_name_entry(owner: OwnerID, name: str) -> Entry:
-    """Build the unversioned entry that claims everything at a marker's name. Raises FormatError."""
+    """Build the unversioned entry that covers everything at a marker's name. Raises FormatError."""
     return parse_entry(name, f"{_HERITAGE},instance={parse_owner_id(owner)}")
 
 

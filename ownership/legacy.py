@@ -76,7 +76,7 @@ def parse_markers(records: Iterable[TxtRecord]) -> tuple[LegacyMarker, ...]:
 
 
 def name_markers(state: ZoneState) -> tuple[LegacyMarker, ...]:
-    """Return the snapshot entries that claim only a name, as the ambiguous markers that they were copied from."""
+    """Return the snapshot entries that identify only a name, as the ambiguous markers that they were copied from."""
     entries = (entry for each in state.snapshots.values() for entry in each.snapshot.entries if not entry.is_exact)
     return parse_markers(TxtRecord(Fqdn(entry.name), entry.value.encode()) for entry in entries)
 

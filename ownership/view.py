@@ -70,7 +70,7 @@ class ZoneOwnership:
         fqdn, kind = key
         markers = self._ambiguous.get(marker_name(fqdn), [])
         if key in self.published or self.own_markers(key):
-            # This owner's claim to the whole name proves no record, but casts no doubt on those that it also lists.
+            # This owner's marker for the whole name proves no record, but casts no doubt on those that it also lists.
             markers = [each for each in markers if not (each.covers_whole_name and each.owner == self.owner_id)]
         if markers:
             owner = quote(markers[0].owner)

@@ -1,30 +1,33 @@
 """The lifecycle of zones and records at a DNS service that has an API.
 
 A provider describes its service with an `ApiProvider` (see `protocol.py`), and its ZoneUnit controller calls
-`Lifecycle.reconcile`. The controller registers the watches and sends the patches; this package decides what they are.
+`Lifecycle.reconcile`. The controller registers the watches and sends the status patches. This package decides which
+requests go to the DNS service, and what the patches contain.
 
-`rrset.py` has a complete codec for services that change whole record sets. `abilities.py` has what only some services do.
+`rrset.py` has a complete codec for services that change whole record sets. `abilities.py` has the features that only
+some services offer.
 
-One reconcile runs through these modules:
+A *listing* is the result of reading records from the service. A *sync* is one pass that takes a listing, plans a change
+for each item, and sends the changes. One reconcile runs through these modules, from top to bottom:
 
-| Module | Step |
+| Module | What the module does |
 |---|---|
-| `reconciler` | Skip an unchanged zone, and back off after a failure. |
-| `drift` | Make a drift check wait for its turn. |
-| `access` | Resolve the ZoneClass and identity. |
-| `steps` | Choose between syncing, only deleting and waiting. |
-| `zone` | Create, adopt or delete the zone. |
-| `registry_import` | At the first connection, read external-dns's `registry`. |
-| `propagation` | Poll the pending changes. |
-| `selection` | Choose the names to read. |
-| `record_set` | List the records, then use the next seven modules. |
-| `holders` | Say whose each record is, and which requests may have it. |
-| `plan` | Compute each RecordSet's change. |
-| `rules` | Rewrite the plans with the next three modules, in a fixed order. |
-| `ownership` | Check the changes against the zone's ownership records, and keep those up to date. |
-| `gate` | Refuse a tenant's new records at hostnames that someone else holds. |
-| `backoff` | Hold back changes that were recently rejected. |
-| `batch` | Send the changes, and isolate those that are rejected. |
-| `registry_cleanup` | Delete the registry entries of imported hostnames that are gone. |
-| `store` | Write the results to the ZoneUnit's status. |
+| `reconciler` | Skips an unchanged zone, and backs off after a failure. |
+| `drift` | Spaces out the drift checks of the zones that share an account. |
+| `access` | Resolves the ZoneClass and identity. |
+| `steps` | Decides whether to send all changes, only deletions, or nothing. |
+| `zone` | Creates, adopts or deletes the zone. |
+| `registry_import` | Reads external-dns's TXT registry when the Zone first connects. `registry` parses the entries. |
+| `propagation` | Polls the changes that have not reached all name servers of the service. |
+| `selection` | Chooses the names to read. |
+| `record_set` | Runs the sync, with the next eight modules. |
+| `holders` | Decides which RecordSet gets a record that exists at the service but has no RecordSet. |
+| `plan` | Computes each RecordSet's change. |
+| `rules` | Rewrites the plans with the next three modules, in a fixed order. |
+| `ownership` | Checks the changes against the zone's ownership entries, and keeps the entries up to date. |
+| `gate` | Blocks a tenant's new records at hostnames where someone else has records. |
+| `backoff` | Delays the retry of changes that the service recently rejected. |
+| `batch` | Sends the changes, and splits a rejected batch to find the change at fault. |
+| `registry_cleanup` | Deletes external-dns's registry entries for hostnames whose records were deleted. |
+| `store` | Writes the results to the ZoneUnit's status. |
 """

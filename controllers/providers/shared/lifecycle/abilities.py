@@ -1,6 +1,6 @@
-"""What only some DNS services do. A provider that needs none of it can ignore this module.
+"""Optional features that only some DNS services have. A provider without such features can ignore this module.
 
-A codec or backend names its abilities in its `abilities` attribute. Each is independent of the others.
+A codec or backend declares its features in its `abilities` attribute. Each feature can be declared independently.
 """
 
 from __future__ import annotations
@@ -20,37 +20,50 @@ from zonemodel.records import RecordType
 
 
 class RoutingPeers(Protocol):
-    """The service has routing policies, so several writers can each have a record set with the same name and type."""
+    """The codec methods for a service with routing policies, such as weighted routing.
+
+    Several record sets can then have the same name and type, and differ in their set identifier. From the view of one
+    item, the record sets with other set identifiers are *peers*. Another cluster may have written them.
+    """
 
     def desired_records(self, item: Item) -> Sequence[RemoteRecord]:
-        """Return the item's record sets as they will be listed, or none if it is invalid.
+        """Return the item's record sets as the service will list them, or an empty sequence if the item is invalid.
 
-        There is one per set identifier, and each must be usable as an `Item.desired`.
+        There is one record set per set identifier, and each must be usable as an `Item.desired`.
         """
 
     def set_identifier(self, record: Any) -> str:
         """Return the identifier of a routing policy's member, or an empty string for any other record."""
 
     def find_conflict(self, item: Item, peers: Sequence[Any]) -> str | None:
-        """Return why a valid item cannot be written beside these peers."""
+        """Return why a valid item cannot be written beside `peers`, or None if it can.
+
+        `peers` are existing record sets with the item's name and type, but with other set identifiers.
+        """
 
     def with_shared_ttl(self, item: Item, peers: Sequence[Any]) -> Item:
-        """Return a valid item with the TTL of these peers as its `adjusted_ttl_s`, if the service requires one TTL.
+        """Return a valid item with the TTL of `peers`, if the service requires one TTL for a whole routing policy.
 
-        The provider must have `TtlData` in the schema of its RecordSets' status.
+        `peers` are the policy's other record sets. The result has their TTL as its `adjusted_ttl_s`. The lifecycle
+        reports that TTL in the RecordSet's status, so the provider's schema for the status must include `TtlData`.
         """
 
 
 class Alterations(Protocol):
-    """The service may accept a change, but store another TTL or only some of the values."""
+    """The codec methods for a service that may accept a change, but store a different TTL or only some values."""
 
     def is_part_of(self, record: Any, fingerprint: str) -> bool:
-        """Return whether a record is what remains of this value of `Change.created`."""
+        """Return whether a listed record has all or some of the values that `fingerprint` describes, and no others.
+
+        `fingerprint` comes from `Change.created`. The planner uses this to recognize a record that it created, even if
+        the service dropped values.
+        """
 
     def with_listed_ttl(self, item: Item, records: Sequence[Any]) -> Item | None:
-        """Return a valid item with the TTL of `records` as its `adjusted_ttl_s`, if only the TTL differs.
+        """Return a valid item with the TTL of the listed `records`, if only the TTL differs. Otherwise return None.
 
-        The provider must have `TtlData` in the schema of its RecordSets' status.
+        The result has that TTL as its `adjusted_ttl_s`. The lifecycle reports the TTL in the RecordSet's status, so the
+        provider's schema for the status must include `TtlData`.
         """
 
 
@@ -59,12 +72,14 @@ class CodecAbilities:
     """How a service's records differ from standard DNS data.
 
     Attributes:
-        resolve_targets: Returns the items as far as other records allow them, with an `obstacle` for those that must wait.
+        resolve_targets: Checks the items that refer to other records, such as aliases, against the listing. Returns all
+            items, with an `obstacle` on each item that cannot be written yet.
         target_names: Returns the other names that `resolve_targets` reads for an item. Only `PartialListing` needs it.
         types_conflict: Returns whether two different types cannot share a name.
         unmanageable: Returns why a record can never be adopted, such as a setting that a RecordSet cannot express.
         is_proxied: Returns whether the service hides the values of a record or an `Item.desired` from DNS clients.
-        created_at: Returns a record's creation time, so that an older record is not mistaken for that of a lost request.
+        created_at: Returns a record's creation time. After a lost response, this keeps an equal but older record from
+            being mistaken for the record that the request created.
     """
 
     peers: RoutingPeers | None = None
@@ -81,7 +96,7 @@ class ZoneAdministration(Protocol):
     """The service can create and delete zones."""
 
     async def find_zone(self, creation_token: str | None) -> ZoneSearch:
-        """Look for zones with the Zone's domain, before one is created."""
+        """Search for zones with the Zone's domain, including a zone that a request with `creation_token` created."""
 
     async def create_zone(self, creation_token: str) -> tuple[RemoteZone, str | None]:
         """Create the zone, and return it with the ID of the pending change, if any. Raises CreationTokenUsedError."""
@@ -94,14 +109,14 @@ class ZoneSettings(Protocol):
     """The ZoneClass has settings for the zone itself, such as tags."""
 
     async def configure_zone(self, zone: RemoteZone, *, created: bool, is_new: bool) -> None:
-        """Apply the settings. `created` is False for an adopted zone. `is_new` holds until a creation has propagated."""
+        """Apply the settings. `created` is False for an adopted zone. `is_new` is True while a creation propagates."""
 
 
 class Propagation(Protocol):
     """The service gives each change an ID, and reports when the change has reached its name servers."""
 
     async def is_pending(self, change_id: str) -> bool:
-        """Return whether a change is still propagating. An unknown change is not."""
+        """Return whether a change is still propagating. Return False if the service does not know the ID."""
 
     def on_zone_change_done(self, zone_id: str, change: ZoneChange) -> None:
         """Emit the Event for a creation or deletion that has propagated."""
@@ -116,7 +131,8 @@ class PartialListing:
 
     Attributes:
         list_names: Like `Backend.list_records`, but returns only the records of all types at the given names.
-        records_per_page: The page size of a complete listing, which decides when that takes fewer requests.
+        records_per_page: The page size of a complete listing. The lifecycle uses it to estimate whether listing the
+            whole zone takes fewer requests than reading each name.
     """
 
     list_names: Callable[[RemoteZone, Collection[str], Sequence[tuple[str, ...]]], Awaitable[Listing]]
@@ -125,7 +141,10 @@ class PartialListing:
 
 @runtime_checkable
 class ListingReuse(Protocol):
-    """An ownership backend whose writes are conditional, so a write that is based on an outdated listing fails."""
+    """An ownership backend that can prepare its writes from a listing that the lifecycle has already taken.
+
+    This is safe only if the backend's writes are conditional, so that a write based on an outdated listing fails.
+    """
 
     def reuse_listing(self, listing: Listing) -> None:
         """Prepare the next write from this complete listing, instead of reading each manifest and page again."""
@@ -143,12 +162,16 @@ def _refuse_ownership(zone: RemoteZone) -> OwnershipBackend:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BackendAbilities:
-    """What a service does besides listing and changing records. The rules for `Backend`'s methods apply here too.
+    """The optional features of a backend, beyond listing and changing records.
+
+    Like the methods of `Backend`, these functions raise ProviderError and never repeat a write that may have been
+    applied.
 
     Attributes:
         ownership: Returns the storage for ownership records. Needed if a ZoneClass can set `ownership` or `importRegistries`.
         adjust: Returns the items as the service would store them, with an `error` for each one that it cannot store.
-        find_unserved: Returns a message for each of these listed items that the zone's name servers do not serve yet.
+        find_unserved: Gets items whose records the service lists, and returns a message for each item that the zone's
+            name servers do not serve yet.
         on_failure: Called with the error that ended a reconcile.
     """
 

@@ -1,13 +1,16 @@
-"""Resolution of a zone's ZoneClass and identity.
+"""Find the settings and credentials for a zone, from its ZoneClass and identity.
 
-Manifests are often deleted together, and the ZoneClass and identity go first because they have no finalizers. One rule
-lets the deletion of their Zones and RecordSets finish:
+Suppose that someone deletes a ZoneClass, its identity, a Zone and the RecordSets with one command. The ZoneClass and
+identity have no finalizers, so they disappear first, although they are needed to delete the records. These rules let
+the deletion finish:
 
-- A deleted ZoneClass is replaced by its last valid settings, which are saved in the ZoneUnit's status.
-- A deleted identity is replaced by its last working credentials. They are kept only in memory, so a restart loses them.
-- Anything else, such as an invalid ZoneClass or a revoked token, makes the deletion wait, and `Access.missing` names it.
+- For a deleted ZoneClass, use its last valid settings, which are saved in the ZoneUnit's status.
+- For a deleted identity, use its last working credentials. They are kept only in memory, so a restart loses them.
+- With any other problem, such as an invalid ZoneClass or a revoked token, the deletion waits. `Access.missing` names
+  the problem.
 
-The substitutes are used only to delete. Nothing is created or updated until the ZoneClass is accepted again.
+The saved settings and credentials are used only to delete. Nothing is created or updated until the ZoneClass is
+accepted again.
 """
 
 from __future__ import annotations
@@ -81,13 +84,13 @@ class Credentials:
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """What a reconcile has to work with.
+    """The settings and credentials that are available to one reconcile of a zone.
 
     Attributes:
         accepted: The Zone's Accepted condition. Unless it is True, only deletions proceed.
         settings: The current or saved settings of the ZoneClass, if there are any.
         credentials: None if no request can be sent.
-        missing: Names the object that is needed to get credentials, and says what to do.
+        missing: If an object is missing or unusable, a message that names the object and says what to do.
         is_verifying: The identity is Ready, but this process has not verified it yet.
     """
 
@@ -99,7 +102,10 @@ class Access:
 
 
 def check_zone_class(provider: ApiProvider, zone_class: ZoneClass) -> ClassSettings | ConditionResult:
-    """The rule for the ZoneClass controller. The identity must be Accepted, but need not be Ready."""
+    """Validate a ZoneClass for the ZoneClass controller, and return its settings or the condition that rejects it.
+
+    The identity that the ZoneClass refers to must be Accepted, but need not be Ready.
+    """
     settings = _parse_class(provider, zone_class)
     if isinstance(settings, ConditionResult):
         return settings
@@ -114,7 +120,11 @@ def resolve_access(
     saved: SavedClass | None,
     last_credentials: Credentials | None,
 ) -> Access:
-    """Resolve the ZoneClass and identity of a zone that has a main ZoneUnit, by the rule in the module docstring."""
+    """Return the settings and credentials for a zone, from its ZoneClass and identity. `view` must have part 0.
+
+    If the ZoneClass was deleted, use the `saved` settings. If the identity was deleted, use `last_credentials`. In both
+    cases the Zone is not accepted, so only deletions proceed.
+    """
     main = view.parts[0]
     class_key = main.spec.zone.zone_class_ref.key
     evaluation = evaluate_unit_class(view, main, binding, partial(_parse_class, provider), ZONE_PROPAGATED_REASONS)
@@ -124,7 +134,8 @@ def resolve_access(
 
     access = Access(evaluation.condition, _restore_settings(provider, main, saved))
     if view.zone_class is not None:
-        # The class may have been edited to change the policy, so the saved settings must not delete anything.
+        # The ZoneClass exists but is not accepted. The edit that broke it may also have changed a deletion policy to
+        # Retain. So provide no credentials, and nothing is deleted under the older, saved settings.
         return replace(access, missing=f"ZoneClass {class_key} is not accepted. See its conditions.")
     if access.settings is None:
         return replace(access, missing=f"ZoneClass {class_key} does not exist. Recreate it.")
@@ -149,7 +160,11 @@ def _add_credentials(access: Access, identities: Identities | None, last: Creden
 
 
 def _explain_not_ready(identity: Identity) -> str:
-    """Name a missing Secret. Other messages of an identity can describe the account, which tenants must not see."""
+    """Return the advice for an identity that is not Ready, for a message that tenants can read.
+
+    The identity's own message is repeated only if a Secret is missing. Other messages can reveal details of the
+    account.
+    """
     ready = current_condition(identity, READY)
     if ready is not None and ready.reason == SECRET_NOT_FOUND:
         return f"{ready.message} Recreate it."
@@ -191,7 +206,8 @@ def _restore_settings(provider: ApiProvider, main: ZoneUnit, saved: SavedClass |
     parameters = provider.parse_parameters(saved.parameters)
     if isinstance(parameters, ConditionResult):
         return None
-    # The namespace comes from the spec, so a saved name cannot select an identity in another namespace.
+    # Take the identity's namespace from the ZoneUnit's spec. The status saves only the identity's name, so a forged
+    # status cannot select an identity in another namespace.
     namespace = main.spec.zone.zone_class_ref.key.namespace
     if provider.check_namespace(parameters, namespace) is not None:
         return None
@@ -204,7 +220,10 @@ def _build_settings(parameters: Parameters, namespace: str, saved: SavedClass) -
 
 
 def _identity_acceptance(identities: Identities | None, key: ObjectKey | None) -> ConditionResult:
-    """Return the Accepted condition of a ZoneClass that uses this identity, revealing only the identity's name."""
+    """Return the Accepted condition of a ZoneClass that uses this identity.
+
+    The messages name the identity, but do not repeat anything from the identity's status.
+    """
     if identities is None or key is None:
         return ACCEPTED
     identity = _get_identity(identities, key)
@@ -220,6 +239,9 @@ def _identity_acceptance(identities: Identities | None, key: ObjectKey | None) -
 
 
 def _get_identity(identities: Identities, key: ObjectKey) -> Identity | None:
-    """Return an identity unless it is terminating, because its controller then stops updating its status."""
+    """Return an identity, or None if it is missing or terminating.
+
+    The identity's controller stops updating the status of a terminating identity, so that status cannot be trusted.
+    """
     identity = identities.get(key)
     return None if identity is None or identity.deleting else identity

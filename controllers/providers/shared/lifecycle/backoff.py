@@ -1,4 +1,10 @@
-"""Exponential backoff for changes that failed on their own, which would otherwise exhaust the account's rate limit."""
+"""Exponential backoff for single record changes that the DNS service rejected or did not carry out.
+
+Suppose that the service rejects the `www CNAME` of `shop`. Resending that change in every sync would use up the
+account's rate limit. So the change waits, and the RecordSet keeps reporting the rejection, while other changes in the
+zone are sent. The change is retried early if `shop` edits the RecordSet, or if the records of other types at `www`
+change.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +27,20 @@ MAX_BACKOFF_FACTOR: Final = 12
 """Cap on the retry delay, as a multiple of `Intervals.rejection_retry_s`."""
 MAX_VALUES_IN_MESSAGE: Final = 3
 MAX_INEFFECTIVE_DELAY_S: Final = 86_400.0
-"""Cap on the retry delay of a change that the service accepts but alters. Each retry rewrites records that are in use."""
+"""Cap on the retry delay of a change that the service accepts, but stores differently.
+
+The cap is high because each retry rewrites records that are in use.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class _RejectionContext:
-    """What else can cause a rejection: the other types at the name and, for a quota, the zone's number of records."""
+    """The state of the zone when a change was rejected. If this state changes, the change is retried early.
+
+    Attributes:
+        neighbors: The IDs and fingerprints of the records of other types at the same name.
+        zone_size: The zone's number of records, if the change exceeded a quota. Otherwise None.
+    """
 
     neighbors: frozenset[str]
     zone_size: int | None
@@ -46,17 +60,21 @@ class _Failure:
 
 @dataclass(frozen=True, slots=True)
 class _Interruptions:
-    """A change that was in `count` requests with an unknown outcome in a row."""
+    """A change whose last `count` requests all ended with an unknown outcome, such as a timeout."""
 
     change: Change
     count: int
 
 
 class ChangeBackoff:
-    """The failed changes of one zone. One is retried early if its cause may be gone.
+    """The failed changes of one zone, and the time at which each may be retried.
+
+    A change is retried early if the cause of its failure may be gone, for example because a conflicting record was
+    deleted.
 
     Attributes:
-        postponed_creations: The new records that the last sync could not send, because the zone was busy with a change.
+        postponed_creations: The RecordSets whose new records the last sync could not send, because the service was
+            still busy with an earlier change to the zone.
     """
 
     def __init__(self, provider: ApiProvider, clock: Callable[[], float]) -> None:
@@ -74,7 +92,8 @@ class ChangeBackoff:
     ) -> list[Plan]:
         """Block the plans whose change must not be retried yet, and forget the changes that are no longer planned."""
         changes = {plan.key: plan.change for plan in plans if plan.change is not None}
-        # Only the read after a change has propagated shows whether it was effective.
+        # Keep the entry of an accepted change while the change propagates. Only a listing after that shows whether the
+        # service stored the records as requested.
         unconfirmed = {key: each for key, each in self._failures.items() if key not in changes and is_propagating(key)}
         repeated = {key: each for key, each in self._failures.items() if changes.get(key) == each.change}
         self._failures = unconfirmed | repeated
@@ -94,12 +113,15 @@ class ChangeBackoff:
         return History(failure.kind if failure else None, interruptions.count if interruptions else 0)
 
     def record_interruption(self, change: Change) -> None:
-        """Count a request with an unknown outcome that contained the change."""
+        """Note that the change was in a request whose outcome is unknown, for example because the request timed out."""
         key = change.item.key
         self._interruptions[key] = _Interruptions(change, self.history_of(key).interruptions + 1)
 
     def record_lost_response(self, key: ObjectKey) -> None:
-        """Assume that a change propagates for `Intervals.grace_s`, because it cannot be polled without its ID."""
+        """Treat a RecordSet's change as propagating for `Intervals.grace_s`, because the response to it was lost.
+
+        The response had the change ID, and without that ID the service cannot be polled.
+        """
         self._lost_until[key] = self._clock() + self._provider.intervals.grace_s
 
     def forget_lost_response(self, key: ObjectKey) -> None:
@@ -109,18 +131,24 @@ class ChangeBackoff:
         return key in self._lost_until
 
     def lost_response_waits_s(self) -> list[float]:
-        """Return the time until each change without an ID counts as propagated."""
+        """Return, for each change whose response was lost, the seconds until it is assumed to have propagated."""
         return [until - self._clock() for until in self._lost_until.values()]
 
     def awaits_room(self) -> bool:
-        """Return whether a change is retried when the zone's number of records changes."""
+        """Return whether a change was rejected because the zone is at its record quota.
+
+        Such a change is retried when the zone's number of records changes, which only a complete listing shows.
+        """
         return any(each.kind is Rejection.QUOTA for each in self._failures.values())
 
     def was_altered(self, change: Change, condition: ConditionResult) -> bool:
-        """Return whether the service answered the item's last request, recorded with `condition`, with other records.
+        """Return whether the service accepted an item's last change, but stored something other than was requested.
 
-        `change` is what the listing still calls for. If that is the same request, the listing may only be late, so it
-        takes a second attempt to tell.
+        `change` is the change that the current listing still calls for. `condition` is the condition with which
+        accepted changes are passed to `record`.
+
+        If `change` differs from the change that was sent, the service has stored something else. If the two are equal,
+        the listing may only be out of date, so this returns True only after a second attempt.
         """
         failure = self._failures.get(change.item.key)
         if failure is None or failure.condition != condition or failure.change.item.desired != change.item.desired:
@@ -139,21 +167,24 @@ class ChangeBackoff:
         self._waiting.add(key)
 
     def retry_now(self) -> None:
-        """Allow one immediate retry of every change. The delay keeps growing if it fails again."""
+        """Allow one immediate retry of every failed change. If a change fails again, its delay keeps growing."""
         self._failures = {key: replace(each, retry_at=self._clock()) for key, each in self._failures.items()}
 
     def next_retry_s(self) -> float | None:
-        """Return the time until the first waiting change is due. It is negative if that time has passed."""
+        """Return the seconds until the next retry of a failed change, or None. Negative means overdue."""
         if not self._waiting:
             return None
         return min(self._failures[key].retry_at for key in self._waiting) - self._clock()
 
     def record_unserved(self, keys: Iterable[ObjectKey]) -> None:
-        """Remember the RecordSets that are waiting for the name servers, and forget the others."""
+        """Note since when the name servers have not served the records of these RecordSets, and forget the rest."""
         self._unserved_since = {key: self._unserved_since.get(key, self._clock()) for key in keys}
 
     def next_served_check_s(self) -> float | None:
-        """Return the time until the name servers are asked again. It grows while they lag, since one may be down."""
+        """Return the seconds until the name servers are queried again for records that they do not serve yet, or None.
+
+        The interval grows with the time already waited, because a name server that lags for long may be down.
+        """
         if not self._unserved_since:
             return None
         intervals = self._provider.intervals
@@ -170,12 +201,14 @@ class ChangeBackoff:
     def _delay_s(self, kind: Rejection, reason: Reason, count: int) -> float:
         intervals = self._provider.intervals
         if kind is Rejection.STALE and count == 1:
-            return intervals.retry_s  # the next listing usually shows what changed
+            # Someone changed a record after it was listed. Retry soon, because a new listing usually resolves that.
+            return intervals.retry_s
         if kind is Rejection.INEFFECTIVE:
             return min((1 << min(count - 1, 32)) * intervals.rejection_retry_s, MAX_INEFFECTIVE_DELAY_S)
         factor = min(1 << min(count - 1, MAX_BACKOFF_FACTOR), MAX_BACKOFF_FACTOR)
         if reason is Reason.PROVIDER_ACCESS_DENIED:
-            # Nothing in the cluster changes when a permission is granted, so only a retry can notice it.
+            # Keep the delay short after a denied permission. Granting the permission at the DNS service triggers no
+            # reconcile, so only a retry can notice it.
             return min(factor * intervals.rejection_retry_s, intervals.max_retry_s)
         return factor * intervals.rejection_retry_s
 

@@ -1,9 +1,14 @@
-"""Packing of changes into batches, and their submission.
+"""Pack record changes into batches, send the batches, and find the changes that make a batch fail.
 
-The unit of packing is a group: one RecordSet's change, or all changes of a replacement. A rejected batch is bisected
-until the groups at fault are alone, so that one tenant's mistake does not block the others. The number of refused
-requests is limited, because the service may be refusing everything. Edits and deletions of live records go first and
-have a limit of their own, so that no number of refused new records or retries can delay them.
+A service rejects a batch as a whole. Suppose that one batch has a valid `www` of `shop` and an invalid `api` of `blog`.
+The rejected batch is split, and both parts are sent again. So `www` is published, and only `api` reports the error.
+
+A batch consists of groups, which are never split. A group is the change of one RecordSet, or a deletion together with
+the creations that replace it.
+
+The number of rejected requests per sync is limited, because the service may be rejecting everything. Edits and
+deletions of existing records are sent first, and have a separate limit. So rejected creations and retries cannot delay
+them.
 """
 
 from __future__ import annotations
@@ -22,13 +27,26 @@ from kube import system
 from kube.objects import ObjectKey
 
 MAX_RETRIES_PER_SYNC: Final = 1000
-"""Bounds the requests and the saved intents of one sync."""
+"""The most rejected changes that one sync retries in separate requests.
+
+This limits the number of requests, and the data that is saved in the ZoneUnit's status before they are sent.
+"""
 MAX_REJECTIONS_PER_SYNC: Final = 64
-"""After this many refused requests in a `_Queue`, its rest waits for the next sync, which also picks up new edits."""
+"""After this many rejected requests, a `_Queue` leaves its remaining batches to the next sync.
+
+Ending the sync also lets the next sync pick up the edits that have arrived in the meantime.
+"""
 MAX_UNSPECIFIC_REJECTIONS_PER_SYNC: Final = 16
-"""All that a revoked permission costs, apart from the first attempt at urgent changes."""
+"""How many requests a sync may lose to errors that point at no particular change, such as a revoked permission.
+
+First attempts to edit or delete existing records have the higher limit `MAX_REJECTIONS_PER_SYNC`.
+"""
 MAX_FRUITLESS_BISECTIONS: Final = 11
-"""Enough to find one forbidden change in a full batch. More rejections without a success mean that many are forbidden."""
+"""After this many rejected requests without a success, stop halving batches and send the changes one by one.
+
+The number is enough to find a single forbidden change in a full batch. More rejections mean that many changes are
+forbidden.
+"""
 ALL_REFUSED: Final = (
     "The provider refused every request that contained this change, along with others. "
     "Check that the ZoneClass's credentials may change these records."
@@ -37,11 +55,11 @@ ALL_REFUSED: Final = (
 
 @dataclass(frozen=True, slots=True)
 class History:
-    """What became of the earlier attempts at a change.
+    """The outcome of the earlier attempts to send one change.
 
     Attributes:
-        rejection: Why the last one was rejected.
-        interruptions: How many in a row were in a request with an unknown outcome.
+        rejection: Why the service rejected the last attempt, if it did.
+        interruptions: How many attempts in a row ended with an unknown outcome, such as a timeout.
     """
 
     rejection: Rejection | None = None
@@ -50,14 +68,17 @@ class History:
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """Changes that are sent in one request. `has_failed` is set if an earlier attempt at one of them did."""
+    """Changes that must be sent in the same request, such as a deletion and the creation that replaces it.
+
+    `has_failed` is True if an earlier attempt to send one of the changes failed.
+    """
 
     plans: tuple[Plan, ...]
     has_failed: bool
 
     @property
     def is_live(self) -> bool:
-        """Whether it edits, replaces or deletes records that the service has accepted from us before."""
+        """Whether the group edits, replaces or deletes existing records, and does not only create or adopt."""
         return any(plan.item.deleting or (plan.owned and not plan.adopts) for plan in self.plans)
 
     @property
@@ -71,9 +92,10 @@ Batch = tuple[Group, ...]
 def select_batches(
     plans: Iterable[Plan], limits: BatchLimits, history_of: Callable[[ObjectKey], History]
 ) -> list[Batch]:
-    """Return the batches of one sync. Changes that are left out wait for the next.
+    """Pack the planned changes into the batches that this sync sends. Changes that do not fit are sent later.
 
-    Groups that failed before follow the others, and share no batch with them.
+    Changes that have failed before are sent after the first attempts and in separate batches, so that they cannot make
+    a first attempt fail.
     """
     first_attempts, rejected, suspected = [], [], []
     interrupted: dict[int, list[Group]] = defaultdict(list)
@@ -93,16 +115,19 @@ def select_batches(
 
     first_attempts.sort(key=lambda group: not group.is_live)
     batches = _pack(_take_turns(first_attempts), limits.target)[: limits.batches_per_sync]
-    # A batch for each saves bisecting a shared one again.
+    # Retry each rejected group in a batch of its own. A shared batch would probably be rejected, and have to be split
+    # again.
     batches += [(group,) for group in rejected[:MAX_RETRIES_PER_SYNC]]
-    # One sync may not get to try each of these alone. In a new order, the next one tries others.
+    # These groups got an error that points at no particular change, so some of them may be allowed. One sync may reach
+    # its limit of rejections before it has tried each group alone. Shuffle them, so that the next sync tries different
+    # groups.
     suspected.sort(key=lambda _: system.uniform(0.0, 1.0))
     batches += _pack(suspected, limits.target)[: limits.batches_per_sync]
     return batches + _separate_interrupted(interrupted, limits)
 
 
 def _take_turns(groups: Iterable[Group]) -> list[Group]:
-    """Interleave the tenants, so that the first batch has a change of each however many another one has."""
+    """Order the groups round-robin by tenant, so that a tenant with many changes cannot fill the first batch alone."""
     by_tenant = defaultdict(list)
     for group in groups:
         by_tenant[group.plans[-1].item.source.tenant].append(group)
@@ -110,13 +135,16 @@ def _take_turns(groups: Iterable[Group]) -> list[Group]:
 
 
 def _separate_interrupted(groups_by_count: dict[int, list[Group]], limits: BatchLimits) -> list[Batch]:
-    """Bisect requests with an unknown outcome, in case one change makes the service fail.
+    """Split the changes whose last request had an unknown outcome into smaller batches.
 
-    Such a failure ends the sync, so each sync takes one step. The part that was not sent then has the lower count.
+    A single change may be what makes the service time out or fail. Such a failure ends the sync, so each sync can split
+    only once. `groups_by_count` has the groups by their number of consecutive failures. The part that failed again has
+    a higher count than the part that was not sent, and lower counts are sent first.
     """
     batches: list[Batch] = []
     for _, groups in sorted(groups_by_count.items()):
-        # Steps are slow, so separating the live records does not get one of its own.
+        # Each split takes a whole sync. To save one sync, separate the changes of existing records from the creations,
+        # and split both parts right away.
         for part in _split_live(groups):
             for batch in _pack(part, limits.target)[: limits.batches_per_sync]:
                 batches += _split_by_kind(batch) or _halve(batch)
@@ -124,7 +152,7 @@ def _separate_interrupted(groups_by_count: dict[int, list[Group]], limits: Batch
 
 
 def _split_live(groups: Sequence[Group]) -> tuple[Batch, Batch]:
-    """Return the groups with live records, and those with new ones."""
+    """Return the groups that change or delete existing records, and the groups that only create or adopt records."""
     return tuple(group for group in groups if group.is_live), tuple(group for group in groups if not group.is_live)
 
 
@@ -134,9 +162,11 @@ def _halve(batch: Batch) -> list[Batch]:
 
 
 def _split_by_kind(batch: Batch) -> list[Batch]:
-    """Divide a batch between live and new records, or else namespaces or types. Return no parts if it has one kind.
+    """Split a batch in two along a property that may explain why it failed. Return [] if all groups are alike.
 
-    Refused changes tend to be of one kind, so this frees the others in a few requests, however many are refused.
+    First separate the changes of existing records from the creations. If the batch has only one of these, split by
+    namespace or by record type. Rejected changes tend to be alike, for example when a policy forbids MX records. This
+    split then frees the other changes in a few requests, however many MX records there are.
     """
     live, new = _split_live(batch)
     if live and new:
@@ -159,7 +189,10 @@ def plans_of(batches: Iterable[Batch]) -> list[Plan]:
 
 
 def _group(plans: Iterable[Plan]) -> list[tuple[Plan, ...]]:
-    """Group the plans that have a change. Deletions come first, because they make room in a zone at its quota."""
+    """Group the changes that must share a request. A deletion and the creations that replace it form one group.
+
+    Deletions come first, because they free room in a zone that is at its record quota.
+    """
     changing = [plan for plan in plans if plan.change is not None]
     groups: dict[str | ObjectKey, list[Plan]] = {}
     for plan in sorted(changing, key=lambda plan: not plan.item.deleting):
@@ -168,7 +201,7 @@ def _group(plans: Iterable[Plan]) -> list[tuple[Plan, ...]]:
 
 
 def _pack(groups: Iterable[Group], limit: BatchSize) -> list[Batch]:
-    """Fill batches in order. A group over the limit gets a batch to itself."""
+    """Fill batches with the groups, in order, up to `limit`. A group that exceeds `limit` gets a batch of its own."""
     batches: list[list[Group]] = []
     size = BatchSize()
     for group in groups:
@@ -182,12 +215,15 @@ def _pack(groups: Iterable[Group], limit: BatchSize) -> list[Batch]:
 
 @dataclass(slots=True)
 class Submission:
-    """What became of each RecordSet's change. One that is in none of the fields was not sent.
+    """The outcome of sending a sync's batches, by RecordSet.
+
+    A RecordSet that is in none of the fields is left to the next sync.
 
     Attributes:
         failure: The error that ended the submission early.
-        interrupted: The RecordSets in the request that failed with it.
-        possibly_applied: The RecordSets in a partly applied request that were not sent again.
+        interrupted: The RecordSets in the request that raised `failure`.
+        possibly_applied: The RecordSets in a rejected request that the service may have partly applied, unless they
+            were sent again afterward.
     """
 
     accepted: dict[ObjectKey, Receipt] = field(default_factory=dict)
@@ -199,19 +235,23 @@ class Submission:
 
 @dataclass(frozen=True, slots=True)
 class _QuotaLimit:
-    """The smallest growth that the zone's quota is known to forbid, and the error that showed it."""
+    """A number of additional records that the zone's quota was found to forbid, and the error that showed this."""
 
     growth: int
     error: ChangeRejectedError
 
 
 class _Queue:
-    """Batches that remain to be sent, and that share a limit on refused requests."""
+    """Batches that remain to be sent in this sync. The queue stops after too many of its requests were rejected."""
 
     def __init__(self, max_unspecific_rejections: int) -> None:
         self.batches: deque[Batch] = deque()
         self.halves: list[Batch] = []
-        """These go last, so that one tenant's many refused changes cannot use up the requests before the others' turn."""
+        """The halves of rejected batches.
+
+        They are sent after `batches`. Otherwise, searching through one tenant's many rejected changes could reach the
+        limit of rejections before the other tenants' batches are sent.
+        """
         self.rejections: list[Rejection] = []
         self.has_succeeded = False
         self._max_unspecific_rejections = max_unspecific_rejections
@@ -221,18 +261,19 @@ class _Queue:
         return self.rejections.count(Rejection.UNSPECIFIC) >= self._max_unspecific_rejections
 
     def pop(self) -> Batch | None:
-        """Return the next batch, or None if there is none or too many were refused."""
+        """Return the next batch to send, or None if the queue is empty or too many of its requests were rejected."""
         if self.may_refuse_everything or len(self.rejections) >= MAX_REJECTIONS_PER_SYNC:
             return None
         if not self.batches and not self.halves:
             return None
-        # Among many forbidden changes, an allowed one succeeds only alone. Bisection would not get that far.
+        # Many requests were rejected and none succeeded, so most changes are probably forbidden. An allowed change then
+        # succeeds only if it is sent alone, and halving would reach the limit of rejections before that.
         if len(self.rejections) >= MAX_FRUITLESS_BISECTIONS and not self.has_succeeded:
             return self._pop_one_group()
         return self.batches.popleft() if self.batches else self.halves.pop()
 
     def _pop_one_group(self) -> Batch:
-        """Take a group from each of the remaining batches in turn."""
+        """Return a batch with a single group. Successive calls take the group from each remaining batch in rotation."""
         self.batches += self.halves
         self.halves.clear()
         batch = self.batches.popleft()
@@ -242,7 +283,7 @@ class _Queue:
 
 
 class _Search:
-    """The batches that remain to be sent, as rejections divide them."""
+    """The search for the changes that the service rejects. It splits each rejected batch, and queues the parts."""
 
     def __init__(self, batches: Sequence[Batch]) -> None:
         self._urgent = _Queue(MAX_REJECTIONS_PER_SYNC)
@@ -250,7 +291,8 @@ class _Search:
         for batch in batches:
             self._queue_of(batch).batches.append(batch)
         self.unresolved: dict[ObjectKey, ChangeRejectedError] = {}
-        """The last rejection of each RecordSet that has not been sent again in a smaller batch."""
+        """The RecordSets that were rejected in a batch with other changes and not sent again yet, with that rejection.
+        """
 
     def next_batch(self) -> Batch | None:
         return self._urgent.pop() or self._others.pop()
@@ -275,7 +317,10 @@ class _Search:
             queue.halves += reversed(_halve(batch))
 
     def find_hopeless(self) -> set[ObjectKey]:
-        """Return the RecordSets that are left in a queue of which the service has refused everything."""
+        """Return the RecordSets left in each queue that stopped because the service seems to reject every request.
+
+        Such a queue had no success, and reached its limit of errors that point at no particular change.
+        """
         keys = set[ObjectKey]()
         for queue in (self._urgent, self._others):
             if queue.may_refuse_everything and not queue.has_succeeded:
@@ -287,7 +332,11 @@ class _Search:
 
 
 async def submit(backend: Backend, zone: RemoteZone, batches: Sequence[Batch]) -> Submission:
-    """Send batches until one fails for a reason that is not its own. Errors are returned, to keep partial progress."""
+    """Send the batches, and split each rejected batch to find the changes at fault.
+
+    An error that is not caused by the changes, such as an outage, stops the sending. That error is returned in the
+    `Submission` instead of being raised, so that the caller can still save the results of the earlier batches.
+    """
     submission = Submission()
     quota: _QuotaLimit | None = None
     search = _Search(batches)
@@ -321,21 +370,26 @@ async def submit(backend: Backend, zone: RemoteZone, batches: Sequence[Batch]) -
 
 
 def _record_unresolved(search: _Search, submission: Submission) -> None:
-    """Record the changes that were refused only along with others.
+    """Add to `submission` the changes that were rejected in a batch with other changes, and never tried alone.
 
-    If the service accepted any change of their queue, the next sync continues the search. Otherwise they all back off.
+    Usually they get no result, and the next sync sends them again. If the service seems to reject every request, they
+    count as rejected, so that they back off.
     """
     hopeless = search.find_hopeless()
     for key, rejection in search.unresolved.items():
         if rejection.is_partial:
             submission.possibly_applied.add(key)
         if key in hopeless and rejection.kind is Rejection.UNSPECIFIC:
-            # The service's own message may be about another tenant's record.
+            # Use a generic message. The service's message was about a whole batch, and may name another tenant's
+            # record.
             submission.rejected[key] = ChangeRejectedError(rejection.kind, rejection.reason, ALL_REFUSED)
 
 
 def _reject_over_quota(batch: Batch, quota: _QuotaLimit, submission: Submission) -> Batch:
-    """Reject the groups that cannot fit without sending them, and return the others."""
+    """Reject, without a request, each group that adds at least as many records as the zone's quota has just forbidden.
+
+    Return the remaining groups.
+    """
     remaining = []
     for group in batch:
         if _growth((group,)) >= quota.growth:

@@ -11,14 +11,17 @@ _REJECTION_REASONS: Final = (Reason.PROVIDER_ACCESS_DENIED, Reason.PROVIDER_INVA
 
 
 class Scope(Enum):
-    """What has to wait because of an error.
+    """How much an error affects, which determines how the lifecycle retries.
 
-    | Scope | Example | Effect |
+    | Scope | Example of an error | What the lifecycle does |
     |---|---|---|
-    | RECORD | A policy forbids one type. | A batch is narrowed down. Any other request fails as for ZONE. |
-    | ZONE | The zone is busy, or a response is lost. | The reconcile ends, and is retried with backoff. |
-    | OPERATION | The account may create no more zones. | As for ZONE, but retried as rarely as a rejected change. |
+    | RECORD | A policy forbids one type. | Splits the batch. If the request was no batch, acts as for ZONE. |
+    | ZONE | The zone is busy, or a response is lost. | Ends the reconcile, and retries it with backoff. |
+    | OPERATION | The account may create no more zones. | As for ZONE, but waits at least `rejection_retry_s`. |
     | ACCOUNT | The rate limit, or revoked credentials. | As for ZONE. Only this scope may pause a rate limiter. |
+
+    For example, if a policy forbids MX records, a batch with an MX and an A record is split, and the A record is still
+    published.
     """
 
     RECORD = auto()
@@ -46,7 +49,10 @@ class ProviderError(Exception):
 
     @property
     def scope(self) -> Scope:
-        """The narrowest scope that explains the error. A subclass overrides it if the response proves a wider one."""
+        """How much the error affects: RECORD if the service definitely rejected the request, and otherwise ZONE.
+
+        A subclass overrides this if the response proves that more is affected, such as the whole account.
+        """
         is_definite_rejection = self.reason in _REJECTION_REASONS and not self.outcome_unknown
         return Scope.RECORD if is_definite_rejection else Scope.ZONE
 
@@ -57,25 +63,33 @@ class ProviderError(Exception):
 
 
 class RequestDelayedError(ProviderError):
-    """The client's own rate limiter did not send the request. This says nothing about the zone."""
+    """The client's own rate limiter did not send the request.
+
+    Nothing is known to be wrong with the zone, so the reconcile is requeued without reporting a failure.
+    """
 
 
 class CreationTokenUsedError(ProviderError):
-    """The creation token belongs to a zone that was since deleted, so creating one needs a new token."""
+    """The saved creation token was already used for a zone that has been deleted. A new zone needs a new token."""
 
 
 class Rejection(Enum):
     """Why a batch was rejected, which determines when it is retried."""
 
-    INVALID = auto()  # a change is invalid or conflicts with other records
-    UNSPECIFIC = auto()  # the service may be refusing every change, as it does after a permission is revoked
-    STALE = auto()  # a record changed after it was listed
-    QUOTA = auto()  # the zone would have too many records
-    INEFFECTIVE = auto()  # the service reported success, but the records still differ
+    # A change is invalid, or conflicts with other records.
+    INVALID = auto()
+    # The error does not point at one change. The service may be refusing all, as after a revoked permission.
+    UNSPECIFIC = auto()
+    # Someone changed a record between the listing and the request.
+    STALE = auto()
+    # The zone would exceed the service's limit on the number of records.
+    QUOTA = auto()
+    # The service accepted the change, but the next listing still shows different records.
+    INEFFECTIVE = auto()
 
 
 class ChangeRejectedError(ProviderError):
-    """The service refused a batch. Some of its changes may succeed without the others.
+    """The service rejected a batch of changes. Some of the changes may succeed if they are sent separately.
 
     Attributes:
         is_partial: The service has no transactions, and may have applied a part of the batch.
@@ -91,7 +105,10 @@ class ChangeRejectedError(ProviderError):
 
 
 def as_rejection(error: ProviderError) -> ChangeRejectedError | None:
-    """Return the error of a batch as a rejection, or None if a smaller batch would fail too."""
+    """Convert the error of a batch to a ChangeRejectedError, so that the caller can split the batch and try again.
+
+    Return None if the error concerns more than single records, because a smaller batch would then fail too.
+    """
     if isinstance(error, ChangeRejectedError):
         return error
     if error.scope is not Scope.RECORD:

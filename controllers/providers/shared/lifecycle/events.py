@@ -1,4 +1,8 @@
-"""Kubernetes Events about a Zone and its RecordSets. Providers do not read those objects, so the recorder adds the UIDs."""
+"""Kubernetes Events about a Zone and its RecordSets.
+
+Providers read only ZoneUnits, so they refer to a Zone or RecordSet by name, and the event recorder adds the object's
+UID.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ NOT_IMPORTED: Final = "RegistryNotImported"
 ENTRY_NOT_DELETED: Final = "RegistryEntryNotDeleted"
 ORPHAN_NOT_DELETED: Final = "OrphanNotDeleted"
 ORPHAN_NAMESPACE: Final = ""
-"""The namespace in the key of an item that represents orphaned records, which have no RecordSet."""
+"""The namespace of the placeholder item that is used to delete records which have no RecordSet."""
 
 
 class ZoneEvents:

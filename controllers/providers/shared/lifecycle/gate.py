@@ -1,7 +1,11 @@
-"""The gate that protects existing records from new ones beside them, without I/O. `holders` has the table.
+"""Block new records that would take traffic from someone else's records without changing those records. No I/O.
 
-Suppose that `www` has a hand-made A record. An AAAA record beside it would take all IPv6 clients, and a weighted member
-most of the traffic, without changing that record. A grant that lists the name allows only other types and further members.
+Suppose that `www` has a hand-made A record, and namespace `blog` creates `www AAAA`. The A record would stay as it is,
+but `blog` would receive all IPv6 clients. So the new RecordSet is blocked with ProviderConflict. In the same way, a new
+member of a weighted routing policy could take most of the traffic.
+
+A grant that lists `www` lets `blog` add types such as TXT, or further members of a routing policy. To add an address
+beside the hand-made A record, `blog` also needs `spec.adoption`. `holders.py` decides which records are someone else's.
 """
 
 from __future__ import annotations
@@ -42,29 +46,39 @@ AWAITS_DELETION: Final = condition_false(
 
 
 def is_gated(item: Item, saved: RecordSetState, zone_namespace: str) -> bool:
-    """Return whether an item is new, and has no right to be added beside someone else's records."""
+    """Return whether an item gets the strict check against someone else's records at its hostname.
+
+    That applies to an item that has never had records, unless its tenant is the Zone's namespace or has a grant that
+    lists the name.
+    """
     return _is_new(item, saved) and not item.source.may_adopt_in(zone_namespace)
 
 
 def names_above(item: Item) -> list[Fqdn]:
-    """Return the names between an item and the apex, at which a delegation would hide it."""
+    """Return the names between an item's name and the zone's apex. A delegation at any of them would hide the item."""
     depth = len(ancestors(item.source.name))
     return [Fqdn(each) for each in ancestors(item.name)[:depth]]
 
 
 def hostnames_controlled(item: Item, domain: Fqdn) -> list[Fqdn]:
-    """Return the other hostnames whose certificates or clients an item controls, as a challenge or a service binding."""
+    """Return the hostnames, other than the item's own name, whose certificates or clients the item controls.
+
+    For example, `_acme-challenge.www` lets its tenant get certificates for `www` and `*.www`, and an HTTPS record at
+    `_8443._https.www` directs clients of `www`.
+    """
     hostnames = hostnames_of(item.source.name, item.source.type)
     return [owner_fqdn(OwnerName(each), domain) for each in hostnames if each != item.source.name]
 
 
 def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> Iterator[Plan]:
-    """Block the creations at hostnames that someone else holds.
+    """Block the creation of records at a hostname where someone else already has records.
 
-    The listing must have their `names_above` and `hostnames_controlled`.
+    For example, a new `www AAAA` of namespace `blog` is blocked if `www` has a hand-made A record. For each item that
+    `is_gated`, the listing must also cover the item's `names_above` and `hostnames_controlled`.
     """
     held_ids = {record.id for plan in plans for record in plan.held}
-    # A name that is live stays live. Its tenant can change its type, whatever has been added beside it since.
+    # A tenant that already has records which direct a name's traffic is not checked at that name. So the tenant can
+    # change `www A` to `www AAAA`, even if someone has added other records at `www` in the meantime.
     live = {
         (plan.item.source.tenant, plan.item.name)
         for plan in plans
@@ -79,7 +93,8 @@ def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> I
             return plan
         old = leaving.get(item.name_and_type)
         if old is not None and old.allowed and is_answered_by(item.source, old):
-            return plan  # An equal request was live too, and changes no answer.
+            # The item takes over from a terminating RecordSet with equal records, so clients get the same answer.
+            return plan
         if reserved := holders.find_reserved(item):
             return plan.block(refuse_reserved(reserved))
         if is_gated(item, saved[item.key], holders.zone_namespace):
@@ -88,7 +103,9 @@ def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> I
         else:
             deciding, fix = _find_competing(item, holders), _ADOPTION_FIX
         if item.adopts_in(holders.zone_namespace) or tenant == holders.zone_namespace:
-            # Even so, the address types of one request are published together or not at all.
+            # The Zone's namespace, and a tenant that adopts, may add records beside someone else's. But if the tenant's
+            # own `www A` is blocked by existing records, block its `www AAAA` too, so that the hostname is not half
+            # published.
             deciding = [record for record in deciding if (tenant, record.name, record.type) in refused]
         for record in deciding:
             if record.id not in held_ids and not holders.may_stand_beside(item, record):
@@ -100,11 +117,16 @@ def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> I
 
 
 def defer_next_holders(plans: Sequence[Plan], is_propagating: Callable[[ObjectKey], bool]) -> list[Plan]:
-    """Keep a hostname from other tenants for as long as name servers may answer with its deleted records."""
+    """Delay other tenants' changes at a hostname until the deletion of the previous tenant's records has propagated.
+
+    Suppose that `shop` has deleted `www A`, and some name servers still answer with that record. If `blog` published
+    `www AAAA` now, the hostname would lead to both tenants.
+    """
     deleted = [plan for plan in plans if plan.is_deleted and plan.item.source.type in _TRAFFIC_TYPES]
     leaving = [plan for plan in deleted if is_propagating(plan.key)]
     names = {plan.item.name for plan in leaving}
-    # A tenant whose records replaced the deleted ones has the hostname already.
+    # Do not delay a tenant that already has records at the name, for example because its records replaced the deleted
+    # ones.
     present = [plan for plan in plans if plan.item.name in names and plan.held]
     holders = {(plan.item.source.tenant, plan.item.name) for plan in (*leaving, *present)}
 
@@ -116,9 +138,11 @@ def defer_next_holders(plans: Sequence[Plan], is_propagating: Callable[[ObjectKe
 
 
 def block_registry_entry(plan: Plan) -> Plan:
-    """Stop a RecordSet from forging an entry, which external-dns would believe after a rollback.
+    """Block a TXT RecordSet whose value imitates an entry of external-dns's ownership registry.
 
-    So would a rebuilt cluster that does not track ownership, because it cannot tell that the import has been done.
+    A tenant could otherwise forge an entry that assigns someone else's record to the tenant. external-dns would believe
+    the entry after a rollback. So would a rebuilt cluster without ownership tracking, because such a cluster imports
+    the registry again.
     """
     source = plan.item.source
     if plan.change is None or plan.item.deleting or source.type is not RecordType.TXT:
@@ -130,15 +154,18 @@ def block_registry_entry(plan: Plan) -> Plan:
 
 
 def is_new_cut(item: Item, saved: RecordSetState, listing: Listing) -> bool:
-    """Return whether an item delegates names that the zone has answered so far."""
+    """Return whether an item is a new NS RecordSet at a name that has no NS records yet, and so creates a zone cut."""
     return item.source.type is RecordType.NS and _is_new(item, saved) and not listing.matching(item)
 
 
 def block_hiding_cuts(plans: Sequence[Plan], saved: States, listing: Listing) -> list[Plan]:
-    """Block the delegations that would hide someone else's records. A new cut needs a complete listing.
+    """Block a new delegation if it would hide records that belong to no RecordSet.
 
-    The core waits only for the names that have a RecordSet. The others would go offline, and any namespace could
-    then have them in the child.
+    Suppose that `api.dev` has a hand-made A record, and someone delegates `dev`. The core controller protects only the
+    names that have a RecordSet. So `api.dev` would stop resolving, and any namespace could then create that name in the
+    child zone.
+
+    If a plan creates a delegation, `listing` must have the whole zone.
     """
 
     def check(plan: Plan) -> Plan:
@@ -154,30 +181,37 @@ def block_hiding_cuts(plans: Sequence[Plan], saved: States, listing: Listing) ->
             "Add those that you need to the child zone. "
             "Then import them into this zone, or delete them at its provider."
         )
-        # ProviderConflict would mean that someone else delegates the name already.
+        # Do not report ProviderConflict. On an NS RecordSet, that reason means that someone else already delegates the
+        # name.
         return plan.block(condition_false(Reason.PROVIDER_INVALID_REQUEST, message))
 
     return list(map(check, plans))
 
 
 def _is_lost(record: RemoteRecord, cut: Item) -> bool:
-    """Return whether a record at or below a delegation would be missed."""
-    # The TXT registry of external-dns outlasts a migration, and must not stop every split.
+    """Return whether hiding this record, which is at or below the new delegation `cut`, is a reason to block `cut`."""
+    # Ignore TXT records. The entries of external-dns's registry stay in the zone after a migration, and would otherwise
+    # block every delegation above them.
     if record.type == RecordType.TXT:
         return False
     servers = cut.source.ns.name_servers if cut.source.ns is not None else ()
     is_glue = record.type in (RecordType.A, RecordType.AAAA) and record.name in servers
-    # A generated delegation brings its own glue.
+    # The address of one of the delegation's name servers is still served, as glue. But a delegation that dns-api
+    # generates for a child Zone comes with its own glue, so there an existing address counts like any other record.
     return not is_glue or is_generated_delegation(cut.source.record_set_name, None)
 
 
 def detach_refused(plans: Sequence[Plan], zone_namespace: str) -> list[Plan]:
-    """Keep a request that cannot be published from delaying another tenant's deletion, unless a grant lists its name.
+    """Keep a rejected RecordSet from delaying the deletion of another tenant's records at the same name.
 
-    The old records would otherwise wait for their replacement, and so stay for as long as a stranger likes.
+    Suppose that `shop` deletes `www A`, and `blog` has a `www CNAME` that the service rejects as invalid. A deletion
+    normally waits until its replacement can be sent, so `blog` could keep the record of `shop` published indefinitely.
+    Setting `stands_alone` on the plan of `blog` lets the deletion proceed. The deletion still waits if `blog` is the
+    Zone's namespace, or has a grant that lists `www`.
     """
     leaving = {(plan.item.source.tenant, plan.item.name) for plan in plans if plan.item.deleting}
-    # Nobody has asked to delete an orphan. It goes only together with its replacement.
+    # An orphan is deleted here only to make way for a new RecordSet. If that RecordSet is rejected, the two plans must
+    # stay coupled, so that the orphan stays too.
     orphaned = {plan.item.name for plan in plans if plan.is_orphan}
 
     def check(plan: Plan) -> Plan:
@@ -193,7 +227,11 @@ def _is_new(item: Item, saved: RecordSetState) -> bool:
 
 
 def _find_competing(item: Item, holders: Holders) -> list[RemoteRecord]:
-    """Return the addresses and CNAMEs beside an address or CNAME, except the members of a routing policy that it joins."""
+    """Return the existing A, AAAA and CNAME records at the name of an A, AAAA or CNAME item.
+
+    If the item uses a routing policy, leave out the records that are members of a routing policy, because the item may
+    join them.
+    """
     if item.source.type not in HOST_TYPES:
         return []
     records = [record for record in holders.listing.at_name(item.name) if record.type in HOST_TYPES]
@@ -203,8 +241,13 @@ def _find_competing(item: Item, holders: Holders) -> list[RemoteRecord]:
 
 
 def _find_deciding(item: Item, hostnames: Sequence[Fqdn], listing: Listing) -> list[RemoteRecord]:
-    """Return the records that decide where the clients of an item's name, or of these other hostnames, go."""
-    # The NS records at the apex are the zone's own.
+    """Return the existing records that decide where clients of the item's name, or of `hostnames`, are sent.
+
+    These are the address, CNAME, HTTPS and SVCB records at those names, the NS records at the item's name, and the NS
+    and DNAME records above the item's name.
+    """
+    # NS records at the item's name count because they delegate the name. At the apex, they only name the zone's own
+    # servers.
     own_types = _TRAFFIC_TYPES if item.source.name == APEX else _TRAFFIC_TYPES | {RecordType.NS}
     at_name = [record for record in listing.at_name(item.name) if record.type in own_types]
     controlled = (record for name in hostnames for record in listing.at_name(name))

@@ -1,13 +1,20 @@
-"""Who holds the records that no RecordSet has, and which requests may have them, without I/O. See ADR 0027.
+"""Decide which RecordSet gets a record that exists at the DNS service but belongs to no RecordSet. No I/O.
 
-A grant permits an adoption, and is never one itself:
+Such records remain after a cluster is rebuilt, after a migration from external-dns, and under
+`recordDeletionPolicy: Retain`. Suppose that the ownership snapshot says that `www A` was published for namespace
+`shop`. A new RecordSet of `shop` takes the record over. A RecordSet of `blog` is blocked, even if it arrives first.
 
-| The records belong to | Their tenant | Another tenant | Another, whose grant lists the name | The same, adopting |
+Each cell gives the result for a new RecordSet, by the namespace that the RecordSet comes from:
+
+| Records belong to | Same tenant | Other tenant | Other tenant, listed grant | Listed grant and `spec.adoption` |
 |---|---|---|---|---|
-| a tenant | takes | refused | refused | adopts |
-| this installation, tenant unknown | | refused | takes | adopts |
-| this installation, released | takes | takes | takes | takes |
-| someone else | | refused | refused | adopts |
+| a known tenant | takes them | blocked | blocked | adopts them |
+| this installation, but no known tenant | | blocked | takes them | adopts them |
+| this installation, and are released | takes them | takes them | takes them | takes them |
+| someone else | | blocked | blocked | adopts them |
+
+For example, the first row says that a grant that lists `www` is not enough for `blog`, which must also set
+`spec.adoption`. Records are *released* when their source, such as an Ingress, has given up the hostname. See ADR 0027.
 """
 
 from __future__ import annotations
@@ -34,13 +41,16 @@ from zonemodel.records import RecordType
 
 @dataclass(frozen=True, slots=True)
 class Holder:
-    """The label of a record of this installation.
+    """What is known about the tenant of a record that this installation has published or imported.
 
     Attributes:
-        tenant_tags: Empty if the tenant is unknown.
+        tenant_tags: The hashes of the tenants' namespaces. Empty if the tenant is unknown.
+        is_released: The record's source has given up the hostname, so any tenant may take the record.
         is_member: The record belongs to a routing policy.
-        is_imported: The ZoneUnit's status is the evidence, and not the snapshot.
-        is_doubtful: The record may be another cluster's, unless a request has its present targets.
+        is_imported: The information comes from the imported and retained records in the ZoneUnit's status, and not from
+            the ownership snapshot.
+        is_doubtful: The record may belong to another cluster. A RecordSet takes it only if the RecordSet keeps its
+            targets.
     """
 
     tenant_tags: frozenset[str]
@@ -57,13 +67,14 @@ class Holder:
 
 @dataclass(frozen=True)
 class Holders:
-    """The holders of the records in one listing.
+    """The rules for who gets the listed records that belong to no RecordSet.
 
     Attributes:
         items: The items that get a plan.
-        heirs: By ID, the imported and retained records that no item has yet. They precede the snapshot.
+        heirs: By record ID, the namespace that gets each imported or retained record. This overrides the ownership
+            snapshot.
         takeovers: By absolute name, the namespace to which the Zone gives a hostname whatever records it has.
-        ownership: None if the zone is not tracked, or its snapshot has not been read.
+        ownership: None if the zone does not track ownership, or the ownership snapshot has not been read.
     """
 
     codec: Codec
@@ -76,7 +87,7 @@ class Holders:
     ownership: OwnershipContext | None = None
 
     def holder_of(self, record: RemoteRecord) -> Holder | None:
-        """Return the label of a record, or None if it is someone else's."""
+        """Return what is known about a record's tenant, or None unless it is known to be this installation's."""
         if (heir := self.heirs.get(record.id)) is not None:
             tags = frozenset({tenant_tag(self.domain, heir.namespace)} if heir.namespace else ())
             is_member = bool(set_identifier_of(self.codec, record))
@@ -85,35 +96,52 @@ class Holders:
         return Holder.from_entries(entries) if entries else None
 
     def find_entries(self, record: RemoteRecord) -> list[Entry]:
-        """Return this owner's entries for a record, if they list all its values."""
+        """Return this owner ID's ownership entries for a record, or an empty list unless they cover all its values."""
         return self.ownership.find_entries(record) if self.ownership is not None else []
 
-    # The table
+    # Whether an item may take a record
 
     def _is_own(self, item: Item, holder: Holder) -> bool:
-        """Return whether an item's tenant may do anything with a record, including deleting it for another type."""
+        """Return whether an item may take a record, and may also delete the record to make way for another type.
+
+        That is the case if the record is released, or was published for the item's tenant. If the record's tenant is
+        unknown, the item must be from the Zone's namespace or have a grant that lists the name.
+        """
         if holder.is_released or holder.tenant_tags == {tenant_tag(self.domain, item.source.tenant)}:
             return True
         return not holder.tenant_tags and item.source.may_adopt_in(self.zone_namespace)
 
     def _takes(self, item: Item, holder: Holder) -> bool:
+        """Return whether an item may take over a record of this installation without `spec.adoption`."""
         if self._is_own(item, holder):
             return True
-        # The Zone's namespace recovers any record, but its Ingress must not win a name in a migration by asking first.
+        # The Zone's namespace may recover any record in the ownership snapshot. That does not extend to imported or
+        # retained records. Otherwise, in a migration from external-dns, an Ingress in the Zone's namespace could take
+        # another tenant's hostname just by being reconciled first.
         if item.source.tenant == self.zone_namespace and not holder.is_imported:
             return True
-        # One RecordSet publishes the members of all namespaces that share a name, and any of them can return first.
+        # If `shop` and `blog` share a name through a routing policy, one RecordSet publishes the members of both. After
+        # a rebuild, that RecordSet can come from either namespace. So any tenant with a grant that lists the name may
+        # take the members.
         return holder.is_member and item.source.may_adopt_in(self.zone_namespace) and is_routed(self.codec, item)
 
     def refuses(self, item: Item, holder: Holder) -> bool:
-        """Return whether a record of this installation keeps an item from its hostname."""
+        """Return whether a record of this installation, described by `holder`, blocks an item at the same hostname.
+
+        The item is not blocked if it may take the record, if it requests an adoption and is allowed to, or if the
+        Zone's `spec.takeovers` gives the hostname to its tenant.
+        """
         return not (self._takes(item, holder) or item.adopts_in(self.zone_namespace) or self._is_takeover(item))
 
     def _is_takeover(self, item: Item) -> bool:
         return item.source.type in HOST_TYPES and self.takeovers.get(item.name) == item.source.tenant
 
     def _takes_over(self, item: Item, record: RemoteRecord) -> bool:
-        """Return whether the Zone gives a record to an item. Other writers' members of a routing policy stay theirs."""
+        """Return whether the Zone's `spec.takeovers` gives an existing address or CNAME record to the item.
+
+        A takeover never includes unmanageable records, or the members of a routing policy that have other set
+        identifiers than the item.
+        """
         if not self._is_takeover(item) or record.type not in HOST_TYPES or record.name != item.name:
             return False
         return not is_peer(self.codec, item, record) and self.codec.abilities.unmanageable(record) is None
@@ -121,12 +149,16 @@ class Holders:
     # Records of the item's own type
 
     def select(self, plan: Plan, records: Sequence[RemoteRecord]) -> Sequence[RemoteRecord]:
-        """Return those of the records with a plan's name and type that its item gets without `spec.adoption`."""
+        """Return the `records` that the plan's item gets without `spec.adoption`. They have the item's name and type.
+
+        A terminating item gets the records that it published before its status was lost, so that it can delete them.
+        """
         item = plan.item
         identified = self.ownership.unlisted_units(plan, records) if self.ownership is not None else {}
         if item.deleting:
             return [each for each in records if each.id in identified and self._deletes(item, each)]
-        # Another writer's values must not be mixed with ours, so it is all or nothing.
+        # The item gets all of the records or none. If it took only some, the name would answer with a mix of the item's
+        # values and another writer's values.
         doubtful = []
         for record in records:
             if self._takes_over(item, record):
@@ -135,13 +167,19 @@ class Holders:
             if holder is None or not self._takes(item, holder) or self.codec.abilities.unmanageable(record):
                 return []
             if holder.is_released and self.find_reserved(item):
-                return []  # Another type of the hostname is still its tenant's.
+                # This record is released, but a record of another type still reserves the hostname for its tenant.
+                return []
             if holder.is_doubtful:
                 doubtful.append(record)
         return records if not doubtful or self.codec.keeps_targets(item, doubtful) else []
 
     def _deletes(self, item: Item, record: RemoteRecord) -> bool:
-        """Return whether a terminating item has lost track of a record, as opposed to having asked for it in vain."""
+        """Return whether a terminating item should delete a record whose ID is not in the item's status.
+
+        After a rebuild, the item may have published the record and lost the ID. But the item may also have been blocked
+        by someone else's record all along. So the ownership snapshot must list the record for a tenant whose records
+        the item may take, and no other item may still declare the name and type.
+        """
         if self.ownership is None or item.name_and_type in self.ownership.live_items:
             return False
         return self._is_listed_for(item, record)
@@ -153,9 +191,11 @@ class Holders:
         return bool(self.find_entries(record)) and self._takes(item, holder)
 
     def mark_unrecovered(self, plan: Plan) -> Plan:
-        """Keep a blocked item from reporting that it has no records, if its deletion would remove some.
+        """Set `has_lost_ids` on a blocked plan if the ownership snapshot lists existing records that its item may take.
 
-        After a rebuild, an item cannot recover its values while a hand-made one is beside them.
+        Suppose that a cluster is rebuilt, and someone has added a separate A record by hand beside the `www A` of
+        `shop`. The RecordSet cannot recover its record while the hand-made record exists, so it has no IDs. Deleting
+        the RecordSet would still delete its record, so the status must not say that it never had any.
         """
         item = plan.item
         if plan.blocked is None or item.deleting or plan.state.has_had_records:
@@ -165,20 +205,29 @@ class Holders:
         return plan
 
     def is_declared(self, key: RecordKey, holder: Holder) -> bool:
-        """Return whether an item has or would take the records with this name, type and holder."""
+        """Return whether the zone has an item with this name and type that may take the records of `holder`."""
         return any(self._takes(item, holder) for item in self._items_by_key.get(key, ()))
 
     # Other records at the hostname
 
     def may_stand_beside(self, item: Item, record: RemoteRecord) -> bool:
-        """Return whether a record at or above an item's name is certainly no reason to refuse the item."""
+        """Return whether a new item may be published although this record exists at its hostname or above.
+
+        That is so if the item could take the record, or if `spec.takeovers` gives the record to the item. Return False
+        if the record may be another cluster's imported record, or if a takeover would affect another owner ID.
+        """
         if self._takes_over(item, record):
             return self.ownership is None or not self.ownership.may_be_shared(record)
         holder = self.holder_of(record)
         return holder is not None and not holder.is_doubtful and self._takes(item, holder)
 
     def find_leftovers(self, item: Item) -> list[RemoteRecord]:
-        """Return the records of other types that an item's new targets replace, unless an item has them."""
+        """Return the records of other types at an item's name that the item may delete and replace.
+
+        Suppose that a rebuilt cluster finds the old `www A` of `shop`, and `shop` now declares `www CNAME`. The A
+        record is then a leftover. Records that another owner ID may share are left out. The caller must also leave out
+        the records that belong to an item.
+        """
         leftovers = []
         for record in (each for each in self.listing.at_name(item.name) if each.type != item.source.type):
             holder = self.holder_of(record)
@@ -199,14 +248,18 @@ class Holders:
         return set_identifier_of(self.codec, record) in split_by_set_identifier(self.codec, item)
 
     def find_reserved(self, item: Item) -> RecordKey | None:
-        """Return a record set whose holder would lose its hostname if this new item were published.
+        """Return the name and type of records that reserve this new item's hostname for another tenant, or None.
 
-        The core gives a hostname to the first namespace that publishes any of its types.
+        Suppose that a rebuilt cluster finds the `www A` of `shop`, whose RecordSet has not been restored yet. The core
+        controller gives a hostname to the first namespace that publishes any of its types. So if `blog` could publish
+        `www AAAA` now, `shop` would lose `www`.
         """
         source = item.source
-        # The records of the item's own name and type are members of a routing policy that it joins, or its conflict.
+        # Also check the existing records of the item's own name and type. They either conflict with the item, or are
+        # members of a routing policy that the item would join.
         keys = [item.name_and_type] if self.listing.matching(item) else []
-        # A grant that lists a challenge lets the namespace answer it for the hostname's holder.
+        # A tenant whose grant lists `_acme-challenge.www` may answer ACME challenges on behalf of the holder of `www`.
+        # So the records at `www` do not block such an item.
         answers_for_holder = is_challenge(source.name) and source.may_adopt_in(self.zone_namespace)
         for hostname in () if answers_for_holder else hostnames_of(source.name, source.type):
             if (source.tenant, hostname) not in self._live_hostnames:
@@ -220,7 +273,8 @@ class Holders:
     def _holders_of(self, key: RecordKey) -> Iterable[Holder]:
         if records := self.listing.with_key(key):
             return filter(None, map(self.holder_of, records))
-        # The listing may be partial, or have missed the records.
+        # The listing has no records of this name and type, but it may cover only some names, or may have missed the
+        # records. So take the holders from the ownership entries.
         entries = self.ownership.memory.get_entries(key) if self.ownership is not None else ()
         return [Holder.from_entries([entry]) for entry in entries]
 
@@ -234,7 +288,10 @@ class Holders:
 
     @cached_property
     def _keys_by_hostname(self) -> Mapping[str, list[RecordKey]]:
-        """The record sets that may have a holder, by the relative hostname that they control."""
+        """The imported, retained and ownership-tracked record sets, by the relative hostname that each controls.
+
+        ACME challenges are left out, so a challenge record never reserves a hostname.
+        """
         keys = {(Fqdn(each.name), RecordType(each.type)) for each in self.listing.with_ids(self.heirs)}
         keys.update(self.ownership.memory.list_keys() if self.ownership is not None else ())
         by_hostname = defaultdict(list)
@@ -246,7 +303,10 @@ class Holders:
 
     @cached_property
     def _live_hostnames(self) -> set[tuple[str, str]]:
-        """Each tenant with the relative hostnames at which the status lists its records."""
+        """The pairs of tenant and relative hostname for which the ZoneUnit's status has record IDs.
+
+        ACME challenges do not count. The set is empty if no ownership snapshot has been read.
+        """
         live = (
             [each.source for each in self.ownership.items if self.ownership.is_in_status(each)]
             if self.ownership

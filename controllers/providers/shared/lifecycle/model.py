@@ -1,6 +1,7 @@
 """The values that the lifecycle exchanges with a provider's codec and backend.
 
-Fields of type `Any` hold the provider's own types. The lifecycle only passes them back, and compares them.
+Fields of type `Any` contain objects of a provider-specific type. The lifecycle never looks inside such an object. It
+only compares the objects, and passes them back to the provider.
 """
 
 from __future__ import annotations
@@ -26,9 +27,10 @@ class Adoption:
     """A RecordSet's request to take over existing records.
 
     Attributes:
-        ids: The records to adopt. If empty, they are found by name and type.
-        may_update: Records that differ are adopted if `Codec.keeps_targets` holds, and absent ones are created.
-        may_redirect: With `may_update`, records are adopted whatever their values are.
+        ids: The IDs of the records to adopt. If empty, the records are found by name and type.
+        may_update: Records that differ from the RecordSet are adopted and updated, provided that `Codec.keeps_targets`
+            returns True. If there are no records to adopt, new records are created.
+        may_redirect: With `may_update`, records are adopted even if the update sends clients to other targets.
     """
 
     ids: tuple[str, ...] = ()
@@ -50,10 +52,11 @@ class Item:
         name: The absolute owner name, in the same form as `RemoteRecord.name`.
         desired: The records in the provider's form, or None if the item is invalid.
         error: Why the item is invalid, starting with a field path relative to spec.
-        adjusted_ttl_s: The TTL that the service uses instead of that of `source`. `desired` then has it too.
-        is_ttl_shared: `adjusted_ttl_s` is the TTL of other writers' members of the item's routing policy.
+        adjusted_ttl_s: The TTL that the service uses, if it differs from the TTL in `source`. `desired` then has the
+            adjusted TTL too.
+        is_ttl_shared: `adjusted_ttl_s` was copied from the members that other writers have in the same routing policy.
         obstacle: Why a valid item cannot be written yet, such as an alias target that does not exist.
-        is_omitted: Health checks keep `desired` out of the zone for now. The item keeps its ownership entries.
+        is_omitted: Failing health checks keep the records out of the zone for now. The item's ownership entries stay.
     """
 
     source: UnitRecordSet
@@ -83,7 +86,7 @@ class Item:
         return self.name, self.source.type
 
     def adopts_in(self, zone_namespace: str) -> bool:
-        """Return whether the item asks for an adoption, and may."""
+        """Return whether the item sets `spec.adoption`, and is from the Zone's namespace or has a listed grant."""
         return self.adoption is not None and self.source.may_adopt_in(zone_namespace)
 
     @property
@@ -96,7 +99,7 @@ class RemoteRecord(Protocol):
 
     @property
     def id(self) -> str:
-        """Unique within the zone. A service without IDs uses the name and type."""
+        """An ID that is unique within the zone. If the service has no IDs, the codec builds one from name and type."""
 
     @property
     def name(self) -> str:
@@ -107,12 +110,15 @@ class RemoteRecord(Protocol):
 
 
 class Listing:
-    """All records of a zone, or all at the names that a sync needs.
+    """The records that were read from the DNS service: the whole zone, or all records at the requested names.
 
     Attributes:
-        listed_at: The service's time, if its requests can take effect after they time out.
-        unverified_ids: IDs that are not listed, but that the backend has not yet confirmed to be gone.
-        unverified_sets: The same for names and types. Their RecordSets neither create records nor finish deleting.
+        listed_at: The time of the read. It is set only for a service whose requests can take effect after they time
+            out.
+        unverified_ids: The IDs of records that are missing from the listing, but whose deletion the backend has not
+            confirmed. A RecordSet with such an ID does not finish deleting.
+        unverified_sets: The names and types of record sets that are missing but not confirmed to be gone. A RecordSet
+            with such a name and type neither creates records nor finishes deleting.
     """
 
     def __init__(
@@ -147,7 +153,7 @@ class Listing:
         return [record for record in self.at_name(name) if record.type == record_type]
 
     def without(self, ids: Iterable[str]) -> Listing:
-        """Return a view whose lookups omit these records."""
+        """Return a copy whose lookup methods skip the records with these IDs. `records` still has all records."""
         view = copy(self)
         view._hidden_ids = self._hidden_ids.union(ids)
         return view
@@ -155,7 +161,7 @@ class Listing:
 
 @dataclass(frozen=True, slots=True)
 class BatchSize:
-    """An amount of change, counted as the service counts it against its limits."""
+    """The size of a change or request, in the units in which the DNS service limits one request."""
 
     records: int = 0
     characters: int = 0
@@ -175,7 +181,7 @@ class BatchLimits:
         maximum: The largest request that the service accepts.
         target: The size up to which independent changes share a request.
         description: `maximum` in words, for conditions.
-        batches_per_sync: How many full requests are sent before their results are saved.
+        batches_per_sync: How many full requests are sent before the results are saved in the ZoneUnit's status.
     """
 
     maximum: BatchSize
@@ -186,12 +192,13 @@ class BatchLimits:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """Everything that one RecordSet needs changed. It is never split between requests.
+    """All record changes for one RecordSet. They are always sent in the same request.
 
     Attributes:
         request: The change in the provider's form.
-        created: The fingerprint of each `RemoteRecord` that the change creates.
-        deleted_ids: The records that no longer exist afterwards.
+        created: The fingerprint of each `RemoteRecord` that the change creates. If the response is lost, the planner
+            recognizes the new records by these fingerprints.
+        deleted_ids: The IDs of the records that no longer exist afterward.
     """
 
     item: Item = field(compare=False)
@@ -202,19 +209,20 @@ class Change:
 
     @property
     def growth(self) -> int:
-        """The change in the zone's number of records."""
+        """The number of records that the zone gains by this change. It is negative if the zone loses records."""
         return len(self.created) - len(self.deleted_ids)
 
 
 @dataclass(frozen=True, slots=True)
 class Receipt:
-    """The response to an accepted batch.
+    """The DNS service's response to a batch of changes that it accepted.
 
     Attributes:
-        created_ids: The IDs of each RecordSet's new records. If a RecordSet is omitted, the next listing finds them by fingerprint.
+        created_ids: The IDs of each RecordSet's new records. If a RecordSet is omitted, the planner finds the new
+            records in the next listing by their fingerprints.
         change_id: The value for `Propagation.is_pending`, if the change takes time to propagate.
-        is_proof: The changes are certain to take effect, although the service may alter or drop records that it adds.
-            Otherwise, only the next listing shows whether they did.
+        is_proof: The changes are certain to take effect, although the service may alter or drop the added records. If
+            False, only the next listing shows whether the changes took effect.
     """
 
     created_ids: Mapping[ObjectKey, tuple[str, ...]] = field(default_factory=dict)
@@ -228,8 +236,9 @@ class RemoteZone:
 
     Attributes:
         public_data: The Zone's `status.provider.data`.
-        mismatch: Why this cannot be the Zone's zone, such as a different name. It is then neither changed nor deleted.
-        unusable: Why its records cannot be created or updated at present. Deletions are still sent.
+        mismatch: Why this zone does not fit the Zone object, for example because the domains differ. A zone with a
+            mismatch is neither changed nor deleted.
+        unusable: Why records cannot be created or updated in this zone at present. Deletions are still sent.
         requires_glue: The service refuses to delete the last address of a name server that is inside the zone.
     """
 
@@ -244,12 +253,15 @@ class RemoteZone:
 
 @dataclass(frozen=True, slots=True)
 class ZoneSearch:
-    """What the service has under the domain of a Zone that has no zone ID yet.
+    """The result of searching the DNS service for a Zone's domain, while the Zone has no zone ID yet.
+
+    A creation token is a value that is saved in the ZoneUnit before a zone is created. If the response is lost, the
+    backend uses the token to recognize the new zone.
 
     Attributes:
         new_token: The creation token to use if none is saved.
         created: The zone that an earlier request with the saved token created.
-        conflict: Why other zones forbid creating one.
+        conflict: Why existing zones at the service forbid creating this zone.
         may_appear: An earlier request with the saved token may still create a zone.
     """
 

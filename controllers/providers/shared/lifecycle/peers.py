@@ -1,4 +1,7 @@
-"""Rules for the members of routing policies. They hold for any codec, whether or not it has `RoutingPeers`."""
+"""Helpers for routing policies, in which several record sets share a name and type but differ in set identifier.
+
+Callers can use the helpers with any codec. If a codec lacks `RoutingPeers`, no record counts as part of a policy.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,10 @@ def set_identifier_of(codec: Codec, record: RemoteRecord) -> str:
 
 
 def split_by_set_identifier(codec: Codec, item: Item) -> Mapping[str, Item]:
-    """Return a valid item as one item for each set identifier of its records."""
+    """Split a valid item into one item per record set of its routing policy, keyed by set identifier.
+
+    An item without a routing policy has the single key "".
+    """
     routing = codec.abilities.peers
     if routing is None:
         return {"": item}
@@ -25,16 +31,17 @@ def split_by_set_identifier(codec: Codec, item: Item) -> Mapping[str, Item]:
 
 
 def is_routed(codec: Codec, item: Item) -> bool:
-    """Return whether an item asks for members of a routing policy."""
+    """Return whether an item is valid and declares record sets with a set identifier, such as weighted record sets."""
     return item.desired is not None and any(split_by_set_identifier(codec, item))
 
 
 def desired_members_of(codec: Codec, item: Item) -> Iterable[Member]:
-    """Return the ownership members of a valid item. Raises FormatError."""
+    """Return the desired values of a valid item, as ownership entries list them. Raises FormatError."""
     routing = codec.abilities.peers
     if routing is None:
         return members_of(item.source.type, item.source)
-    # The RecordSet's body does not show aliases, or which values each record set gets.
+    # Take the values from the codec's record sets. Fields such as `spec.a` do not show aliases, or which values belong
+    # to which set identifier.
     members = {member for each in routing.desired_records(item) for member in codec.members(each, ())}
     return [member for member in members if member is not None]
 
@@ -52,7 +59,10 @@ def is_peer(codec: Codec, item: Item, record: RemoteRecord) -> bool:
 
 
 def find_peer_conflict(codec: Codec, item: Item, records: Sequence[RemoteRecord]) -> str | None:
-    """Return why a valid item cannot be written beside the peers among `records`."""
+    """Return why a valid item cannot be written beside the routing policy members in `records`, or None if it can.
+
+    Only the members with other set identifiers than the item's are considered.
+    """
     routing = codec.abilities.peers
     if routing is None:
         return None
@@ -61,14 +71,16 @@ def find_peer_conflict(codec: Codec, item: Item, records: Sequence[RemoteRecord]
 
 
 def share_ttl(codec: Codec, item: Item, listing: Listing, own_ids: Collection[str]) -> Item:
-    """Return the item with the TTL of other writers' members, if the service allows no other TTL beside them.
+    """Return the item with the TTL of the other members of its routing policy, if the service requires one TTL for all.
 
-    Suppose that `blue` and `green` have a TTL of 300, and the writer of `blue` asks for 60. The service would refuse
-    that change, and with it every later change to the weight of `blue`.
+    Suppose that two clusters write the weighted record sets `blue` and `green` with a TTL of 300, and the RecordSet of
+    `blue` changes to 60. The service would reject that TTL, and with it every later change to the weight of `blue`. So
+    `blue` keeps the TTL of 300.
     """
     routing = codec.abilities.peers
     if routing is None or item.error or item.deleting:
         return item
-    # The item's own former members are deleted in the batch that sets the new TTL.
+    # Ignore the members that this item wrote earlier under other set identifiers. The batch that sets the new TTL also
+    # deletes them.
     peers = [record for record in listing.matching(item) if record.id not in own_ids and is_peer(codec, item, record)]
     return routing.with_shared_ttl(item, peers) if peers else item

@@ -1,7 +1,16 @@
-"""Planning of record changes from the desired and listed records, without I/O.
+"""Plan the change for each item by comparing its desired records with the records at the DNS service. No I/O.
 
-A RecordSet owns a record if its ID is in the RecordSet's state, if it matches a saved intent, or if it is adopted.
-`Holders` can give it more. Other records are foreign. They are never changed, and cause a conflict instead.
+A zone can also contain records that dns-api did not create. So a RecordSet changes only the records that it owns:
+
+- the records whose IDs are saved in the RecordSet's state
+- the records that match its intent, which is the fingerprints that were saved before a creation was sent
+- the records that it adopts, or that `Holders` assigns to it
+
+All other records are *foreign*. Suppose that `www A` was made by hand, and namespace `shop` creates a RecordSet for
+`www A`. The plan changes nothing and reports ProviderConflict. If `shop` deletes the RecordSet, the record stays.
+
+A *replacement* is a deletion and a creation at one name that must be sent together, as when `www CNAME` replaces
+`www A`. The terminating items are its old side, and the other items are its new side.
 """
 
 from __future__ import annotations
@@ -38,7 +47,7 @@ from zonemodel.name import Fqdn, relative_to
 from zonemodel.records import RecordType
 
 MAX_CLOCK_SKEW: Final = timedelta(seconds=5)
-"""The tolerance when two times from the service are compared."""
+"""The tolerance when a record's creation time is compared with the time of a listing. The service reports both."""
 
 NOT_ALLOWED: Final = condition_false(
     Reason.PROVIDER_CHANGE_DEFERRED, "The Zone no longer allows this RecordSet. Its records are left unchanged."
@@ -82,14 +91,14 @@ class Plan:
     """The plan for one RecordSet. With neither a `change` nor a `blocked` condition, it has nothing left to do.
 
     Attributes:
-        state: The state to save unless the plan is carried out.
-        owned: The existing records that are the RecordSet's if the plan is carried out.
-        foreign: Other records with its name and type, if they cause a conflict or outlast its deletion.
-        adopts: `owned` was foreign until now.
+        state: The state to save if `change` is not sent.
+        owned: The existing records that belong to the RecordSet if the plan is carried out, including records to adopt.
+        foreign: Records with the item's name and type that cause a conflict, or that stay after the item's deletion.
+        adopts: The records in `owned` belonged to no RecordSet before this plan.
         awaits_creation: An earlier request with an unknown outcome may still create records.
-        is_atomic: The change is part of a replacement, which is sent in one batch.
-        replaced_by: For the old side of such a replacement, a RecordSet of the new side.
-        stands_alone: The item is part of no replacement, whoever else asks for its name.
+        is_atomic: The change is part of a replacement, such as a CNAME for an A record, which is sent in one batch.
+        replaced_by: If this plan is the deletion in a replacement, one of the RecordSets that take its place.
+        stands_alone: The plan is never made part of a replacement, even if other items have the same name.
     """
 
     item: Item
@@ -127,27 +136,34 @@ class Plan:
 
     @property
     def held(self) -> list[RemoteRecord]:
-        """The existing records that are the RecordSet's. A blocked plan does not get those that it would adopt."""
+        """The existing records that count as the RecordSet's: those with a saved ID, and those that the plan adopts.
+
+        Blocking a plan cancels its adoption, so a blocked plan has only the records with a saved ID.
+        """
         return [record for record in self.owned if self.adopts or record.id in self.state.ids]
 
     @property
     def is_refused(self) -> bool:
-        """Whether the plan is blocked because of what it asks for, and not by a problem of the zone."""
+        """Whether the plan is blocked because the RecordSet is invalid or conflicts with other records.
+
+        A problem with ownership tracking also reports ProviderConflict. It does not count, because the RecordSet is not
+        at fault.
+        """
         if self.blocked is None or self.blocked.cause is Cause.TRACKING_BLOCKED:
             return False
         return self.blocked.reason in (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
 
     def keep_records(self) -> Plan:
-        """Return the plan of a deletion that is complete although its records stay."""
+        """Return a plan that completes the RecordSet's deletion, but leaves the records at the DNS service."""
         return Plan(self.item, RecordSetState(), foreign=self.owned)
 
     def block(self, condition: ConditionResult) -> Plan:
-        """Return a plan that changes and adopts nothing."""
+        """Return a copy of the plan that reports `condition`, and neither changes nor adopts any record."""
         return replace(self, change=None, adopts=False, blocked=condition)
 
 
 class HolderLookup(Protocol):
-    """What the planner asks `Holders`, which depends on plans."""
+    """The methods of `Holders` that the planner calls. Importing `Holders` here would be circular."""
 
     def select(self, plan: Plan, records: Sequence[RemoteRecord]) -> Sequence[RemoteRecord]: ...
     def find_entries(self, record: RemoteRecord) -> list[Entry]: ...
@@ -168,9 +184,13 @@ def add_ids(state: RecordSetState, ids: Iterable[str]) -> RecordSetState:
 
 @dataclass(frozen=True, slots=True)
 class Planner:
-    """The planning rules for one listing of a zone. Deletions leave the records in `kept_ids` to other owners.
+    """The planner of record changes for one listing of a zone.
 
-    With `paused`, only deletions proceed, and the other items are blocked by it.
+    Attributes:
+        kept_ids: The records that a deletion must leave in place, for example because another owner ID shares them.
+        holders: Decides who gets the existing records that belong to no RecordSet.
+        retains_records: The ZoneClass has `recordDeletionPolicy: Retain`.
+        paused: If set, only deletions proceed, and all other items report this condition.
     """
 
     provider: ApiProvider
@@ -190,7 +210,9 @@ class Planner:
         for replacement in find_replacements(sources, self.provider.codec.abilities.types_conflict):
             replacement_plans |= self._plan_replacement(replacement, items_by_key, states)
         in_use = set()
-        # A replacement is planned above, because it must remove the old records even at a name server's name.
+        # Some services refuse to delete the last address of a name server, so an ordinary deletion leaves such glue in
+        # place. Replacements were planned above without this exception, because their old records must go to make way
+        # for the new records.
         glue_ids = self._required_glue(items)
         planner = replace(self, kept_ids=self.kept_ids | glue_ids)
         for item in items:
@@ -207,7 +229,12 @@ class Planner:
             yield plan
 
     def _plan_disabled(self, item: Item, saved: RecordSetState, glue_ids: set[str]) -> Plan:
-        """A deleted RecordSet can leave records behind. A disabled one cannot, because its status would deny them."""
+        """Plan the deletion of a disabled RecordSet's records, and block the plan if the records have to stay.
+
+        Records stay under `recordDeletionPolicy: Retain`, or if they are a name server's last addresses. A deleted
+        RecordSet simply leaves such records behind. A disabled RecordSet still exists, and its status must not suggest
+        that the records are gone.
+        """
         plan = self._plan_item(item, saved, self.listing)
         if plan.change is None:
             return plan
@@ -218,7 +245,10 @@ class Planner:
         return plan
 
     def _required_glue(self, items: Sequence[Item]) -> set[str]:
-        """Return the addresses whose deletion would leave a name server without any, and so could never finish."""
+        """Return the IDs of the address records that must stay because a name server would have no address left.
+
+        A service with `requires_glue` rejects such a deletion, so the RecordSet could never finish deleting.
+        """
         if not self.zone.requires_glue:
             return set()
         deleting = {item.name_and_type for item in items if item.deleting}
@@ -230,7 +260,7 @@ class Planner:
         return required
 
     def block_unsafe(self, plans: Sequence[Plan]) -> list[Plan]:
-        """Block the changes that the service would reject, or that would break a name that resolves."""
+        """Block the changes that the service would reject, and the CNAMEs that would stop a name from resolving."""
         checked = [self._block_unsendable(plan) for plan in plans]
         if self.provider.checks_type_conflicts:
             checked = self._block_type_conflicts(checked)
@@ -244,7 +274,11 @@ class Planner:
         return plan.block(self._too_large()) if self._exceeds_limit([plan]) else plan
 
     def couple_replacements(self, plans: Sequence[Plan]) -> list[Plan]:
-        """Make each replacement all or nothing: mark its changes as atomic, or cancel them if a member is blocked."""
+        """Make sure that a deletion and the creation that replaces it are sent together or not at all.
+
+        Suppose that `www CNAME` replaces `www A`. Both plans are marked as atomic, which puts them in one batch. If
+        either plan is blocked, the other is blocked too, so that `www` keeps its A record.
+        """
         plans_by_key = {plan.key: plan for plan in plans}
         open_items = [plan.item.source for plan in plans if not plan.is_deleted and not plan.stands_alone]
         leftovers = {plan.key for plan in plans if plan.is_orphan}
@@ -270,7 +304,12 @@ class Planner:
     def _plan_replacement(
         self, replacement: Replacement, items: Mapping[ObjectKey, Item], states: States
     ) -> dict[ObjectKey, Plan]:
-        """Plan the members of a replacement. They can have equal records, so each sees only those left to it."""
+        """Plan the terminating items of a replacement, and then the items that replace them.
+
+        An old and a new item can have the same name, type and values. To keep a record from counting for both, the old
+        items do not see the records whose IDs a new item has saved, and the new items do not see the records of the old
+        items.
+        """
         plans = {}
         already_replaced = [record_id for key in replacement.new for record_id in states[key].ids]
         remaining = self.listing
@@ -286,30 +325,36 @@ class Planner:
         self, item: Item, saved: RecordSetState, listing: Listing, *, replaces_records: bool = False
     ) -> Plan:
         if saved.zone_id not in (None, self.zone.id):
-            saved = RecordSetState()  # the zone was recreated
+            # The zone was recreated, so the saved record IDs refer to a zone that no longer exists.
+            saved = RecordSetState()
         owned = self._find_owned(item, saved, listing)
         awaits_creation = self._may_still_create(saved.intent, owned)
-        # Records that the intent matched are now owned by ID, so it is needed only if more may follow.
+        # The intent describes the records that an earlier request tried to create. The records that match it are saved
+        # by ID from now on. So keep the intent only if that request may still create more records.
         state = RecordSetState(self.zone.id, saved.ids, saved.intent if awaits_creation else None)
         plan = Plan(item, add_ids(state, (record.id for record in owned)), owned, awaits_creation=awaits_creation)
         others = [record for record in listing.matching(item) if record.id not in plan.state.ids]
         foreign = [record for record in others if not is_peer(self.provider.codec, item, record)]
 
         if item.name_and_type in listing.unverified_sets:
-            # The missing records may be those of the intent, so it is still needed.
+            # The listing lacks this record set, but may be wrong. Keep the intent (the fingerprints of an earlier
+            # creation), so that the records are recognized if a later listing shows them.
             return replace(
                 plan.block(UNVERIFIED), state=replace(plan.state, intent=saved.intent, has_lost_ids=saved.has_lost_ids)
             )
         if not item.deleting and (obstacle := self._find_obstacle(item)):
             return self._plan_obstacle(plan, obstacle, saved, others)
         conflict = None if item.deleting else self._peer_conflict(item, [*owned, *foreign], others)
-        # Other members of a routing policy stay even if they are ours, because their sources may not be applied yet.
+        # Offer the existing records to `holders`, which may assign them to this item. Members of a routing policy with
+        # other set identifiers are offered only if they conflict with the item. Taking such a member would delete it,
+        # and in a rebuilt cluster its source may just not have been applied yet.
         wanted = others if conflict else foreign
         if wanted and self.holders is not None and (taken := self.holders.select(plan, wanted)):
             extended = self._plan_item(item, add_ids(saved, (record.id for record in taken)), listing)
             if all(map(self.holders.find_entries, taken)):
                 return extended
-            # Without an entry of ours, the records may be another owner's, and are not ours until that is checked.
+            # This owner ID has no ownership entries for some of the records, so they may belong to another owner. Treat
+            # the plan as an adoption, and leave the IDs out of the state until the ownership check has passed.
             return replace(extended, state=plan.state, adopts=extended.blocked is None)
         if item.deleting:
             return self._plan_deletion(plan, foreign, listing)
@@ -318,13 +363,17 @@ class Planner:
         if foreign:
             plan = self._plan_conflict(plan, foreign, listing)
             return self._plan_omission(plan, listing) if item.is_omitted and plan.adopts else plan
-        # A new item is created first, because only a creation is checked against those who hold the hostname.
+        # Failing health checks remove an item's records, but only if the item has had records. A new item is created
+        # first, because `gate.block_intruders` checks only creations against someone else's records at the hostname.
         if item.is_omitted and saved.has_had_records:
             return self._plan_omission(plan, listing)
         return self._plan_records(plan, saved, listing, replaces_records=replaces_records)
 
     def _find_obstacle(self, item: Item) -> ConditionResult | None:
-        """Return why a live item is not written, whatever records exist."""
+        """Return why an item that is not terminating cannot be written, regardless of the existing records.
+
+        The zone may be paused, the Zone may no longer allow the RecordSet, or the item may be invalid.
+        """
         if self.paused is not None:
             return self.paused
         if not item.source.allowed:
@@ -335,37 +384,51 @@ class Planner:
         self, plan: Plan, obstacle: ConditionResult, saved: RecordSetState, others: Sequence[RemoteRecord]
     ) -> Plan:
         if obstacle is NOT_ALLOWED and not self._may_have_records(plan, saved, others):
-            # Only a refusal tells the core controller that the item need not keep its name.
+            # The Zone no longer allows this RecordSet, and the RecordSet has no records to protect. Report
+            # ProviderConflict, because the core controller otherwise keeps the name reserved for this RecordSet.
             return replace(plan.block(NEVER_PUBLISHED), foreign=others)
         return replace(plan.block(obstacle), state=replace(plan.state, has_lost_ids=saved.has_lost_ids))
 
     def _may_have_records(self, plan: Plan, saved: RecordSetState, others: Sequence[RemoteRecord]) -> bool:
-        """Return whether an item has had records, or would recover one of the `others` after losing its status."""
+        """Return whether an item has had records, or whether `holders` would assign one of the `others` to the item.
+
+        The second case covers an item whose status was lost, for example in a rebuilt cluster.
+        """
         if saved.has_had_records:
             return True
         return self.holders is not None and any(self.holders.select(plan, [record]) for record in others)
 
     def _plan_records(self, plan: Plan, saved: RecordSetState, listing: Listing, *, replaces_records: bool) -> Plan:
-        """Plan a valid item whose name and type have no foreign records."""
+        """Plan a valid item when every existing record of its name and type is its own, or a routing policy's peer."""
         item = plan.item
-        # `spec.adoption` describes how a RecordSet began. It does not stop one from creating records later.
+        # An exact `spec.adoption` requires existing records, but only from a new RecordSet. A RecordSet that has had
+        # records, or that replaces other records, may create records although the field is still set.
         is_new = not saved.has_had_records and not replaces_records
         if is_new and item.adoption is not None and not item.adoption.may_update:
             return self._plan_adoption(plan, item.adoption, listing)
         change = self.provider.codec.diff(item, plan.owned)
         if change is not None and change.created:
-            # A listing may have missed the records of an earlier attempt, so keep recognizing them.
+            # The records are about to be created, but an earlier request may have created them already, and this
+            # listing may have missed them. Keep the saved intent, so that those records are still recognized as this
+            # RecordSet's.
             plan = replace(plan, state=replace(plan.state, intent=saved.intent, has_lost_ids=saved.has_lost_ids))
         return plan if change is None else replace(plan, change=change)
 
     def _plan_omission(self, plan: Plan, listing: Listing) -> Plan:
-        """Delete the records of an item that stays, and remember that it needs no adoption to create them again."""
+        """Plan the deletion of the records that failing health checks keep out of the zone.
+
+        The RecordSet stays. `has_lost_ids` records that it is not new, so that it can create the records again without
+        an adoption.
+        """
         return self._plan_deletion(
             replace(plan, change=None, state=replace(plan.state, has_lost_ids=True)), (), listing
         )
 
     def _peer_conflict(self, item: Item, own: Sequence[RemoteRecord], others: Sequence[RemoteRecord]) -> str | None:
-        """Return why other writers' members of a routing policy keep the item's `own` records from being changed."""
+        """Return why the item cannot be written beside other writers' members of the same routing policy.
+
+        Return None if the item's `own` records are already as desired, because nothing has to be written then.
+        """
         codec = self.provider.codec
         conflict = find_peer_conflict(codec, item, others)
         if conflict is None or codec.diff(item, own) is None:
@@ -378,7 +441,8 @@ class Planner:
             return plan.block(UNVERIFIED)
         owned = plan.owned
         if not plan.state.ids and item.adopted_ids and not item.error:
-            # IDs in the spec identify records as well as IDs in the status, provided that they could be adopted.
+            # The status has no record IDs, but `spec.adoption` names some. Delete those records, provided that they
+            # match the RecordSet, as an adoption would require.
             owned = self._plan_adoption(plan, Adoption(item.adopted_ids), listing).owned
         plan = replace(plan, owned=[record for record in owned if record.id not in self.kept_ids])
         if plan.owned:
@@ -388,7 +452,7 @@ class Planner:
         return replace(plan, foreign=foreign)
 
     def _plan_conflict(self, plan: Plan, foreign: Sequence[RemoteRecord], listing: Listing) -> Plan:
-        """Plan an item whose name and type have foreign records: adopt them, or report them."""
+        """Adopt the `foreign` records, which have the item's name and type but are not its own, or report a conflict."""
         item = plan.item
         for record in foreign:
             if (reason := self.provider.codec.abilities.unmanageable(record)) is not None:
@@ -405,7 +469,11 @@ class Planner:
         return replace(plan.block(condition_false(Reason.PROVIDER_CONFLICT, message)), foreign=foreign)
 
     def _plan_adoption(self, plan: Plan, adoption: Adoption, listing: Listing) -> Plan:
-        """Adopt existing records if they are the complete record set and match the item."""
+        """Plan the adoption of existing records, or block the plan if they cannot be adopted.
+
+        The adoption must cover all records of the item's name and type, except other members of a routing policy. The
+        records must equal the item's desired records, unless `adoption` allows the update.
+        """
         item, codec = plan.item, self.provider.codec
         existing = [record for record in listing.matching(item) if not is_peer(codec, item, record)]
         records = listing.with_ids(adoption.ids) if adoption.ids else existing
@@ -431,7 +499,10 @@ class Planner:
         return sorted(owned, key=lambda record: record.id)
 
     def _match_intent(self, intent: Intent, records: Iterable[RemoteRecord]) -> list[RemoteRecord]:
-        """Return the records that the intended request created. Each fingerprint accounts for one record."""
+        """Return the records that an earlier request created, by comparing them with the fingerprints in `intent`.
+
+        Each fingerprint matches at most one record. A record that is older than the first request never matches.
+        """
         codec = self.provider.codec
         alterations = codec.abilities.alterations
         unmatched = Counter(intent.fingerprints)
@@ -456,21 +527,23 @@ class Planner:
     def _may_still_create(self, intent: Intent | None, owned: Sequence[RemoteRecord]) -> bool:
         if intent is None or intent.last_attempt is None or self.listing.listed_at is None:
             return False
-        # A request takes effect only once. Of several attempts, any but the one that succeeded may still do so.
+        # If there was only one request and all its records exist, nothing more can appear. After several requests, the
+        # records may come from one request while another is still delayed, so wait for `grace_s`.
         is_only_attempt = intent.first_attempt == intent.last_attempt
         if is_only_attempt and len(self._match_intent(intent, owned)) == len(intent.fingerprints):
             return False
         return (self.listing.listed_at - intent.last_attempt).total_seconds() <= self.provider.intervals.grace_s
 
     def _block_type_conflicts(self, plans: list[Plan]) -> list[Plan]:
-        """Block the plans whose records could not coexist with the other types that remain at their name."""
+        """Block each plan whose type cannot coexist with the records that stay at its name, as CNAME and A cannot."""
         while True:
             changes = [plan.change for plan in plans if plan.change is not None]
             remaining = self.listing.without(record_id for change in changes for record_id in change.deleted_ids)
             conflicts = {change.item.key: self._type_conflict(change.item, remaining) for change in changes}
             if not any(conflicts.values()):
                 return plans
-            # A blocked plan no longer deletes its records, which may now conflict with another plan.
+            # Blocking a plan also cancels its deletions. The records that now stay may conflict with another plan, so
+            # check again.
             plans = [plan.block(conflict) if (conflict := conflicts.get(plan.key)) else plan for plan in plans]
 
     def _type_conflict(self, item: Item, remaining: Listing) -> ConditionResult | None:
@@ -479,10 +552,12 @@ class Planner:
         own_type = item.source.type
         records = remaining.at_name(item.name)
         if self.listing.matching(item):
-            # The service has evidently allowed a legacy entry of external-dns beside this type.
+            # The item's type already exists at this name. If a TXT entry of external-dns's registry is there too, the
+            # service evidently allows the two together, so the entry is no conflict.
             records = [record for record in records if not read_entries(self.provider.codec, record)]
         other_types = {record.type for record in records} - {own_type}
-        known_types = filter(None, map(RecordType.parse, sorted(other_types)))  # The service decides about the rest.
+        # Skip the types that dns-api does not know. If such a type conflicts, the service rejects the change.
+        known_types = filter(None, map(RecordType.parse, sorted(other_types)))
         conflicting = [each for each in known_types if self.provider.codec.abilities.types_conflict(own_type, each)]
         if not conflicting:
             return None

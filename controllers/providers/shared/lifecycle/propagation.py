@@ -9,7 +9,10 @@ from controllers.providers.shared.lifecycle.abilities import Propagation
 
 @dataclass(slots=True)
 class AwaitedChange:
-    """A zone's oldest pending change. It can be polled between syncs, without loading the zone's items."""
+    """A zone's oldest change that has not reached all name servers of the DNS service.
+
+    The reconciler keeps this object in memory, so that it can poll the change without loading the zone's items.
+    """
 
     propagation: Propagation
     change_id: str
@@ -23,9 +26,10 @@ class AwaitedChange:
 async def drop_finished(
     propagation: Propagation | None, change_ids: tuple[str, ...], awaited: AwaitedChange | None
 ) -> tuple[str, ...]:
-    """Return the IDs from the first pending one on. Raises ProviderError.
+    """Poll `change_ids`, oldest first, and drop the IDs before the first change that is pending. Raises ProviderError.
 
-    No change counts as finished before an earlier one, so a record that was edited twice needs only its latest ID.
+    The later changes are not polled, and count as pending too. So a RecordSet that was edited twice needs to save only
+    the ID of its second change.
     """
     if propagation is None:
         return ()

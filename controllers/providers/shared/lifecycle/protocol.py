@@ -40,16 +40,23 @@ class Codec(Protocol):
     abilities: CodecAbilities = CodecAbilities()
 
     def convert(self, source: UnitRecordSet, domain: Fqdn) -> Item:
-        """Validate and convert a ZoneUnit item. An invalid one is returned with its `error` set."""
+        """Validate and convert a ZoneUnit item. An invalid item is returned with its `error` set."""
 
     def diff(self, item: Item, records: Sequence[Any]) -> Change | None:
-        """Return the change that turns `records`, which may be empty, into the item's. None if they are equal."""
+        """Return the change that turns `records`, which may be empty, into the item's desired records.
+
+        Return None if the records are already as desired.
+        """
 
     def delete(self, item: Item, records: Sequence[Any]) -> Change:
         """Return the change that deletes `records`."""
 
     def fingerprints(self, record: Any) -> Sequence[str]:
-        """Return the values in `Change.created` that could have produced this record."""
+        """Return the fingerprints that `Change.created` may contain for a change that created this record.
+
+        If the response to a creation is lost, the planner compares these with the saved fingerprints to find the new
+        record.
+        """
 
     def cname_target(self, record: Any) -> str | None:
         """Return the target of a CNAME record without a trailing dot, or None for any other record."""
@@ -58,17 +65,26 @@ class Codec(Protocol):
         """Return the values of a TXT record, each with its character-strings joined."""
 
     def members(self, record: Any, candidates: Iterable[Member]) -> Members:
-        """Return the ownership members of a record. A codec whose records are ambiguous picks from any `candidates`."""
+        """Return the values of a record, in the form in which ownership entries list them.
+
+        If a listed record can be read in several ways, the codec prefers a reading that is among `candidates`.
+        """
 
     def keeps_targets(self, item: Item, records: Sequence[Any]) -> bool:
-        """Return whether updating `records` to the item redirects no traffic. Used with `Adoption.may_update`."""
+        """Return whether updating `records` to the item's desired records would redirect no traffic.
+
+        An adoption with `Adoption.may_update` but without `may_redirect` may make only such updates.
+        """
 
 
 class Backend(Protocol):
-    """The requests for one Zone. Methods raise ProviderError and never repeat a write that may have been applied.
+    """The requests to the DNS service for one Zone.
 
-    The lifecycle cancels a method at any `await` once the Lease is lost. A method that writes from another task must
-    wrap its work in `kube.fencing.fenced`, and one that writes from a thread must call `assert_leading` there.
+    Methods raise ProviderError, and never repeat a write that may have been applied.
+
+    A manager that has lost the Lease must not write, so the lifecycle then cancels a running method at any `await`.
+    That does not stop other tasks or threads. A method that writes from another task must wrap its work in
+    `kube.fencing.fenced`. A method that writes from a thread must call `assert_leading` in the thread.
     """
 
     @property
@@ -83,14 +99,18 @@ class Backend(Protocol):
         """Return a zone, or None only if the service says that it does not exist."""
 
     async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
-        """Return all records, or raise an error; never return some of them.
+        """Return all records of the zone, or raise an error. Never return an incomplete list.
 
-        `expected_ids` has the IDs of each terminating RecordSet. If listings can miss records, look those up too,
-        because a record is forgotten once its deletion is reported as complete.
+        `expected_ids` has the record IDs of each RecordSet whose records are being removed. If the service's listings
+        can miss records, also look up these IDs directly. Otherwise, a missed record would count as deleted, and would
+        stay at the service without a RecordSet.
         """
 
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
-        """Apply all changes or none. Deletions come first. An error of the scope RECORD gets the batch narrowed down."""
+        """Apply all changes or none. Deletions come first in `changes`.
+
+        If this raises an error with `Scope.RECORD`, the lifecycle splits the batch to find the change at fault.
+        """
 
 
 class Parameters(Protocol):
@@ -121,8 +141,9 @@ class Identities:
 
     Attributes:
         get: Reads an identity from the informer's cache.
-        credentials: Returns what `ApiProvider.connect` needs for a Ready identity, or None while they are being verified. A different
-            value causes a reconcile.
+        credentials: Returns the value that `ApiProvider.connect` needs for a Ready identity, or None while the
+            credentials are being verified. When the value changes, the zones that use the identity are reconciled
+            again.
     """
 
     kind: str
@@ -135,7 +156,8 @@ class Intervals:
     """Requeue and retry intervals.
 
     Attributes:
-        resync_s: Time between drift checks of a zone, unless the account has too many zones for that.
+        resync_s: Time between drift checks of a zone. Checks are rarer if the account's rate limit is too low for its
+            number of zones.
         change_poll_s: Delay before checking whether a change has taken effect.
         rejection_retry_s: Initial delay before retrying a rejected change.
         retry_s: Initial backoff after a failed request. It doubles up to `max_retry_s`.
@@ -154,15 +176,16 @@ class Intervals:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ApiProvider:
-    """A provider, as the lifecycle sees it.
+    """The description of one DNS service, which a provider passes to `Lifecycle`.
 
     Attributes:
         name: The label in metrics and logs.
         title: The service's name in messages.
         identities: None if the provider has no identity resource.
         parse_parameters: Parses a ZoneClass's `spec.parameters`, or returns the condition that rejects them.
-        adopted_zone_id: Returns the ID of the existing zone that a Zone asks for. Raises ValueError with a path relative to spec.
-            None if zones must exist and the domain identifies them. The ID is then `DOMAIN@ACCOUNT_ID`.
+        adopted_zone_id: Returns the ID of the existing zone that a Zone's `spec.adoption` selects, or raises ValueError
+            with a path relative to spec. The field is None if zones must already exist and are identified by domain.
+            The zone ID is then `DOMAIN@ACCOUNT_ID`.
         check_namespace: Returns the condition that rejects parsed parameters in a ZoneClass of this namespace, if any.
         connect: Returns the backend for credentials and parsed parameters. It sends no request.
         zone_adoption_field: The field that adopts a zone, for messages.
@@ -173,7 +196,8 @@ class ApiProvider:
         requests_per_s: The rate limit for an account, of which drift checks get a share. None if there is no limit.
         max_pending_changes: With `Propagation`, no sync begins while a zone has this many pending changes.
         checks_type_conflicts: Report conflicting types from the listing, instead of leaving that to the service.
-        replaces_atomically: The Provider sets `zoneUnit.atomicReplacement`, so a deletion arrives with its replacement.
+        replaces_atomically: The Provider sets `zoneUnit.atomicReplacement`. When one RecordSet replaces another, the
+            core controller then puts the deletion and the new item in the ZoneUnit together.
         routing: The model of `options.routing`. The lifecycle implements `healthCheck` and `backup`, and the codec the rest.
     """
 

@@ -1,4 +1,4 @@
-"""The entry point of the lifecycle. It decides whether a zone needs work, and when to look at it again."""
+"""The entry point of the lifecycle. It decides whether a zone needs any requests, and when to requeue."""
 
 from __future__ import annotations
 
@@ -46,30 +46,41 @@ from kube.ratelimit import Backoff, TokenBucket
 from zonemodel.name import Fqdn
 
 BULK_RECORDS: Final = 20
-"""A zone with more unfinished records is doing bulk work. A few hostnames that change together stay below this."""
+"""A zone with more unfinished RecordSets than this is doing bulk work, and sends only one batch per poll interval.
+
+The number is high enough that a few hostnames which change together are not slowed down.
+"""
 BURST_BATCHES: Final = 6
-"""So many batches can follow each other at once. A zone then sends one per poll, including those of ownership entries."""
+"""How many batches a zone may send in quick succession. After that, the zone sends one batch per poll interval.
+
+A write of ownership entries for new records counts as a batch too.
+"""
 RESYNC_JITTER: Final = 0.1
-"""Resyncs are up to this fraction late, which spreads out the zones that a restart reconciles together."""
+"""The largest random delay of a drift check, as a fraction of the resync interval.
+
+After a restart, all zones are reconciled together. The delay spreads out their later checks.
+"""
 
 _log = structlog.get_logger(__name__)
 
 
 @dataclass(slots=True)
 class _Schedule:
-    """When a zone is next reconciled.
+    """The in-memory state that decides when a zone is next reconciled. Times are in monotonic seconds.
 
     Attributes:
-        batches: Limits the syncs that add a pending change.
-        inputs: What the last complete reconcile saw and wrote. While they are unchanged, nothing is done before `due`.
-        due: Monotonic time in seconds.
-        work_due: When there is more to do than to poll the oldest pending change.
-        batch_due: When a busy zone is next synced, however many edits arrive before.
+        batches: The rate limiter for syncs that send a change which has to propagate.
+        inputs: The ZoneUnits, settings and credentials as of the end of the last complete reconcile. While they are
+            unchanged, reconciles before `due` are skipped.
+        due: When the zone is next reconciled if its inputs do not change.
+        work_due: When the zone next needs a full reconcile. Before that, only the oldest pending change is polled.
+        batch_due: The earliest time of the next sync of a busy zone, even if edits arrive sooner.
         pacer: Paces the drift checks of the account that the last reconcile used.
         request: The last value of the reconcile-request annotation.
         identity: The identity that the zone uses. It is remembered in case the ZoneClass is deleted.
-        access: What the last reconcile worked with. None before the first.
-        has_work: Something must be done that the status may not show, so the zone does not wait for a drift check.
+        access: The settings and credentials that the last reconcile used. None before the first reconcile.
+        has_work: The zone needs a sync even if its status looks finished, so the sync does not wait for the next drift
+            check.
         health_revision: The revision of `health` that was last reported.
     """
 
@@ -129,16 +140,20 @@ class Lifecycle:
         if phase is ZoneUnitPhase.WAIT or view.stored_class is CONVERSION_PENDING:
             return resync
         if view.main is None:
-            await self._remove_finalizers(view)  # only part 0 knows the zone, and it is gone
+            # Only part 0 has the zone's state, and part 0 is gone. So nothing can be cleaned up for the remaining
+            # parts.
+            await self._remove_finalizers(view)
             return None
 
         schedule = self._get_schedule(key)
         access = self._resolve_access(view, schedule)
         if access.is_verifying:
-            return resync  # the identity's controller enqueues the zone when it is done
+            # The identity's controller is still verifying the credentials, and enqueues the zone when it has finished.
+            return resync
         if (batch_wait_s := schedule.batch_due - self._context.now()) > 0:
             return Requeue(batch_wait_s)
-        # Most reconciles are triggered by this controller's own status writes, and must not cost a request.
+        # Skip the reconcile if its inputs are unchanged and nothing is due. Most reconciles are triggered by this
+        # controller's own status writes, and must not cost a request to the DNS service.
         if schedule.inputs == self._inputs(view, access, schedule.health.revision):
             await self._poll_if_due(schedule)
             if (wait_s := schedule.due - self._context.now()) > 0:
@@ -149,7 +164,10 @@ class Lifecycle:
             return Requeue(delay.retry_after_s)
 
     async def _poll_if_due(self, schedule: _Schedule) -> None:
-        """Postpone the next run of a zone that only waits for a change, if that is still pending."""
+        """If a zone is only waiting for a change to propagate, poll that change instead of running a full reconcile.
+
+        While the change is still pending, this moves `schedule.due` forward, so the caller skips the reconcile.
+        """
         awaited = schedule.memory.awaited
         if awaited is None or not schedule.due <= self._context.now() < schedule.work_due:
             return
@@ -158,30 +176,36 @@ class Lifecycle:
         try:
             await fenced(awaited.poll())
         except ProviderError:
-            return  # The run asks again, and reports the error.
+            # Leave the zone due. The full reconcile then polls the change again, and reports the error.
+            return
         if not awaited.is_finished:
             schedule.due = min(schedule.work_due, self._context.now() + self._provider.intervals.change_poll_s)
 
     async def _run(self, view: ZoneUnitView, main: ZoneUnit, access: Access, schedule: _Schedule) -> Requeue | None:
         await schedule.memory.items.warm(view.parts)
         steps = self._create_steps(view, main, access, schedule)
-        health_revision = schedule.health.revision  # A change during the requests below needs another reconcile.
+        # Read the revision before any request is sent. If a health check changes its result during the requests, the
+        # revision no longer matches, and the zone is reconciled again.
+        health_revision = schedule.health.revision
         self._notice_changes(steps, schedule)
         pacer = schedule.pacer = self._get_pacer(steps)
         is_idle = pacer is not None and not schedule.has_work and steps.is_settled()
         if is_idle and schedule.inputs != self._inputs(view, access, health_revision):
-            # No record was edited, but the credentials may be new, for example. That can concern all zones at once.
+            # The inputs changed although no record needs work, for example because the credentials are new. That can
+            # affect all zones of an account at once. So make a drift check due, which is paced, instead of syncing
+            # immediately.
             schedule.check.due = min(schedule.check.due, self._context.now())
         check_wait_s = schedule.check.wait_s(self._context.now(), pacer)
         if is_idle and check_wait_s > 0:
             return self._rest(view, access, schedule, check_wait_s)
 
-        # If this run fails, the next one must not be skipped as unchanged.
+        # Clear the remembered inputs. If this reconcile raises an error, the retry must not be skipped as unchanged.
         schedule.inputs = None
         schedule.has_work = not is_idle
         started_at = self._context.now()
         report = await self._take_steps(steps, schedule, pacer, checks_drift=check_wait_s <= 0)
-        if report is None:  # Finalization is complete.
+        # The ZoneUnit is terminating, and nothing is left to clean up at the DNS service.
+        if report is None:
             await self._remove_finalizers(view)
             return None
         await steps.store.report(report.accepted, report.programmed, report.results)
@@ -196,7 +220,11 @@ class Lifecycle:
         return self._rest(view, access, schedule, wait_s if report.awaited is None else min(wait_s, poll_s))
 
     def _pace_batches(self, schedule: _Schedule, store: StatusStore, report: Report, started_at: float) -> None:
-        """After a batch, let bulk work or a stream of edits gather for the next. Each batch costs several requests."""
+        """After a sync has sent changes, set `schedule.batch_due`, the earliest time of the zone's next sync.
+
+        Each batch costs several requests. During bulk work or a steady stream of edits, a pause lets more changes share
+        the next batch.
+        """
         saved = store.record_sets
         sent = [key for key in saved if report.results[key].state.change_id not in (None, saved[key].change_id)]
         if not sent:
@@ -204,18 +232,26 @@ class Lifecycle:
         now = self._context.now()
         schedule.batches.reserve(now)
         if schedule.memory.snapshot is not None and not all(saved[key].ids for key in sent):
-            schedule.batches.reserve(now)  # The ownership entries of the new records went ahead in another batch.
+            # The sync created records in a zone that tracks ownership. Writing their ownership entries took another
+            # batch.
+            schedule.batches.reserve(now)
         schedule.batch_due = now + schedule.batches.delay_s(now)
         if store.count_unsettled() > BULK_RECORDS:
-            # Edits have been gathering since this sync began, so a long one needs no pause after it.
+            # Count the pause from the start of this sync. Edits have been accumulating since then, so a slow sync needs
+            # no further pause.
             schedule.batch_due = max(schedule.batch_due, started_at + self._provider.intervals.change_poll_s)
 
     def _notice_changes(self, steps: Steps, schedule: _Schedule) -> None:
-        """Take account of the changes that the ZoneUnit's generation does not show."""
+        """Update the schedule for events that do not change the ZoneUnit's generation.
+
+        These are a restart, a new reconcile-request annotation, new settings or credentials, a new result of a health
+        check, and an earlier reconcile that raised an error.
+        """
         memory = schedule.memory
         request = steps.main.meta.annotations.get(RECONCILE_REQUEST)
         if schedule.access is None:
-            # After a restart, the records are what the status says until the zone's turn comes.
+            # This is the zone's first reconcile since a restart. If the status shows no unfinished work, trust it until
+            # the zone's next drift check, so that an edit need not list the whole zone.
             memory.baseline = Baseline.from_status(steps.store) if steps.is_settled() else None
         elif request != schedule.request:
             memory.backoff.retry_now()
@@ -230,7 +266,9 @@ class Lifecycle:
         if schedule.health.revision != schedule.health_revision:
             schedule.has_work = True
         if earlier_errors().count:
-            schedule.has_work = True  # A reconcile that only waited for its turn would count as a recovery.
+            # An earlier reconcile raised an error, so force a real sync. A reconcile that only waited for the next
+            # drift check would succeed, and clear the error without having retried anything.
+            schedule.has_work = True
 
     def _get_pacer(self, steps: Steps) -> DriftPacer | None:
         requests_per_s = self._provider.requests_per_s
@@ -248,19 +286,23 @@ class Lifecycle:
         elif pacer is not None:
             counting = observe_provider_calls(pacer.give_way)
         with counting:
-            # Every call to a backend is among these steps, so no provider has to check the Lease itself.
+            # `fenced` cancels the steps if this manager loses the Lease. Providers are called from within these steps,
+            # so they need not check the Lease themselves.
             return await fenced(steps.finalize() if steps.main.deleting else steps.sync())
 
     def _plan_next_run(self, key: ObjectKey, report: Report, schedule: _Schedule, pacer: DriftPacer | None) -> float:
         """Schedule the next drift check, and return the time until that or other work is due."""
         now = self._context.now()
-        # Accepted changes must be confirmed soon, however long another has been failing. Polls continue during a backoff.
+        # If the service has accepted changes, reset the backoff. Only the next sync can confirm those changes, and it
+        # must come soon even if another change keeps failing. A change with an ID needs no reset, because it is polled
+        # during a backoff.
         if report.awaited is None and any(result.condition is SUBMITTED for result in report.results.values()):
             schedule.failures = 0
         if report.failure is not None:
             backoff_s = self._backoff_s(key, report.failure, schedule)
             if not schedule.has_work:
-                # After an outage, the repeated checks of all zones must not crowd out the edits that have piled up.
+                # Only a drift check failed, so retry it as a paced drift check. Otherwise, after an outage, all zones
+                # would retry at once and delay the edits that have piled up.
                 schedule.check.reschedule(now + backoff_s)
             return backoff_s
 
@@ -269,14 +311,15 @@ class Lifecycle:
         if not report.is_partial:
             resync_s = self._provider.intervals.resync_s * system.uniform(1.0, 1.0 + RESYNC_JITTER)
             schedule.check.reschedule(now + resync_s)
-        # A check that is overdue has met the bound on pending changes, or has become due during this run.
+        # The drift check may be due already, because too many pending changes prevented it or because it became due
+        # during this reconcile. Wait one poll interval then, instead of requeuing at once.
         check_wait_s = schedule.check.wait_s(now, pacer)
         if check_wait_s <= 0:
             check_wait_s = self._provider.intervals.change_poll_s
         return min((check_wait_s, *report.waits_s))
 
     def _rest(self, view: ZoneUnitView, access: Access, schedule: _Schedule, wait_s: float) -> Requeue:
-        """Skip the zone's reconciles for `wait_s`, unless their inputs change."""
+        """Requeue the zone after `wait_s`, and skip any reconcile before then unless the zone's inputs change."""
         schedule.inputs = self._inputs(view, access, schedule.health_revision)
         schedule.due = self._context.now() + wait_s
         return Requeue(wait_s)
@@ -304,7 +347,10 @@ class Lifecycle:
         )
 
     def _inputs(self, view: ZoneUnitView, access: Access, health_revision: int) -> object:
-        """Return a value that changes with anything outside the provider that affects the zone's reconcile."""
+        """Return the inputs of a zone's reconcile, other than the records at the DNS service, as one comparable value.
+
+        `reconcile` skips the zone while this value is unchanged and nothing is due.
+        """
         parts = [(part.meta.uid, part.meta.generation, part.deleting) for part in view.parts]
         statuses = [self._reporter.get_status(part) for part in view.parts]
         request = view.parts[0].meta.annotations.get(RECONCILE_REQUEST)
@@ -322,7 +368,8 @@ class Lifecycle:
         backoff_s = self._backoff.delay_s(schedule.failures)
         schedule.failures += 1
         if failure.scope is Scope.OPERATION:
-            # Such a limit lasts long, and quick retries would take the account's requests from other zones.
+            # The error is a lasting limit, such as the account's maximum number of zones. Quick retries would not help,
+            # and would use up the rate limit that other zones need.
             backoff_s = max(backoff_s, self._provider.intervals.rejection_retry_s)
         return max(backoff_s, failure.retry_after_s)
 

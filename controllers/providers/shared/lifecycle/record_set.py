@@ -1,7 +1,10 @@
-"""One sync of a zone's records: list, plan, save intents and submit.
+"""One sync of a zone's records: list them at the DNS service, plan the changes, save what will be created, and send.
 
-A RecordSet is Programmed only when a listing shows its records, never because a request succeeded. A change that is
-still propagating delays that, and the end of a deletion, but no other change. See ADR 0032.
+A RecordSet becomes Programmed only when a listing shows its records, never because a request succeeded. Suppose that
+`shop` creates `www` at Route 53. The first sync sends the change and reports ProviderChangePending. Once the change has
+propagated, a later sync lists the record and reports `Programmed=True`. A deletion likewise finishes only after it has
+propagated. Meanwhile, the changes of other RecordSets are still sent. See ADR 0032.
+
 `rules.py` lists the rules that rewrite the plans, in order.
 """
 
@@ -71,13 +74,13 @@ DEFERRED: Final = condition_false(
 
 @dataclass(frozen=True, slots=True)
 class SyncResult:
-    """The result of a sync.
+    """The result of one attempt to make a zone's records match its items.
 
     Attributes:
-        results: Omits the items whose names were not read, unless their change is propagating.
-        waits_s: The delays after which there may be more to do, even if no pending change finishes.
+        results: The result for each item. An item whose name was not read is omitted, unless its change is propagating.
+        waits_s: The delays after which another sync may have work to do, even if no pending change finishes.
         failure: An error that prevented some changes.
-        zone_size: The zone's number of records, if all were listed.
+        zone_size: The zone's number of records, or None unless the whole zone was listed.
     """
 
     results: Results
@@ -89,11 +92,13 @@ class SyncResult:
 async def plan_and_review(
     planner: Planner, holders: Holders, saved: States, tracker: OwnershipTracker | None
 ) -> list[Plan]:
-    """Plan the items of `holders`, and block what is unsafe or someone else's. This only reads, so a preview can use it.
+    """Plan each of `holders.items`, and block changes that are unsafe or would harm someone else's records.
 
-    The result can have further plans, which delete orphans.
+    The result can have additional plans, which delete orphans. Nothing is written to the DNS service, so a preview can
+    call this too.
     """
-    # A large zone takes seconds, during which the Lease must be renewed and probes must be answered.
+    # Planning a large zone takes seconds. `time_slice` yields to the event loop in between, so that the manager can
+    # still renew its Lease and answer health probes.
     listing, time_slice = planner.listing, TimeSlice()
     codec = planner.provider.codec
     writable = await time_slice.collect(share_ttl(codec, item, listing, saved[item.key].ids) for item in holders.items)
@@ -112,12 +117,12 @@ async def plan_and_review(
 
 @dataclass(frozen=True, slots=True)
 class RecordSetSyncer:
-    """The inputs of one sync.
+    """One sync of a zone's records: it lists them at the DNS service, plans the changes and sends them.
 
     Attributes:
         tracking: None if ownership tracking is disabled.
         save_results: Writes results to the status before a request is sent.
-        importer: Needed if the store has imported or retained records.
+        importer: Required if `store` has imported or retained records that no RecordSet has taken yet.
     """
 
     provider: ApiProvider
@@ -135,13 +140,13 @@ class RecordSetSyncer:
     async def sync(
         self, items: Sequence[Item], names: Collection[str] | None, paused: ConditionResult | None = None
     ) -> SyncResult:
-        """Send the next changes at `names`, or in the whole zone if that is None.
+        """Read the records at `names`, or in the whole zone if `names` is None, and send the changes that they need.
 
-        With `paused`, only deletions proceed, and the other items are blocked by it.
+        If `paused` is set, only deletions proceed, and all other items report that condition.
 
         Raises:
             ProviderError: The records could not be read, and nothing was sent.
-            KubeError: The intents could not be saved, and no records were changed.
+            KubeError: The status could not be written before the request, and no records were changed.
         """
         if names is not None:
             selected = [item for item in items if item.name in names]
@@ -154,7 +159,7 @@ class RecordSetSyncer:
         return replace(result, zone_size=len(listing.records))
 
     def report_propagating(self, items: Sequence[Item]) -> Results:
-        """Return the results of those items whose last change is pending."""
+        """Return a ProviderChangePending result for each item whose last change has not reached all name servers."""
         store = self.store
         return {
             item.key: Result(SUBMITTED, store.record_sets[item.key]) for item in items if store.is_propagating(item.key)
@@ -205,7 +210,11 @@ class RecordSetSyncer:
         return SyncResult(results, self._waits_s(plans, submission, tracker), failure)
 
     def _find_holders(self, items: Sequence[Item], listing: Listing, *, is_complete: bool) -> Holders:
-        """Label the listed records, and forget the imported ones that no longer wait."""
+        """Build the `Holders` for this listing, which decides who gets the records that belong to no RecordSet.
+
+        This also removes an imported or retained record from `store.registry_import` once a RecordSet owns the record,
+        or the record is gone.
+        """
         store, heirs = self.store, dict[str, Heir]()
         if self.importer is not None and store.registry_import.waiting:
             owned_ids = {record_id for each in store.record_sets.values() for record_id in each.ids}
@@ -220,14 +229,17 @@ class RecordSetSyncer:
             return True
         if any(self._may_have_moved(item, listing) for item in items):
             return True
-        # Whether a CNAME that replaces leftovers resolves depends on other names, and their deletion on all owners.
+        # An item may replace records that have no RecordSet, such as an old `www A` when the item is `www CNAME`. That
+        # needs the whole zone. Other names decide whether the CNAME resolves, and any owner's entries can forbid the
+        # deletion.
         holders = self._find_holders(items, listing, is_complete=False)
         return any(holders.find_leftovers(item) for item in items if not item.deleting and not item.error)
 
     def _accept_listed_ttl(self, item: Item, listing: Listing) -> Item:
-        """Accept the TTL that the service made of ours, because another write would only be changed again.
+        """Return the item with the listed TTL, if the service is known to have replaced the item's TTL with that value.
 
-        Any other TTL is drift.
+        Suppose that a RecordSet has a TTL of 30, and the service stores 60. Writing 30 again would have the same
+        result, so 60 counts as in sync. Any other listed TTL is drift, and the item is returned unchanged.
         """
         alterations = self.provider.codec.abilities.alterations
         if alterations is None:
@@ -248,7 +260,11 @@ class RecordSetSyncer:
         return self.store.is_propagating(key) or self.backoff.has_lost_response(key)
 
     def _with_pending_change(self, plan: Plan) -> Plan:
-        """Keep the ID of a pending change until another is accepted, because a further edit can fail or be undone."""
+        """Add the ID of a change that is still propagating to the plan's state, so that the RecordSet waits for it.
+
+        The ID is kept until the service accepts a newer change. A further edit can fail or be undone, and the RecordSet
+        must then still wait for the earlier change.
+        """
         pending = self.store.zone.record_changes
         if not pending or plan.is_orphan:
             return plan
@@ -256,12 +272,17 @@ class RecordSetSyncer:
         if self.store.is_propagating(plan.key):
             return replace(plan, state=replace(plan.state, change_id=saved.change_id))
         if plan.is_done and plan.owned and not saved.ids:
-            # The records that it takes over may have just been written for a RecordSet that is gone.
+            # The RecordSet takes over existing records without changing them. They may have just been written for a
+            # RecordSet that is now gone, and may still be propagating. So wait for the zone's newest pending change.
             return replace(plan, state=replace(plan.state, change_id=pending[-1]))
         return plan
 
     def _observed_result(self, plan: Plan) -> Result:
-        """Return a plan's result unless it is sent. A listing shows a change before the name servers have it."""
+        """Return the result to report for a plan if this sync sends no change for it.
+
+        The service lists a change before all name servers have it. So even if the listed records are as desired, the
+        RecordSet stays pending while its last change may still be propagating.
+        """
         result = _unsent_result(plan)
         if not plan.is_done:
             return result
@@ -282,12 +303,17 @@ class RecordSetSyncer:
         return [self.store.record_sets[item.key].ids for item in items if item.removes_records]
 
     def _may_have_moved(self, item: Item, listing: Listing) -> bool:
-        """Return whether the item lacks a record that someone may have renamed. Creating another would orphan it."""
+        """Return whether one of the item's records is missing from a partial listing, and may have been renamed.
+
+        The caller then lists the whole zone to find the record by ID. Creating a new record instead would leave the
+        renamed record behind without a RecordSet.
+        """
         if item.removes_records or item.error:
             return False
         ids = self.store.record_sets[item.key].ids
         listed = listing.with_ids(ids)
-        # The IDs of records that the item's own change has deleted are missing too, but then nothing is left to do.
+        # A saved ID is also missing if the item's own last change deleted that record. In that case the remaining
+        # records are as desired, and `diff` returns None.
         return len(listed) < len(ids) and self.provider.codec.diff(item, listed) is not None
 
     def _create_tracker(self, planner: Planner, *, is_complete: bool) -> OwnershipTracker | None:
@@ -302,7 +328,7 @@ class RecordSetSyncer:
         )
 
     def _observe_tracking(self, tracker: OwnershipTracker | None) -> None:
-        """Publish the state of ownership tracking with the next write."""
+        """Copy the state of ownership tracking to `store`, for the next write of the ZoneUnit's status."""
         if tracker is None:
             self.store.ownership = None
             return
@@ -310,32 +336,43 @@ class RecordSetSyncer:
         self.store.owner_ids = tracker.owner_ids
 
     async def _plan(self, planner: Planner, holders: Holders, tracker: OwnershipTracker | None) -> list[Plan]:
-        """Plan all items, block what must not be sent, and publish the ownership entries that must come first."""
+        """Plan all items, and block the changes that must not be sent now.
+
+        With ownership tracking, also publish the ownership entries that must exist before the changes are sent.
+        """
         plans = await plan_and_review(planner, holders, self.store.record_sets, tracker)
         inputs = SendingInputs(planner, holders.zone_namespace, self.store, self.backoff)
         plans = await apply_rules(SENDING_RULES, plans, inputs, TimeSlice())
         if tracker is None:
             return plans
-        # A failure to publish blocks plans, and must then also block the other side of their replacements.
+        # A plan is blocked if its ownership entries cannot be written. If that plan replaces other records, their
+        # deletion must be blocked too, so couple the plans again.
         return planner.couple_replacements(await self._publish_entries(plans, tracker))
 
     async def _publish_entries(self, plans: Sequence[Plan], tracker: OwnershipTracker) -> list[Plan]:
-        """Publish the ownership entries that must precede the changes, and block the plans whose entries are missing."""
-        # An edit waits for these entries, so write only those of the creations that this sync can send.
+        """Publish the ownership entries that must precede the changes, and block a plan if its entries fail."""
+        # All changes of this sync, including edits, are sent only after the ownership entries are written. To keep that
+        # write short, include only the entries of the new records that fit in this sync's batches.
         selected = {plan.key for plan in plans_of(select_batches(plans, self.zone.limits, self.backoff.history_of))}
-        # If the service takes one change at a time, new entries would forever keep out the records of the last ones.
+        # Some services accept only one change at a time. The last sync may then have written ownership entries, and
+        # found the zone busy when it sent the records. Send those records first. Writing entries for further records
+        # would make the zone busy again, and no record would ever be created.
         if postponed := selected & self.backoff.postponed_creations:
             selected = postponed
         later = {plan.key for plan in plans if _only_creates(plan)} - selected
         published = await tracker.publish([plan.block(DEFERRED) if plan.key in later else plan for plan in plans])
         has_lost_change = any(plan.key in selected and plan.change is None for plan in published)
         if later and has_lost_change and tracker.transient_error is None:
-            published = await tracker.publish(plans)  # Entries that cannot be written must not fill every batch.
+            # Some selected plans were blocked, for example because the ownership snapshot has no room for their
+            # entries. They would be selected again in every sync, and starve the deferred creations. So publish the
+            # entries of all plans.
+            published = await tracker.publish(plans)
         return published
 
     def _emit_plan_events(self, plans: Sequence[Plan]) -> None:
         propagation = self.backend.abilities.propagation
-        # Not taken from the plans: a terminating zone plans only deletions, which must spare the other items' records.
+        # Collect the names and types that some RecordSet still declares, so that their records are not reported as
+        # retained. Use all items, because in a terminating zone only the deletions have plans.
         desired = {item.name_and_type for item in self.store.items if not item.deleting}
         for plan in plans:
             if plan.is_orphan:
@@ -356,7 +393,10 @@ class RecordSetSyncer:
                 self.events.on_record_set(plan.key, RETAINED, f"Retained {description} because {cause}.")
 
     async def _check_served(self, plans: Sequence[Plan], results: Results) -> Results:
-        """Return the results that keep RecordSets from becoming Programmed before their records can be relied on."""
+        """Return a pending result for each item whose records the service lists, but the name servers do not serve yet.
+
+        Only items that are about to become Programmed are checked, and only if the backend has `find_unserved`.
+        """
         find_unserved = self.backend.abilities.find_unserved
         if find_unserved is None:
             return {}
@@ -370,23 +410,31 @@ class RecordSetSyncer:
         }
 
     async def _save_intents(self, plans: Sequence[Plan], results: Results, listing: Listing) -> None:
-        """Save what is about to be created. If the response is lost, nothing else shows who owns those records."""
+        """Before a request is sent, write to the ZoneUnit's status which records it will create or adopt.
+
+        If the response is lost, only this status shows that the new records belong to these RecordSets.
+        """
         creates = any(plan.change.created for plan in plans if plan.change is not None)
-        # An imported record is known by its values, so the status must list it before they change.
+        # Adoptions are saved too. A record that was imported from external-dns is recognized by its values, so its ID
+        # must be in the status before the request changes those values.
         if not creates and not any(plan.adopts for plan in plans):
             return
         sending = {plan.key: Result(self._sending_condition(plan.item), _sent_state(plan, listing)) for plan in plans}
         await self.save_results(results | sending)
 
     def _sending_condition(self, item: Item) -> ConditionResult:
-        """Keep the reason of a failed attempt during its retry, so that the condition does not flap."""
+        """Return the Programmed condition to report just before an item's change is sent.
+
+        During a retry, this is the condition of the failed attempt. Otherwise, the reason would alternate between the
+        failure and ProviderChangePending with every retry.
+        """
         last = self.store.last_condition(item)
         if last is None or last.status is ConditionStatus.TRUE:
             return SENDING
         return ConditionResult(last.status, Reason(last.reason), last.message, self.store.last_cause(item))
 
     def _record_submission(self, plans: Sequence[Plan], submission: Submission, listing: Listing) -> Results:
-        """Return the results of the changes that were sent, and remember those that are pending or must back off."""
+        """Return the results of the changes that were sent. Also remember new change IDs and failures."""
         change_ids = [receipt.change_id for receipt in submission.accepted.values() if receipt.change_id is not None]
         pending = dict.fromkeys((*self.store.zone.record_changes, *change_ids))
         self.store.zone = replace(self.store.zone, record_changes=tuple(pending))
@@ -420,12 +468,15 @@ class RecordSetSyncer:
             cause = "their removal was confirmed" if plan.stands_alone else "a RecordSet of another type replaces them"
             self.events.on_zone(DELETED_EVENT, f"Deleted the orphaned records {plan.key.name}, because {cause}.")
         if plan.replaced_by is None:
-            # If the next listing calls for the same change, the service altered or ignored it. Do not resend it at once.
+            # Start a backoff although the change was accepted. If the next listing calls for the same change again, the
+            # service has altered or ignored it, and resending at once would loop. If the change took effect, the
+            # backoff is dropped.
             self.backoff.record(_change_of(plan), Rejection.INEFFECTIVE, NOT_VISIBLE, listing)
         return Result(SUBMITTED, _accepted_state(plan, receipt, listing))
 
     def _record_rejected(self, plan: Plan, rejection: ChangeRejectedError, listing: Listing) -> Result:
-        # Only the new side of a replacement backs off, so that correcting or deleting it takes effect at once.
+        # This deletion was rejected together with the RecordSet that replaces it. Only that new RecordSet backs off, so
+        # that the deletion can be retried as soon as a user corrects or deletes the new RecordSet.
         if plan.replaced_by is not None:
             return Result(replacement_blocked(plan.replaced_by), plan.state)
         if plan.is_orphan:
@@ -439,7 +490,8 @@ class RecordSetSyncer:
         waits_s = self.backoff.lost_response_waits_s()
         if any(_needs_next_sync(plan, submission) for plan in plans):
             waits_s.append(intervals.change_poll_s)
-        # A deletion that was rejected together with another tenant's request may be sent alone while that backs off.
+        # Suppose that a deletion of `shop` was rejected in one batch with the RecordSet of `blog` that replaces it.
+        # Sync again soon, because the deletion may be sent alone while the RecordSet of `blog` backs off.
         rejected = {plan.key: plan for plan in plans if plan.key in submission.rejected}
         handovers = ((old, rejected[old.replaced_by]) for old in rejected.values() if old.replaced_by in rejected)
         if any(old.item.source.tenant != new.item.source.tenant for old, new in handovers):
@@ -454,18 +506,20 @@ class RecordSetSyncer:
             waits_s.append(check_s)
         if tracker is not None:
             waits_s += tracker.waits_s()
-        # A rejection can mean that another owner has just made the same change. The backoff still holds back a retry.
+        # The service may have rejected a change because another owner has just made the same change. Read the records
+        # again soon to find out. If the change is still needed, the backoff keeps it from being resent early.
         if tracker is not None and submission.rejected:
             waits_s.append(intervals.change_poll_s)
         return waits_s
 
 
 def _needs_next_sync(plan: Plan, submission: Submission) -> bool:
-    """Return whether a plan may have a next step before any pending change finishes."""
+    """Return whether a plan calls for another sync soon, without waiting for a pending change to finish."""
     if plan.key in submission.accepted:
-        return submission.accepted[plan.key].change_id is None  # Only a listing confirms it.
+        # Without a change ID there is nothing to poll, so only another listing can confirm the change.
+        return submission.accepted[plan.key].change_id is None
     if plan.blocked is not None or plan.key in submission.rejected:
-        # It may have waited for one of the accepted changes, as an alias does for its target.
+        # One of the accepted changes may have unblocked this plan, for example by creating the target of an alias.
         return bool(submission.accepted)
     return plan.change is not None
 
@@ -484,13 +538,18 @@ def _unsent_result(plan: Plan) -> Result:
     if plan.is_deleted:
         return DELETED
     if plan.is_done:
-        # IDs that are missing from a listing are kept until now, in case the listing was wrong.
+        # The listed records are as desired, so drop the saved IDs that the listing lacks. They were kept up to this
+        # point in case a listing had missed their records.
         return Result(PROGRAMMED, replace(plan.state, ids=plan.owned_ids))
     return Result(plan.blocked or DEFERRED, plan.state)
 
 
 def _sent_state(plan: Plan, listing: Listing) -> RecordSetState:
-    """Return the state that is correct whether or not the change takes effect."""
+    """Return the RecordSet's state for a change that is sent, but may or may not take effect.
+
+    The state has the IDs of the existing records and the fingerprints of the new records, so the RecordSet finds its
+    records in either case.
+    """
     state = add_ids(plan.state, plan.owned_ids)
     created = _change_of(plan).created
     if not created:
@@ -502,7 +561,8 @@ def _sent_state(plan: Plan, listing: Listing) -> RecordSetState:
 def _accepted_state(plan: Plan, receipt: Receipt, listing: Listing) -> RecordSetState:
     state = replace(_sent_state(plan, listing), change_id=receipt.change_id)
     if receipt.is_proof:
-        # An ID that is derived from the name must be dropped now, or it would own a record that someone else creates there.
+        # The deletion is certain, so forget the deleted IDs now. Some providers build an ID from the name and type. If
+        # such an ID stayed, the RecordSet would own a record that someone else later creates with that name and type.
         deleted_ids = set(_change_of(plan).deleted_ids)
         state = replace(state, ids=tuple(each for each in state.ids if each not in deleted_ids))
     if plan.key not in receipt.created_ids:

@@ -1,6 +1,11 @@
-"""The TXT registry of external-dns, and the records that it assigns to a cluster. This module does no I/O.
+"""Read the TXT registry of external-dns, to find out which namespace gets each record after a migration. No I/O.
 
-The entry of a routing policy's member has that member's set identifier.
+For each record, external-dns writes a TXT *entry* with its owner ID and the object that requested the record. Suppose
+that the entry at `a-www` names the owner `prod` and `ingress/shop/web`, and that the ZoneClass imports `prod`. The
+namespace `shop` is then the *heir* of `www A`, and a RecordSet of `shop` takes that record without an adoption.
+
+A *legacy* entry has no record type in its name, such as an entry at `www` itself. The entry for a member of a routing
+policy has the same set identifier as that member.
 """
 
 from __future__ import annotations
@@ -22,12 +27,15 @@ from zonemodel.records import RecordType
 
 HOST_TYPES: Final = frozenset({"A", "AAAA", "CNAME"})
 SHARED_OWNER_ID: Final = "default"
-"""The ID of every instance that was given none, so its entries can be another cluster's."""
+"""The owner ID that external-dns uses if none is configured. Entries with this ID may belong to another cluster."""
 
 
 @dataclass(frozen=True, slots=True)
 class RegistryEntry:
-    """One registry value. `resource` is `KIND/NAMESPACE/NAME`, `KIND/NAME` or empty."""
+    """One TXT value of external-dns's registry.
+
+    `resource` names the object that requested the record, as `KIND/NAMESPACE/NAME` or `KIND/NAME`. It can be empty.
+    """
 
     owner: str
     resource: str
@@ -40,12 +48,12 @@ class RegistryEntry:
 
 @dataclass(frozen=True, slots=True)
 class Heir:
-    """The namespace that gets an imported or retained record.
+    """The namespace that may take a record which was imported from external-dns, or retained after a deletion.
 
     Attributes:
         namespace: Empty if the registry names none.
         is_proven: The record is certainly this cluster's.
-        is_abandoned: The source of the record has given it up.
+        is_abandoned: The record's source, such as an Ingress, no longer exists or no longer requests the hostname.
     """
 
     namespace: str
@@ -58,7 +66,11 @@ class Heir:
 
     @property
     def is_doubtful(self) -> bool:
-        """Whether other targets show that the record is another cluster's. An abandoned one has no request to compare."""
+        """Whether a RecordSet may take the record only if the RecordSet keeps the record's targets.
+
+        If the record is not proven to be this cluster's, different targets suggest that it is another cluster's. The
+        test does not apply to an abandoned record, because the source whose targets should match is gone.
+        """
         return not self.is_proven and not self.is_abandoned
 
 
@@ -70,10 +82,12 @@ def find_imports(
     takeovers: Mapping[str, str] | None = None,
     is_absent: Callable[[str], bool] = lambda _: False,
 ) -> dict[str, Heir]:
-    """Return the heir of each record that these instances leave, by record ID. `records` are all of one zone.
+    """Return, by record ID, the namespace that gets each record of the external-dns instances in `registries`.
 
-    Clusters can share an owner ID if their domain filters differ, so names outside `hostnames` are left alone.
-    `takeovers` override the namespaces of the entries. `is_absent` returns whether an entry's object is known not to exist.
+    `records` must be all records of one zone. Records outside `hostnames` are skipped, because clusters with different
+    domain filters can share an owner ID. `takeovers` maps hostnames to namespaces, and overrides the namespace in a
+    registry entry. `is_absent` returns whether the object that an entry names is known not to exist.
+
     Raises PatternError.
     """
     readers = [Registry(codec, records, each) for each in registries]
@@ -96,12 +110,16 @@ def find_imports(
 
 
 def without_releases(heirs: Mapping[str, Heir]) -> dict[str, Heir]:
-    """Return the heirs for an untracked zone. There a rebuilt cluster imports too, and its sources may only be late."""
+    """Keep released records reserved for their namespaces. This is for a zone without ownership tracking.
+
+    A record is released to all tenants if its source, such as an Ingress, does not exist at the import. But without
+    tracking, a rebuilt cluster imports again, and a missing source may just not have been restored yet.
+    """
     return {key: replace(heir, is_abandoned=False) if heir.is_released else heir for key, heir in heirs.items()}
 
 
 class Registry:
-    """The owners of records, by name, type and set identifier, as the instance with these settings reads them."""
+    """external-dns's TXT entries by name, type and set identifier, as an instance with `settings` reads them."""
 
     def __init__(self, codec: Codec, records: Iterable[RemoteRecord], settings: ImportRegistry) -> None:
         self.codec = codec
@@ -116,15 +134,19 @@ class Registry:
 
     def _add(self, record: RemoteRecord, entry: RegistryEntry, affix: Affix) -> None:
         set_identifier = set_identifier_of(self.codec, record)
-        # Another instance may use the default names. Ours never reads those, so they prove nothing for it.
+        # Another instance of external-dns may name its entries without our prefix or suffix, so also read its entries
+        # that way. The imported instance reads only names with its configured affix, so only those count for its owner
+        # ID.
         affixes = {affix} if entry.owner == self._owner_id else {affix, Affix()}
         for name, kind in filter(None, (parse_txt_name(record.name, each) for each in affixes)):
             self._entries[name, kind, set_identifier].add(entry)
 
     def _drop_legacy_twins(self) -> None:
-        """Keep a source for the host `a-sso` from getting `sso`, whose entry has the name of that host's legacy entry.
+        """Drop the entries that seem to describe one host, but are the legacy entry of another host.
 
-        The releases that write both formats give such a host an equal entry at `a-a-sso`.
+        A TXT entry at `a-sso` can be the entry for the A record of `sso`. It can also be the legacy entry, without a
+        type prefix, of a host named `a-sso`. Releases of external-dns that write both formats give that host an equal
+        entry at `a-a-sso`. If such an equal entry exists, the source of `a-sso` must not get the record of `sso`.
         """
         twins = []
         for (name, kind, set_identifier), entries in self._entries.items():
@@ -135,11 +157,17 @@ class Registry:
             self._entries[key] -= entries
 
     def owners(self, record: RemoteRecord) -> Set[str]:
-        """Return the owner IDs in the entries for a record's type or, without any, in its legacy entry."""
+        """Return the owner IDs in a record's registry entries.
+
+        The legacy entry, which has no type in its name, counts only if there is no entry for the record's type.
+        """
         return {entry.owner for entries in self._find_entries(record) for entry in entries}
 
     def namespaces(self, record: RemoteRecord) -> Set[str]:
-        """Return the namespaces in this cluster's newest entries for a record. An entry without one yields ""."""
+        """Return the namespaces that the imported owner ID's entries name for a record, in the newest format.
+
+        An entry that names no namespace yields "".
+        """
         newest = next(filter(None, self._find_entries(record)), frozenset[RegistryEntry]())
         return {entry.namespace for entry in newest if entry.owner == self._owner_id}
 
@@ -148,7 +176,7 @@ class Registry:
         return {entry.resource for entries in self._find_entries(record) for entry in entries}
 
     def _find_entries(self, record: RemoteRecord) -> list[Set[RegistryEntry]]:
-        """Return a record's entries in each format that applies, starting with the newest."""
+        """Return a record's registry entries, as one set for each naming format that applies, newest format first."""
 
         def registered(kind: str | None) -> Set[RegistryEntry]:
             return self._entries.get((record.name, kind, set_identifier_of(self.codec, record)), frozenset())
@@ -157,15 +185,18 @@ class Registry:
         if record.type not in HOST_TYPES:
             return found
         if any(each and each.type is MemberType.CNAME for each in self.codec.members(record, ())):
-            # An alias is registered as a CNAME or under its own type. If the two disagree, either can be a leftover.
+            # external-dns registers an alias either as a CNAME or under the alias's own type. If both entries exist and
+            # disagree, either could be outdated, so return both.
             found.append(registered(RecordType.CNAME))
         elif record.type == RecordType.AAAA:
-            return found  # The legacy format is older than support for plain AAAA records.
+            # Legacy entries, which have no type in their name, predate external-dns's support for plain AAAA records.
+            # So a legacy entry never describes such a record.
+            return found
         return found if any(found) else [registered(None)]
 
 
 def read_entries(codec: Codec, record: RemoteRecord) -> list[RegistryEntry]:
-    """Return the registry values of a record, which has none unless it is part of a registry."""
+    """Return the external-dns registry entries among a TXT record's values. Any other record has none."""
     values = codec.txt_values(record) if record.type == RecordType.TXT else ()
     parsed = (parse_txt_value(each.decode(errors="replace")) for each in values)
     return [RegistryEntry(each.get("owner", ""), each.get("resource", "")) for each in parsed if each is not None]

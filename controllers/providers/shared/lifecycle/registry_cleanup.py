@@ -1,7 +1,8 @@
-"""The deletion of external-dns's registry entries once their imported hostname is gone. See ADR 0029.
+"""Delete external-dns's TXT registry entries for an imported hostname, once dns-api has deleted its records.
 
-Suppose that `www` moves to a cluster that still runs external-dns. With the old entry in place, that cluster would create
-the record but never update it, and a rollback here would delete it.
+Suppose that `www` is deleted here, and moves to a cluster that still runs external-dns. If the old entry stayed, that
+cluster would create the record but never update it, because the entry names a different owner. And if this cluster were
+rolled back to external-dns, it would delete the other cluster's record. See ADR 0029.
 """
 
 from __future__ import annotations
@@ -29,7 +30,11 @@ from zonemodel.name import is_at_or_below, validate_absolute_name
 
 @dataclass(frozen=True, slots=True)
 class _Subject:
-    """The records that share their fate. Addresses and CNAMEs do, because a host can change between them."""
+    """A name, types and set identifier whose registry entries are deleted together, once all such records are gone.
+
+    A, AAAA and CNAME form one subject, because a host can change from one of these types to another. Every other type
+    is a subject of its own.
+    """
 
     name: str
     types: frozenset[str]
@@ -42,7 +47,10 @@ class _Subject:
 
 @dataclass(frozen=True, slots=True)
 class RegistryCleanup:
-    """The last step of one sync. `items` are all items of the zone."""
+    """The step after a sync's changes that deletes the registry entries of removed records.
+
+    `items` must be all items of the zone, because an entry stays while any item declares its hostname.
+    """
 
     planner: Planner
     backend: Backend
@@ -51,7 +59,10 @@ class RegistryCleanup:
     events: ZoneEvents
 
     async def run(self, plans: Sequence[Plan], accepted: Collection[ObjectKey], *, is_complete: bool) -> None:
-        """Delete the entries of what these plans have removed. A failure only causes an Event."""
+        """Delete external-dns's registry entries for the hostnames whose last records these plans have deleted.
+
+        A failure blocks nothing, and is only reported in an Event on the Zone.
+        """
         wanted = {each for subject in self._find_gone(plans, accepted) for each in self._list_entry_names(subject)}
         if not wanted:
             return
@@ -74,7 +85,9 @@ class RegistryCleanup:
         for plan in filter(self._removes_for_good, plans):
             if plan.change is not None and plan.key in accepted:
                 deleted_ids.update(plan.change.deleted_ids)
-            elif plan.is_deleted:  # The sync that confirms a deletion tries again, also after a crash.
+            # The records were deleted in an earlier sync. Try the cleanup again, in case it failed then or the manager
+            # crashed.
+            elif plan.is_deleted:
                 subjects.add(_Subject.of(*plan.item.name_and_type))
         subjects.update(
             _Subject.of(each.name, each.type, set_identifier_of(codec, each)) for each in listing.with_ids(deleted_ids)
@@ -91,7 +104,8 @@ class RegistryCleanup:
 
     def _removes_for_good(self, plan: Plan) -> bool:
         source = plan.item.source
-        # Without atomic replacement, the old half of a type change looks like any other deletion.
+        # If the provider does not replace atomically, a change from A to CNAME arrives as a deletion first, and looks
+        # like any other deletion. So delete the entries only if the source has given up the hostname.
         may_be_replaced = not self.planner.provider.replaces_atomically and not source.released
         return not (plan.item.is_omitted or source.disabled or may_be_replaced)
 
@@ -116,7 +130,8 @@ class RegistryCleanup:
         for registry in self.registries:
             for kind in (*subject.types, *legacy):
                 name = format_txt_name(subject.name, kind, registry.affix)
-                # The legacy entry of the host `a-sso` has the name of the entry for `sso`.
+                # Skip a name that would be read as the entry of a different host. For example, the legacy entry of the
+                # host `a-sso` is at `a-sso`, which is also where the entry for the A record of `sso` is.
                 is_unambiguous = parse_txt_name(name, registry.affix) == (subject.name, kind)
                 can_exist = PLAIN_NAME.fullmatch(name) and not validate_absolute_name(name.replace("*", "x"))
                 if is_unambiguous and can_exist and is_at_or_below(name, self.planner.domain):
@@ -128,10 +143,15 @@ class RegistryCleanup:
         return await partial_listing.list_names(self.planner.zone, names, ())
 
     def _find_entries(self, listing: Listing, name: str, subject: _Subject) -> Iterator[RemoteRecord]:
-        """Yield the records at a name that hold nothing but entries of the imported owners for the subject."""
+        """Yield the TXT records at `name` that can be deleted as registry entries of `subject`.
+
+        A record qualifies only if it has the subject's set identifier, and all its values are entries of the imported
+        owner IDs.
+        """
         codec, records = self.planner.provider.codec, listing.at_name(name)
         if name != subject.name and any(each.type in HOST_TYPES for each in records):
-            return  # It may be the legacy entry of a host with that name.
+            # A host exists at this name, so the TXT record may be the legacy entry of that host, which must stay.
+            return
         owner_ids = {each.owner_id for each in self.registries}
         for record in records:
             own = [each for each in read_entries(codec, record) if each.owner in owner_ids]

@@ -1,4 +1,12 @@
-"""The one-time import of external-dns's registry, and the state that it leaves in the ZoneUnit. See ADR 0029."""
+"""Import external-dns's TXT registry once, and keep the result in the ZoneUnit's status. See ADR 0029.
+
+Suppose that external-dns published `www` for namespace `shop`. When the Zone first connects, the importer saves a
+digest of that record under `shop`, the record's *heir*. The record then *waits*: it is reserved for `shop` until a
+RecordSet takes it, or until someone else changes or deletes it. Records that stay under `recordDeletionPolicy: Retain`
+can wait in the same list.
+
+Registry entries that appear after the import are ignored, because anyone who can write a TXT record can forge an entry.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +38,10 @@ from zonemodel.model import Model
 
 IMPORTING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Reading the registry of external-dns.")
 MAX_STATE_BYTES: Final = 384 * 1024
-"""Room for about 30,000 records. With the largest spec, the ZoneUnit still fits in etcd."""
+"""The most bytes that the digests of imported and retained records may take in the ZoneUnit's status.
+
+That is enough for about 30,000 records, and a ZoneUnit with the largest spec still fits in etcd.
+"""
 _DIGEST_CHARS: Final = 12
 _GROUP_OVERHEAD_BYTES: Final = len('{"namespace":"","proven":false,"abandoned":false,"digests":""},')
 _MAX_NAMED_NAMESPACES: Final = 5
@@ -43,7 +54,10 @@ class ImportPhase(StrEnum):
 
 
 class WaitingRecords(Model):
-    """The imported or retained records of one heir that no RecordSet has yet. Spaces separate their digests."""
+    """The imported or retained records that are reserved for one namespace, and that no RecordSet has taken yet.
+
+    `digests` has one digest per record, separated by spaces. The other fields are those of `Heir`.
+    """
 
     namespace: str
     proven: bool
@@ -52,9 +66,10 @@ class WaitingRecords(Model):
 
 
 class ImportState(Model):
-    """The persisted state of the import. It stays NONE in a Zone that first connected without `importRegistries`.
+    """The state of the import of external-dns's registry, as saved in the ZoneUnit's status.
 
-    `repeat` is a digest of the `repeatTokens` that have been used.
+    `phase` is NONE in a Zone that first connected while its ZoneClass had no `importRegistries`. Such a Zone skips the
+    import. `repeat` is a digest of the `repeatTokens` at the last import, so that new tokens can be detected.
     """
 
     phase: ImportPhase = ImportPhase.NONE
@@ -69,7 +84,7 @@ class ImportState(Model):
             return NO_IMPORT
 
     def with_heirs(self, heirs: Mapping[str, Heir]) -> ImportState:
-        """Return the state with as many of these digests as fit."""
+        """Return a copy whose waiting records are `heirs`, keyed by digest. Only `MAX_STATE_BYTES` are kept."""
         return self.model_copy(update={"waiting": tuple(_group_by_heir(heirs))})
 
     def to_heirs(self) -> dict[str, Heir]:
@@ -79,7 +94,11 @@ class ImportState(Model):
         return heirs
 
     def with_retained(self, zone_id: str, heirs: Mapping[str, Heir]) -> ImportState:
-        """Let records, by ID, wait for their heirs. `find_waiting` adds their values when it next sees them."""
+        """Return a copy that also reserves these retained records, keyed by record ID, for the namespaces in `heirs`.
+
+        The records' values are not known here, so each digest covers only the ID. `find_waiting` replaces it with a
+        digest that includes the values when the record is next listed.
+        """
         return self.with_heirs(self.to_heirs() | {_compute_digest(zone_id, each): heirs[each] for each in heirs})
 
 
@@ -97,12 +116,15 @@ def _digest_tokens(parameters: Parameters) -> str | None:
 
 
 def must_repeat(state: ImportState, parameters: Parameters) -> bool:
-    """Return whether the ZoneClass asks a Zone that has finished its import for another."""
+    """Return whether a finished import must run again, because the ZoneClass has new `repeatTokens`."""
     return state.phase is ImportPhase.DONE and _digest_tokens(parameters) not in (None, state.repeat)
 
 
 async def identify_snapshot(backend: OwnershipBackend, owner: OwnerID | None) -> str | None:
-    """Return a digest of an owner's manifests, even if they are damaged, or None without any. Raises ProviderError."""
+    """Return a digest that identifies an owner ID's current ownership snapshot, or None if there is none.
+
+    The digest covers the snapshot's manifests, even if they are damaged. Raises ProviderError.
+    """
     if owner is None:
         return None
     try:
@@ -120,7 +142,8 @@ def _group_by_heir(heirs: Mapping[str, Heir]) -> Iterator[WaitingRecords]:
     for digest in sorted(heirs):
         groups[heirs[digest]].append(digest)
     free_bytes = MAX_STATE_BYTES
-    # The largest namespace goes last, so that it cannot crowd out the others.
+    # Store the namespaces with the fewest records first. If the space runs out, only the largest namespaces lose
+    # records.
     for heir, digests in sorted(groups.items(), key=lambda group: len(group[1])):
         free_bytes -= _GROUP_OVERHEAD_BYTES + len(heir.namespace)
         count = min(len(digests), free_bytes // (_DIGEST_CHARS + 1))
@@ -133,11 +156,15 @@ def _group_by_heir(heirs: Mapping[str, Heir]) -> Iterator[WaitingRecords]:
 
 @dataclass(slots=True)
 class ImportMemory:
-    """What one listing showed. It can have missed records, so nothing is final before a second.
+    """The findings of the previous listing of a zone, kept until the next listing.
+
+    A single listing can miss records. So the import combines two listings, and a record counts as gone only if two
+    listings lack it.
 
     Attributes:
-        first_reading: The heirs by digest, while the import is due.
-        absent: The digests of the waiting records that the last complete listing did not have.
+        first_reading: The result of the import's first listing: the namespace that gets each record, by the record's
+            digest.
+        absent: The digests of the imported or retained records that the last complete listing did not have.
     """
 
     first_reading: dict[str, Heir] | None = None
@@ -146,7 +173,10 @@ class ImportMemory:
 
 @dataclass(frozen=True, slots=True)
 class RegistryImporter:
-    """The import for one zone, during one reconcile. `is_absent` is as in `find_imports`."""
+    """The import of external-dns's registry for one zone, during one reconcile.
+
+    `is_absent` returns whether the object that a registry entry names, such as an Ingress, is known not to exist.
+    """
 
     codec: Codec
     backend: Backend
@@ -158,7 +188,11 @@ class RegistryImporter:
     is_absent: Callable[[str], bool]
 
     async def advance(self, state: ImportState) -> ImportState:
-        """Return the next state, which must be saved before anything is written to the zone. Raises ProviderError."""
+        """Take the next step of the import, and return the new state. Raises ProviderError.
+
+        `DUE` means that the import needs another listing. The caller must save a finished import before it writes
+        anything to the zone.
+        """
         is_repeat = must_repeat(state, self.parameters)
         if state.phase is ImportPhase.DONE and not is_repeat:
             return state
@@ -186,10 +220,12 @@ class RegistryImporter:
     def find_waiting(
         self, state: ImportState, listing: Listing, owned_ids: Collection[str], *, is_complete: bool
     ) -> tuple[dict[str, Heir], ImportState]:
-        """Return the heirs of the listed records by ID, and the state without the records that no longer wait.
+        """Match the imported and retained records in `state` against a listing.
 
-        A record waits until the saved status lists it in `owned_ids`, or until someone else changes or deletes it.
-        An equal record that appears afterwards is not ours.
+        Return the namespace that gets each listed record, by record ID, and the updated state. A record is dropped from
+        the state once its ID is in `owned_ids`, which means that a RecordSet has taken it. A record is also dropped if
+        two complete listings lack it, because someone else has changed or deleted it. An equal record that appears
+        after that counts as someone else's.
         """
         waiting = state.to_heirs()
         retained = {key: each for each in listing.records if (key := _compute_digest(self.zone.id, each.id)) in waiting}
@@ -219,13 +255,19 @@ class RegistryImporter:
         return {self._digest(record): heirs[record.id] for record in records if record.id in heirs}
 
     def _digest(self, record: RemoteRecord) -> str:
-        """Identify a record with its present values."""
+        """Return a digest of a record's ID, name and values. The digest changes if someone edits the values."""
         return _compute_digest(self.zone.id, record.id, record.name, *self.codec.fingerprints(record))
 
     async def _was_imported(self) -> bool:
-        """Return whether an earlier cluster or Zone with this owner ID has connected, and was not rolled back."""
+        """Return whether to skip the import because the zone already has an ownership snapshot of this owner ID.
+
+        Such a snapshot shows that an earlier cluster or Zone has managed the zone, so the registry may be outdated. The
+        exception is a snapshot whose digest is in `repeatTokens`, which means that the migration was rolled back and is
+        being repeated.
+        """
         snapshot = await identify_snapshot(self.backend.abilities.ownership(self.zone), self.parameters.ownership.owner)
-        # A new Zone always writes a revision, so a token that names a snapshot allows only one import.
+        # A token allows only one more import. The new Zone writes a revision of the snapshot, which changes the
+        # snapshot's digest, so the token no longer matches afterward.
         is_rolled_back = any(snapshot in each.repeat_tokens for each in self.parameters.import_registries)
         return snapshot is not None and not is_rolled_back
 

@@ -24,9 +24,16 @@ from zonemodel.records.rdata import canonical_rdata
 from zonemodel.records.txt import join_strings
 
 _RECORD_OVERHEAD_OCTETS: Final = 12
-"""TYPE, CLASS, TTL and RDLENGTH, and the two octets by which a name is longer on the wire than in text."""
+"""The octets that a record takes in a DNS message, in addition to its data and the text of its name.
+
+TYPE, CLASS, TTL and RDLENGTH take ten octets, and a name is two octets longer in wire format than in text.
+"""
 MAX_VALUE_DIGESTS: Final = 100
-"""Bounds the size of an intent. Values after this many are recognized only as part of the complete record set."""
+"""The most digests of single values that are saved in the status before a record set is created.
+
+The limit keeps the status small. After a lost response, a value beyond the limit is recognized only if the service
+stored the complete record set.
+"""
 
 
 @dataclass(frozen=True)
@@ -55,7 +62,8 @@ class RRset:
 
     @property
     def id(self) -> str:
-        # The suffix keeps a RecordSet from owning what has replaced its record set.
+        # A RecordSet owns the record set whose ID it has saved. If someone replaces that record set with an
+        # unmanageable one, the suffix changes the ID, so the RecordSet does not own the replacement.
         return f"{self.name}/{self.type}{'/unmanageable' if self.unmanageable else ''}"
 
     @cached_property
@@ -65,7 +73,7 @@ class RRset:
 
     @property
     def fingerprint(self) -> str:
-        """Identifies the data. It omits the TTL, which some services adjust."""
+        """A hash of the record set's values. It omits the TTL, because some services change the TTL that they get."""
         return hashlib.sha256(",".join(value.hex() for value in self.values).encode()).hexdigest()[:32]
 
     @property
@@ -74,7 +82,11 @@ class RRset:
 
     @property
     def intent(self) -> str:
-        """The fingerprint to save before creating it. That of several values also identifies each of them."""
+        """The text to save before creating the record set, to recognize the record set if the response is lost.
+
+        With several values, a digest of each value follows the fingerprint, because the service may store only some of
+        the values.
+        """
         if len(self.values) < 2:
             return self.fingerprint
         return " ".join((self.fingerprint, *self.value_digests[:MAX_VALUE_DIGESTS]))
@@ -110,7 +122,11 @@ class Edit:
 
 
 def merge_edits(changes: Sequence[Change]) -> list[Edit]:
-    """Return one edit per name and type of a batch, in which a deletion may be followed by its replacement."""
+    """Return one edit per name and type of a batch.
+
+    A batch can delete `www A` for one RecordSet and create `www A` for the RecordSet that replaces it. The two changes
+    become one edit from the old to the new record set.
+    """
     edits: dict[tuple[str, str], Edit] = {}
     for change in changes:
         edit: Edit = change.request
@@ -120,7 +136,10 @@ def merge_edits(changes: Sequence[Change]) -> list[Edit]:
 
 
 def applied_receipt(changes: Sequence[Change]) -> Receipt:
-    """Return the receipt of a batch that the service has committed, although it may have altered or dropped additions."""
+    """Return the receipt for a batch that the service has committed.
+
+    The receipt has the IDs of the created record sets. The service may still have altered or dropped their values.
+    """
     created_ids = {change.item.key: (change.item.desired.id,) for change in changes if change.created}
     return Receipt(created_ids, is_proof=True)
 
@@ -140,7 +159,7 @@ class _RRsetAlterations(Alterations):
 
 
 class RRsetCodec(Codec):
-    """`Item.desired` and the listed records are RRsets, and `Change.request` is an Edit."""
+    """A codec for whole record sets. `Item.desired` and the listed records are RRsets. `Change.request` is an Edit."""
 
     abilities = CodecAbilities(alterations=_RRsetAlterations(), unmanageable=lambda record: record.unmanageable)
 
@@ -193,7 +212,10 @@ class RRsetCodec(Codec):
 
 
 def with_ttl(item: Item, ttl_s: int | None) -> Item:
-    """Return a valid item with the TTL that the service chose. One that no RecordSet could have changes nothing."""
+    """Return a copy of a valid item that uses `ttl_s`, the TTL that the service chose.
+
+    If `ttl_s` is None, or outside the range that a RecordSet allows, return the item unchanged.
+    """
     if ttl_s is None or not 1 <= ttl_s <= MAX_TTL_S:
         return item
     adjusted_ttl_s = ttl_s if ttl_s != item.source.ttl else None
@@ -226,7 +248,8 @@ def _is_in_sync(item: Item, existing: RRset) -> bool:
         return False
     if existing.properties != desired.properties:
         return False
-    # Only `spec.rdata` says where TXT strings are split.
+    # A TXT value consists of several strings. Only `spec.rdata` specifies where the value is split, so only then does a
+    # different split count as a difference.
     if desired.type is RecordType.TXT and item.source.rdata:
         return existing.rdatas == desired.rdatas
     return existing.rdatas == desired.rdatas or existing.values == desired.values

@@ -1,14 +1,18 @@
-"""The rules that rewrite a zone's plans, in the order in which they run. The rules do no I/O.
+"""The rules that check and rewrite a zone's plans before changes are sent, in the order in which they run. No I/O.
 
-One sync in `record_set.py` takes these steps:
+The planner computes one plan per item. A rule then looks at all plans, and can block a plan or add one. One sync in
+`record_set.py` takes these steps:
 
 1. Plan each item, read the ownership entries, and plan again if the entries can change the result.
-2. Apply `REVIEW_RULES`, which block what is unsafe or someone else's. A preview stops here.
-3. Apply `SENDING_RULES`, which depend on earlier syncs and decide what may be sent now.
-4. Publish the ownership entries that must precede the changes. That can block plans, so couple the replacements again.
+2. Apply `REVIEW_RULES`, which block changes that are unsafe or would harm someone else's records. A preview stops here.
+3. Apply `SENDING_RULES`, which use the results of earlier syncs to decide what may be sent now.
+4. Publish the ownership entries that must precede the changes. If that fails for a plan, the plan is blocked. So
+   `couple_replacements` runs again, and also blocks the deletion that the plan replaces.
 
-Blocking a plan removes its change. Most rules skip a plan without a change, so an earlier rule's reason is the one
-that the RecordSet reports.
+Blocking a plan removes its change, and most rules skip a plan without a change. So a RecordSet reports the reason of
+the first rule that blocks it. Suppose that `blog` asks for `www CNAME` while `www` has a hand-made A record.
+`block_intruders` reports that someone else has records there, and `block_unsafe` never gets to report the conflict of
+types.
 """
 
 from __future__ import annotations
@@ -29,7 +33,10 @@ from kube.fairness import TimeSlice
 
 Inputs = TypeVar("Inputs")
 Rule = Callable[[list[Plan], Inputs], Iterable[Plan]]
-"""Returns all plans of the zone, changed or not. A rule that is slow in a large zone returns a lazy iterator."""
+"""A function that gets all plans of a zone, and returns all of them, changed or not.
+
+A rule that is slow in a large zone returns a lazy iterator, so that other tasks can run between two plans.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +51,7 @@ class ReviewInputs:
 
 @dataclass(frozen=True, slots=True)
 class SendingInputs:
-    """The inputs of `SENDING_RULES`, which a preview does not have."""
+    """The inputs of `SENDING_RULES`. Only a real sync has them, so a preview does not apply those rules."""
 
     planner: Planner
     zone_namespace: str
@@ -55,7 +62,10 @@ class SendingInputs:
 async def apply_rules(
     rules: Sequence[Rule[Inputs]], plans: list[Plan], inputs: Inputs, time_slice: TimeSlice
 ) -> list[Plan]:
-    """Give each rule the result of the one before. Other tasks can run only while a lazy result is computed."""
+    """Apply the rules in order, passing each rule the plans that the previous rule returned.
+
+    If a rule returns an iterator instead of a list, other tasks get to run while the iterator is consumed.
+    """
     for rule in rules:
         result = rule(plans, inputs)
         plans = result if isinstance(result, list) else await time_slice.collect(result)
@@ -77,7 +87,11 @@ def block_intruders(plans: list[Plan], inputs: ReviewInputs) -> Iterable[Plan]:
 
 
 def add_orphan_deletions(plans: list[Plan], inputs: ReviewInputs) -> Iterable[Plan]:
-    """Add the deletions of the orphans that a plan replaces, and of the orphans whose removal is confirmed."""
+    """Add plans that delete records which have no RecordSet.
+
+    Such records are deleted if a new RecordSet replaces them, as `www CNAME` replaces `www A`, or if a user has
+    confirmed their removal.
+    """
     confirmed = inputs.tracker.review_orphans(plans, inputs.holders) if inputs.tracker is not None else []
     deletions = {plan.key: plan for plan in (*plan_leftovers(inputs.holders, plans), *confirmed)}
     return [*plans, *deletions.values()]
@@ -88,15 +102,20 @@ def block_unsafe(plans: list[Plan], inputs: ReviewInputs) -> Iterable[Plan]:
 
 
 REVIEW_RULES: Final[Sequence[Rule[ReviewInputs]]] = (
-    # First, because the later rules ask which records each plan holds, and a blocked plan adopts none.
+    # This rule runs first because blocking a plan cancels its adoption. The later rules read `Plan.held`, which must
+    # not include records that belong to another owner ID.
     check_ownership,
-    # Before `block_intruders`, whose ProviderConflict would say that someone else delegates the name already.
+    # This rule precedes `block_intruders`, which would block the same delegation with ProviderConflict. On an NS
+    # RecordSet, that reason means that someone else already delegates the name.
     block_hiding_cuts,
-    # After the ownership check, so that the refusal of one address type also stops the other type of that request.
+    # This rule follows the ownership check. If that check has blocked a tenant's `www A`, the existing A records do not
+    # count as the tenant's, so this rule can block the tenant's `www AAAA` too.
     block_intruders,
-    # After the rules that refuse requests, because a refused request must not cause the deletion of an orphan.
+    # This rule follows the rules that reject RecordSets. Otherwise, a RecordSet that will not be published could cause
+    # the deletion of the orphaned records that it was meant to replace.
     add_orphan_deletions,
-    # Last, because type conflicts and dangling names depend on all remaining changes, including those deletions.
+    # This rule runs last. Whether types conflict, and whether a CNAME's target exists, depends on all changes that are
+    # still planned, including the deletions of orphans.
     block_unsafe,
 )
 
@@ -124,7 +143,10 @@ def couple_replacements(plans: list[Plan], inputs: SendingInputs) -> Iterable[Pl
 
 
 def retain_records(plans: list[Plan], inputs: SendingInputs) -> Iterable[Plan]:
-    """Under `recordDeletionPolicy: Retain`, complete each deletion that has no replacement without deleting records."""
+    """Under `recordDeletionPolicy: Retain`, let RecordSets finish deleting while their records stay at the service.
+
+    The records are still deleted if another RecordSet replaces them in the same batch.
+    """
     if not inputs.planner.retains_records:
         return plans
     return [plan.keep_records() if _deletes_alone(plan) else plan for plan in plans]
@@ -135,16 +157,22 @@ def _deletes_alone(plan: Plan) -> bool:
 
 
 SENDING_RULES: Final[Sequence[Rule[SendingInputs]]] = (
-    # Before `back_off`, so that a change that will never be sent reports this refusal and waits for no retry.
+    # This rule precedes `back_off`. A TXT value that imitates external-dns's registry is never sent, so the RecordSet
+    # should report that error instead of waiting for a retry.
     block_registry_entries,
-    # Before the rules that only delay a change, because the backoff forgets the failure of a plan without a change.
+    # This rule precedes the rules that only delay a change. Delaying removes the change from the plan, and `back_off`
+    # forgets the earlier failures of a plan that has no change.
     back_off,
-    # Before `couple_replacements`, so that a deferred creation also delays the deletion that it replaces.
+    # This rule precedes `couple_replacements`, so that a deferred creation also delays the deletion of the records that
+    # the creation replaces.
     defer_next_holders,
-    # After every rule that can refuse a request, including `back_off`, which repeats the provider's rejection.
+    # This rule acts on rejected RecordSets, so it follows every rule that can reject one. That includes `back_off`,
+    # which reports the service's last rejection again.
     detach_refused,
-    # After every rule that blocks, because one blocked member must block its whole replacement.
+    # This rule follows every rule that blocks plans. If the new `www CNAME` is blocked, the deletion of the `www A`
+    # that it replaces must be blocked too.
     couple_replacements,
-    # Last, because only its replacement can remove a retained record, and only now is it known which deletions have one.
+    # This rule runs last. Under `recordDeletionPolicy: Retain`, records are deleted only if another RecordSet replaces
+    # them, and `couple_replacements` has only now marked those deletions.
     retain_records,
 )

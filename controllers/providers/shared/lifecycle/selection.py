@@ -1,4 +1,9 @@
-"""The choice of the names that a sync reads, without I/O. An edit needs only its own; a drift check needs all."""
+"""Choose the names whose records a sync reads from the DNS service, to avoid listing a large zone for each edit.
+
+Suppose that example.com has 10,000 records and someone edits `www`. If the service can search by name, the sync reads
+only `www`. The whole zone is listed for a drift check, if that takes fewer requests, or if a change can depend on any
+other name. This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +22,15 @@ from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
 
 FEW_NAMES: Final = 3
-"""So many names are read one by one even if the zone fits a page, which can hold thousands of records."""
+"""Up to this many names are always read one by one.
+
+Listing a zone that fits in one page would take fewer requests, but that page can have thousands of records.
+"""
 PLAIN_NAME: Final = re.compile(r"[a-z0-9_*.-]+")
-"""Services escape other characters in their own ways, and a search for the wrong spelling would find nothing."""
+"""The names that are safe to search for.
+
+Each service escapes other characters in its own way, and a search with the wrong spelling would find nothing.
+"""
 
 
 @dataclass(slots=True)
@@ -28,8 +39,9 @@ class Baseline:
 
     Attributes:
         size: The zone's number of records at the last complete listing, or an estimate.
-        in_sync: The items whose records were as desired when last read or written. An item can change without a new
-            generation, for example with the minimum TTL of its ZoneClass, so its status alone does not tell.
+        in_sync: The items whose records were as desired when last read or written. The whole item is kept for
+            comparison, because an item can change without a new generation, for example when the ZoneClass's minimum
+            TTL changes.
     """
 
     zone_id: str | None
@@ -38,14 +50,17 @@ class Baseline:
 
     @classmethod
     def from_status(cls, store: StatusStore) -> Baseline:
-        """Return what an earlier process observed. The status must be based on the current ZoneUnit."""
+        """Build a baseline after a restart, assuming that every item with `Programmed=True` is still in sync.
+
+        The caller must have checked that the status describes the current generation of the ZoneUnit.
+        """
         in_sync = {item.key: item for item in store.items if store.was_programmed(item)}
         return cls(store.zone.zone_id, len(store.items), in_sync)
 
 
 @dataclass(frozen=True, slots=True)
 class NameSelector:
-    """The rules for one sync of a zone."""
+    """The choice between reading single names and listing the whole zone, for one sync."""
 
     codec: Codec
     spec: UnitZone
@@ -55,7 +70,8 @@ class NameSelector:
 
     def select(self, items: Sequence[Item]) -> set[str] | None:
         """Return the names whose records and items the sync needs, or None if it must list the zone."""
-        # Each name takes a request, and so does each page.
+        # Reading by name takes one request per name, and listing the zone takes one request per page. So read by name
+        # only if there are no more names than pages, or very few names.
         max_names = max(FEW_NAMES, self.baseline.size // self.records_per_page)
         open_items = [item for item in items if self._is_open(item)]
         names: set[str] = {item.name for item in open_items}
@@ -66,15 +82,17 @@ class NameSelector:
         if len(names) > max_names or not all(map(PLAIN_NAME.fullmatch, names)):
             return None
         selected = [item for item in items if item.name in names]
-        # Whether a CNAME resolves depends on a chain of names, and on the wildcards and delegations above each.
+        # If a CNAME replaces records and points into this zone, the planner checks that its target resolves. That
+        # depends on a chain of names, and on the wildcards and delegations above each name, so list the whole zone.
         if replacing_cnames([item.source for item in selected], Fqdn(self.spec.domain_name)):
             return None
         return None if any(map(self._needs_listing, selected)) else names
 
     def _is_open(self, item: Item) -> bool:
-        """Return whether the item's next step or condition depends on its records."""
+        """Return whether the item's records must be read, because the item may need a change or a new condition."""
         if self.store.is_propagating(item.key) and self.baseline.in_sync.get(item.key) == item:
-            return False  # This version was sent, and is read back when its change has finished.
+            # This version of the item was already sent. The records are read back once the change has propagated.
+            return False
         state = self.store.record_sets[item.key]
         if item.deleting or state.intent is not None or state.change_id is not None:
             return True
@@ -83,14 +101,18 @@ class NameSelector:
         return self.baseline.in_sync.get(item.key) != item or not self.store.was_programmed(item)
 
     def _needs_listing(self, item: Item) -> bool:
-        # The service may reject the name of an invalid item even in a search.
+        # An invalid item may have a name that the service rejects even in a search, so list the whole zone instead.
         if item.error:
             return True
-        # An ID in the spec can be that of a record with any name.
+        # The record IDs in `spec.adoption` can refer to records at any name, so only a complete listing is sure to find
+        # them.
         return bool(item.adopted_ids) and not self.store.record_sets[item.key].ids
 
     def _add_linked_names(self, names: set[str], items: Iterable[Item], max_names: int) -> set[str]:
-        """Add the names that depend on these or that these depend on, until there are too many."""
+        """Add the names that are linked to `names` in either direction, such as an alias and its target.
+
+        Chains of links are followed. The search stops once there are more than `max_names` names.
+        """
         zone_id = self.baseline.zone_id
         if not names or zone_id is None:
             return names

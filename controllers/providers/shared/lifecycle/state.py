@@ -1,7 +1,8 @@
-"""What the lifecycle persists in a ZoneUnit's status, and the formats that store it.
+"""The state that the lifecycle saves in a ZoneUnit's status, and the JSON formats of that state.
 
-The status is the proof of ownership: a zone or record is changed only if its ID is saved here, or if it matches an
-intent that was saved before it was created.
+The status proves which zone and records belong to this cluster. Usually it has their IDs. An ID is known only after a
+creation, and the response can be lost. So the lifecycle first saves an intent, which describes what it is about to
+create, and later treats a matching zone or record as its own.
 """
 
 from __future__ import annotations
@@ -36,7 +37,8 @@ class ZoneState:
     """The persisted state of a zone.
 
     Attributes:
-        account: The account that has the zone. In any other, "not found" does not mean that the zone is gone.
+        account: The account that has the zone. A "not found" from a different account does not mean that the zone is
+            gone.
         recreate: The zone was created for this Zone, and is created again if it disappears.
         creation_token: Saved before the zone is created, to recognize it if the response is lost.
         record_changes: The IDs of record changes that are still propagating, oldest first.
@@ -52,14 +54,20 @@ class ZoneState:
 
 @dataclass(frozen=True, slots=True)
 class Intent:
-    """The fingerprints of records that may have been created. The times are `Listing.listed_at` of two attempts."""
+    """A description of new records that is saved before they are created, to recognize them if the response is lost.
+
+    Attributes:
+        fingerprints: One for each record that may have been created.
+        first_attempt: The `Listing.listed_at` of the listing before the first request to create the records.
+        last_attempt: The same for the latest request.
+    """
 
     fingerprints: tuple[str, ...]
     first_attempt: datetime | None = None
     last_attempt: datetime | None = None
 
     def merge(self, later: Intent) -> Intent:
-        """Return an intent that covers the records of both attempts."""
+        """Return an intent that covers the records of this attempt to create them and of a `later` attempt."""
         additional = Counter(later.fingerprints) - Counter(self.fingerprints)
         return Intent((*self.fingerprints, *additional.elements()), self.first_attempt, later.last_attempt)
 
@@ -72,8 +80,9 @@ class RecordSetState:
         zone_id: The zone to which the other fields apply. None if record IDs are unique across zones.
         ids: The records that the RecordSet owns.
         change_id: The change of these records that is still propagating.
-        has_lost_ids: The RecordSet has had records whose IDs it lost in a restore, a rebuild or an omission. It may create
-            them again. No `StateFormat` sees this.
+        has_lost_ids: The RecordSet had records before, but has no IDs now, because of a restore, a rebuilt cluster or
+            failing health checks. It does not count as new, so it may create the records again without an adoption.
+            `StatusStore` saves this flag itself, and never passes it to a `StateFormat`.
     """
 
     zone_id: str | None = None
@@ -116,17 +125,21 @@ class StoredZone:
 
 
 class StateFormat(Protocol):
-    """The JSON form of the state. Malformed state must load as absent, so that it never grants ownership."""
+    """Conversion between the lifecycle's state and the JSON in a ZoneUnit's status.
+
+    A saved ID allows the lifecycle to change and delete a zone or record. So malformed JSON must load as if nothing
+    were saved.
+    """
 
     def load_zone(self, stored: StoredZone) -> ZoneState: ...
 
     def dump_zone(self, state: ZoneState, public_data: ProviderFields) -> StoredZone:
-        """`public_data` is that of the `RemoteZone` when it was last read."""
+        """Return the JSON for a zone's state. `public_data` is `RemoteZone.public_data` from the last read."""
 
     def load_record_set(self, item: Item, stored: Stored) -> RecordSetState: ...
 
     def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
-        """Not called for an empty state."""
+        """Return the JSON for a RecordSet's state. The lifecycle does not call this if `state.is_empty`."""
 
 
 _ZONE_STATE: Final = TypeAdapter(ZoneState)
@@ -135,7 +148,10 @@ T = TypeVar("T")
 
 
 class DefaultFormat(StateFormat):
-    """The format for providers that need not read the state of the Go dns-api. Its keys are the field names above."""
+    """The format for providers that need not read a status that the Go implementation of dns-api wrote.
+
+    The JSON keys are the field names of `ZoneState` and `RecordSetState`.
+    """
 
     def load_zone(self, stored: StoredZone) -> ZoneState:
         return _load(_ZONE_STATE, stored.unit_state, ZoneState())

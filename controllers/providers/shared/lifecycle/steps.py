@@ -1,4 +1,10 @@
-"""The steps of one reconcile, for a zone that is live or terminating."""
+"""The steps of one reconcile: make sure that the zone exists, sync its records, and build the status to report.
+
+How much is sent depends on the ZoneClass and identity. Suppose that the ZoneClass of example.com is deleted. A new
+RecordSet for `www` then waits, but the records of a deleted RecordSet are still removed, with the settings that were
+saved in the ZoneUnit. Without credentials, nothing is sent. For a terminating ZoneUnit, `Steps.finalize` applies the
+deletion policies.
+"""
 
 from __future__ import annotations
 
@@ -45,10 +51,14 @@ WAITING_FOR_ZONE: Final = condition_false(
 )
 """The condition of a RecordSet while its zone has a problem.
 
-The Zone's own reason is not copied. On a RecordSet, ProviderConflict means that someone else has the name, for example.
+The Zone's own reason is not copied, because it can mean something else on a RecordSet. For example, ProviderConflict on
+a RecordSet means that someone else has records at the name.
 """
 _ZONE_PROBLEMS: Final = (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST, Reason.EXTERNAL_RESOURCE_NOT_FOUND)
-"""The reasons of a failed request that concern only the zone. Identity failures and outages concern its records too."""
+"""The reasons of a failed request that are reported only on the Zone, while RecordSets report `WAITING_FOR_ZONE`.
+
+Other reasons, such as an outage or a failing identity, are copied to the RecordSets.
+"""
 RECORD_SETS_REMAIN: Final = condition_false(
     Reason.PROVIDER_CONFLICT, "The zone cannot be deleted while it has RecordSets. Delete them first."
 )
@@ -56,7 +66,7 @@ RECORD_SETS_REMAIN: Final = condition_false(
 
 @dataclass(frozen=True, slots=True)
 class CachedZone:
-    """A zone that need not be read again before `until`, in monotonic seconds, while `inputs` are unchanged."""
+    """A zone as last read from the service. It is reused until the monotonic time `until`, unless `inputs` change."""
 
     zone: RemoteZone
     inputs: object
@@ -68,8 +78,8 @@ class ZoneMemory:
     """What is kept about a zone between reconciles. A restart loses it.
 
     Attributes:
-        baseline: None if the next sync must list the whole zone.
-        snapshot: None unless the zone tracks ownership.
+        baseline: Which items were in sync when last read. None if the next sync must list the whole zone.
+        snapshot: What is known about the ownership snapshot. None unless the zone tracks ownership.
         awaited: The oldest change that was pending after the last sync.
     """
 
@@ -89,11 +99,11 @@ class Report:
 
     Attributes:
         programmed: The Zone's condition.
-        results: One for every item.
-        waits_s: The delays after which there may be more to do.
+        results: The result for every item of the zone.
+        waits_s: The delays after which another reconcile may have work to do.
         failure: The error, if any, that calls for a retry with backoff.
         is_partial: Not all records were read, so the reconcile does not count as a drift check.
-        awaited: The change whose end calls for another reconcile.
+        awaited: The oldest change that is still propagating. When it finishes, the zone needs another reconcile.
     """
 
     accepted: ConditionResult
@@ -107,9 +117,12 @@ class Report:
 
 @dataclass(slots=True)
 class Steps:
-    """One reconcile of a zone. `acquire` reserves a zone ID, or returns False if another Zone has it.
+    """One reconcile of a zone at the DNS service.
 
-    `sync` and `finalize` return a failed request in the report. They raise RequestDelayedError and KubeError.
+    `acquire` reserves a zone ID for this Zone, or returns False if another Zone manages that zone.
+
+    If a request to the service fails, `sync` and `finalize` return the error in the report. They raise only
+    RequestDelayedError and KubeError.
     """
 
     provider: ApiProvider
@@ -130,7 +143,7 @@ class Steps:
         return manager.backend.account_id if manager is not None else None
 
     def is_settled(self) -> bool:
-        """Return whether `sync` has nothing to do unless something has changed at the service."""
+        """Return whether the status shows no work to do, so that `sync` could only find drift at the DNS service."""
         settings = self.access.settings
         if settings is not None and must_repeat(self.store.registry_import, settings.parameters):
             return False
@@ -148,7 +161,8 @@ class Steps:
             zone_id = self.store.zone.zone_id
             if zone_id is None or not self._pending_deletions():
                 return self._report_paused()
-            # The live items take part too, so that records are not deleted while their replacement is paused.
+            # The Zone is not accepted, so only deletions are sent. Still plan the other items, as blocked. If a new
+            # `www CNAME` replaces `www A`, the A record then stays until the CNAME can be created.
             return await self._sync_records(manager, await manager.observe(zone_id), self._open_items(), PAUSED)
         except ProviderError as error:
             return self._report_failure(manager, error)
@@ -158,7 +172,9 @@ class Steps:
         await store.add_finalizers()
         is_new = store.zone.zone_id is None and store.registry_import == NO_IMPORT
         if is_new and manager.parameters.import_registries:
-            store.registry_import = DUE  # It is saved together with the zone's ID, so no crash can skip the import.
+            # Mark the import of external-dns's registry as due before the zone gets its ID. Both are then saved in one
+            # write. Otherwise, after a crash in between, the Zone would no longer look new and would skip the import.
+            store.registry_import = DUE
         outcome = await self._ensure_zone(manager)
         if outcome.usable_zone is None:
             return await self._sync_unusable(manager, outcome)
@@ -173,9 +189,11 @@ class Steps:
         return await self._sync_records(manager, outcome, self._open_items())
 
     async def _sync_unusable(self, manager: ZoneManager, outcome: ZoneOutcome) -> Report:
-        """Defer all changes but deletions, which proceed if the zone exists and is this Zone's.
+        """Handle a zone that cannot take new records: defer all changes except deletions.
 
-        Cloudflare marks a zone as moved once the delegation has changed, which is just when a move deletes its records.
+        Deletions are sent if the zone exists and this Zone manages it. For example, Cloudflare marks a zone as moved
+        once its delegation points elsewhere. A zone move deletes the old records at just that point, and must still be
+        able to finish.
         """
         deferred = self._report_without_zone(outcome)
         if outcome.zone is None or not self._pending_deletions():
@@ -190,12 +208,18 @@ class Steps:
         )
 
     async def finalize(self) -> Report | None:
-        """Delete the records of terminating RecordSets, then apply the zone's deletion policy. None means done."""
+        """Clean up for a terminating ZoneUnit. Return None when the finalizers can be removed, and otherwise a report.
+
+        This deletes the records of terminating RecordSets, and then deletes or keeps the zone according to
+        `zoneDeletionPolicy`.
+        """
         zone_id = self.store.zone.zone_id
         if zone_id is None and self.store.zone.creation_token is None:
-            return None  # nothing was created or adopted
+            # No zone was ever created or adopted for this Zone, so there is nothing to delete.
+            return None
         if zone_id is not None and not self.acquire(zone_id):
-            return None  # what exists belongs to another Zone
+            # Another Zone manages the zone with this ID, so this Zone must not delete anything there.
+            return None
         self._retain_records()
         if self._is_retained() and not self._pending_deletions():
             await self._write_last_revision()
@@ -210,7 +234,11 @@ class Steps:
             return self._report_failure(manager, error)
 
     async def _write_last_revision(self) -> None:
-        """Try once to put the latest edits in the snapshot, which is all that a later Zone will know about them."""
+        """Try once to write the pending ownership entries, when a Zone is deleted but its zone is kept.
+
+        The ownership snapshot lags behind edits. Once the ZoneUnit is gone, a later Zone can recover the records only
+        from the snapshot.
+        """
         snapshot, zone_id, manager = self.memory.snapshot, self.store.zone.zone_id, self._connect()
         if snapshot is None or not snapshot.pending or zone_id is None or manager is None:
             return
@@ -219,7 +247,8 @@ class Steps:
         except RequestDelayedError:
             raise
         except ProviderError:
-            return  # Keeping a zone must not depend on its provider.
+            # The zone is being kept anyway, so a failure at the DNS service must not block the deletion of the Zone.
+            return
 
     async def _clean_up(self, manager: ZoneManager) -> Report | None:
         zone_id, deletions = self.store.zone.zone_id, self._pending_deletions()
@@ -251,7 +280,8 @@ class Steps:
             self.store.observe_zone(cached.zone)
             return ZoneOutcome(zone=cached.zone)
         self.memory.cached_zone = None
-        # An edit leaves the zone's own settings to the next drift check, which a cached result must not prevent.
+        # Only a drift check repairs the zone's own settings, such as tags. An ordinary edit skips that step. So cache
+        # only the result of a drift check, or the next drift check would use the cache and skip the repair too.
         checks_drift = self.memory.baseline is None
         outcome = await manager.ensure(configure=checks_drift)
         if checks_drift and self.provider.caches_zone and outcome.usable_zone is not None:
@@ -308,7 +338,8 @@ class Steps:
         pending = await drop_finished(propagation, self.store.zone.record_changes, self.memory.awaited)
         self.store.zone = replace(self.store.zone, record_changes=pending)
         if len(pending) >= self.provider.max_pending_changes:
-            # An item that was edited since its change was sent is deferred like any other.
+            # The zone has too many pending changes, so send nothing. Report "submitted" only for the items whose
+            # current generation was sent. An item that was edited since then is reported as deferred.
             sent = [item for item in items if self.store.last_cause(item) is Cause.SUBMITTED]
             return SyncResult(syncer.report_propagating(sent))
         names = self._select_names(syncer, items) if paused is None else None
@@ -335,10 +366,16 @@ class Steps:
         )
 
     def _create_snapshot_memory(self, zone: RemoteZone, owner: OwnerID) -> SnapshotMemory:
-        """Ask whether a second cluster has a new ID, because from here its snapshot looks like that of a rebuild."""
+        """Create the in-memory state of ownership tracking, after a restart or a change of the zone ID or owner ID.
+
+        If the owner ID is new to this ZoneUnit, an existing snapshot with that ID may come from a lost cluster or from
+        a cluster that is still running. `must_announce` forces a new revision of the snapshot. A running cluster
+        notices that revision and answers with its own, which reveals the duplicate ID.
+        """
         status = self.store.ownership
         if status is not None and status.has_duplicate_owner and status.owner_id == owner:
-            # A restart must not let deletions through until the second cluster has answered.
+            # The status reports a second cluster with this owner ID. Assume that the second cluster still exists.
+            # Otherwise, after a restart, deletions could remove records that it needs before it is detected again.
             return SnapshotMemory(zone.id, owner, must_announce=True, duplicate_seen_at=self.now())
         return SnapshotMemory(zone.id, owner, must_announce=owner not in self.store.owner_ids)
 
@@ -365,12 +402,17 @@ class Steps:
             return names
         if syncer.tracking.needs_complete_listing(names):
             return None
-        # Each name and each other owner takes a request, and so does a page of the listing, which has everything.
+        # With ownership tracking, each additional name and each other owner costs one more request. A complete listing
+        # includes all ownership entries, so prefer that listing if it has fewer pages than there would be lookups.
         lookups = syncer.tracking.count_lookups(syncer.backend.abilities.ownership(syncer.zone), names)
         return None if baseline.size < lookups * per_page else names
 
     def _forget_observations(self, items: Sequence[Item], names: set[str] | None) -> None:
-        """Stop relying on the records that a sync may change, because it can be interrupted at any point."""
+        """Before a sync, stop assuming that the items at `names`, or all items if that is None, are in sync.
+
+        The sync can be interrupted after it has changed their records, and the next sync must then read those records
+        again.
+        """
         if names is None or self.memory.baseline is None:
             self.memory.baseline = None
             return
@@ -400,21 +442,26 @@ class Steps:
     # Deletion policy
 
     def _retain_records(self) -> None:
-        """With `recordDeletionPolicy: Retain`, complete the deletions at once. This needs no credentials.
+        """With `recordDeletionPolicy: Retain`, mark terminating RecordSets as deleted, but keep their records.
 
-        Ownership entries stay too, so a RecordSet that returns recovers its records.
+        This sends no request, so it works without credentials. The ownership entries stay too, so a RecordSet that is
+        created again recovers its records.
         """
         settings = self.access.settings
         if settings is None or settings.parameters.record_deletion_policy is DeletionPolicy.DELETE:
             return
-        # A replacement updates a name rather than removing it. In a terminating zone, none will be applied.
+        # If a new RecordSet replaces a terminating RecordSet, as a CNAME replaces an A record, the old records must
+        # really be deleted. So leave those items to the planner. In a terminating zone nothing new is created, so
+        # nothing counts as replaced.
         sources = [] if self.main.deleting else [item.source for item in self.store.items]
         replaced = find_handed_over(sources, self.main.meta.namespace, self.provider.codec.abilities.types_conflict)
         for item in self.store.items:
             if not item.deleting or item.key in replaced:
                 continue
             if item.source.disabled and not self.main.deleting:
-                continue  # The planner keeps its records, and reports that they are still served.
+                # Leave a disabled RecordSet to the planner, which keeps the records and reports that they are still
+                # served.
+                continue
             self._completed[item.key] = DELETED
             if self.store.record_sets[item.key].may_own_records:
                 message = (
@@ -424,9 +471,14 @@ class Steps:
                 self._remember_retained(item, is_tracked=settings.parameters.ownership.owner is not None)
 
     def _remember_retained(self, item: Item, *, is_tracked: bool) -> None:
-        """Save who may have an item's retained records, unless the snapshot says so already."""
+        """Save in the zone's state which tenant may take the records that a deleted RecordSet leaves behind.
+
+        With ownership tracking, the ownership entries already name the tenant. Then this is needed only if the source
+        has released the records, so that any tenant may take them.
+        """
         store = self.store
-        # A second cluster with this owner ID may still have the source.
+        # Do not release the records to other tenants while a second cluster uses this owner ID. The source, such as an
+        # Ingress, may still exist in that cluster.
         heir = Heir(
             item.source.tenant,
             is_proven=True,
@@ -437,14 +489,18 @@ class Steps:
         heirs = dict.fromkeys(store.record_sets[item.key].ids, heir)
         store.registry_import = store.registry_import.with_retained(store.zone.zone_id, heirs)
         store.record_sets[item.key] = NO_RECORDS
-        self.memory.baseline = None  # The next listing notes their values, before anyone else edits them.
+        # Force a complete listing. It saves a digest of the retained records' values, so that a later edit by someone
+        # else can be detected.
+        self.memory.baseline = None
 
     def _is_retained(self) -> bool:
         if self.main.spec.zone.keep_records or self._reports_duplicate_owner():
             return True
         if self.access.settings is not None:
             return self.access.settings.parameters.zone_deletion_policy is DeletionPolicy.RETAIN
-        # The Go dns-api does not save the policy. An invalid ZoneClass can be repaired, but a deleted one is not expected back.
+        # The deletion policy is unknown, as in a ZoneUnit written by the Go implementation of dns-api, which saves
+        # none. If the ZoneClass is gone, keep the zone and finish. If the ZoneClass is only invalid, wait for someone
+        # to repair it.
         return self.access.accepted.reason is Reason.ZONE_CLASS_NOT_RESOLVED
 
     def _emit_zone_retained(self) -> None:
@@ -464,19 +520,26 @@ class Steps:
         items = [item for item in self.store.items if item.key not in self._completed]
         if not self.main.deleting:
             return items
-        # A RecordSet that cannot be disabled must not keep its zone from being released.
+        # The zone is terminating, so treat disabled RecordSets as deleted. A disabled RecordSet is blocked if its
+        # records have to stay, as under `recordDeletionPolicy: Retain`, and would then block the Zone's deletion
+        # forever.
         return [replace(item, source=with_disabled(item.source, disabled=False)) for item in items]
 
     def _pending_deletions(self) -> list[Item]:
         return [item for item in self._open_items() if item.deleting and self._may_have_records(item)]
 
     def _may_have_records(self, item: Item) -> bool:
-        """Return whether only a listing can show that a terminating item's deletion is complete."""
+        """Return whether a terminating item may have records at the DNS service.
+
+        If so, the records must be listed before the deletion can finish. If not, the deletion finishes without a
+        request.
+        """
         if not self.store.record_sets[item.key].is_empty:
             return True
         if self.store.zone.zone_id is None:
             return False
-        # Records can also be assigned to the item by its spec, or by the zone's ownership records.
+        # The status has no records for this item. But `spec.adoption` may name records by ID, and the ownership
+        # snapshot may list records that the item published before its status was lost.
         settings = self.access.settings
         tracks_ownership = settings is not None and settings.parameters.ownership.owner is not None
         return tracks_ownership or bool(item.adopted_ids)
@@ -493,12 +556,13 @@ class Steps:
         blocked_deletion = self._cannot_delete() if self.access.missing else condition
         results = {item.key: self._result(item, blocked_deletion) for item in self._pending_deletions()}
         if condition is IDENTITY_NOT_READY:
-            # Unlike an outage, this lasts until someone acts, so Programmed RecordSets report it too.
+            # An identity stays unusable until someone repairs it, unlike a service that has an outage. So report the
+            # problem on all RecordSets, including those that were Programmed.
             results |= {item.key: self._result(item, condition) for item in self.store.items if not item.deleting}
         return self._report_unobserved(condition, condition, results)
 
     def _report_without_zone(self, outcome: ZoneOutcome) -> Report:
-        """Report that the zone is missing, is not this Zone's, or cannot be changed at present."""
+        """Build the report for a zone that is missing, is managed by another Zone, or cannot be changed at present."""
         waiting = DEFERRED if outcome.programmed is CREATING else WAITING_FOR_ZONE
         results = {item.key: self._result(item, waiting) for item in self.store.items if not item.deleting}
         if outcome.is_gone:
@@ -513,7 +577,9 @@ class Steps:
             raise error
         self._handle_failure(manager, error)
         zone_condition = error.condition
-        if zone_condition.reason is Reason.PROVIDER_CHANGE_DEFERRED:  # Admission allows it only for RecordSets.
+        # Admission allows the reason ProviderChangeDeferred only for RecordSets, so the Zone reports
+        # ProviderChangePending.
+        if zone_condition.reason is Reason.PROVIDER_CHANGE_DEFERRED:
             zone_condition = replace(zone_condition, reason=Reason.PROVIDER_CHANGE_PENDING)
         item_condition = WAITING_FOR_ZONE if error.reason in _ZONE_PROBLEMS else error.condition
         return replace(self._report_unobserved(zone_condition, item_condition), failure=error)
@@ -523,13 +589,18 @@ class Steps:
         if error.reason is Reason.EXTERNAL_RESOURCE_NOT_FOUND:
             self.memory.cached_zone = None
         if error.reason in (Reason.PROVIDER_ACCESS_DENIED, Reason.PROVIDER_IDENTITY_NOT_READY):
-            # If the identity was deleted, the next reconcile names it instead of retrying its revoked credentials.
+            # Forget the rejected credentials. If their identity was deleted, the next reconcile then reports the
+            # missing identity, instead of retrying with credentials that no longer work.
             self.memory.last_credentials = None
 
     def _report_unobserved(
         self, zone_condition: ConditionResult, item_condition: ConditionResult, known: Results | None = None
     ) -> Report:
-        """Build a report. Items without a `known` result keep what was last observed, or else get `item_condition`."""
+        """Build a report with a result for every item, including the items whose records this reconcile did not read.
+
+        An item without a result in `known` keeps its last condition if that was Programmed or ProviderConflict, and
+        otherwise gets `item_condition`. A terminating item that cannot have records is reported as deleted.
+        """
         results = self._completed | (known or {})
         for item in self.store.items:
             if item.key in results:
@@ -541,7 +612,11 @@ class Steps:
         return Report(self.access.accepted, zone_condition, results)
 
     def _last_observed(self, item: Item) -> ConditionResult | None:
-        """Return the item's condition if the last listing showed its records, or someone else's in their place."""
+        """Return the item's last condition if that was Programmed or ProviderConflict, and otherwise None.
+
+        These two conditions describe the records at the DNS service, so they remain the best information until the
+        records are read again.
+        """
         if self.store.was_programmed(item):
             return PROGRAMMED
         last = self.store.last_condition(item)

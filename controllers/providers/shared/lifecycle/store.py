@@ -48,7 +48,7 @@ UNFINISHED_REASONS: Final = frozenset(
         Reason.RECONCILE_ERROR,
     }
 )
-"""Reasons of a Programmed condition that mean that a change may still have to be sent or confirmed."""
+"""The reasons of a Programmed condition that mean that a change may still have to be sent or confirmed."""
 SAVED_CLASS_KEY: Final = "zoneClass"
 """The key of the `SavedClass` in `status.zone.provider.state`."""
 OWNER_IDS_KEY: Final = "ownerIDs"
@@ -94,12 +94,13 @@ class StatusStore:
 
     Attributes:
         items: The items of all parts.
-        zone: The zone's state. Assign to it for a change that can wait until the next `report`.
+        zone: The zone's state. An assigned value is written by the next `report`. Use `save_zone` to write it at once.
         record_sets: The state of each item when the reconcile began.
-        ttl_adjustments: The TTLs that the service is known to change.
+        ttl_adjustments: For each item whose TTL differs at the service, the requested and the published TTL.
         saved_class: The ZoneClass settings to save with the zone's state.
         ownership: The state of ownership tracking, to write with the next `report`.
-        owner_ids: The owner IDs that may have entries for the records. They are kept while tracking is off.
+        owner_ids: The current and earlier owner IDs that may have ownership entries for the records. The IDs are kept
+            while tracking is off.
         registry_import: The records that were imported from external-dns or retained, to save with the zone's state.
     """
 
@@ -151,10 +152,12 @@ class StatusStore:
     def was_programmed(self, item: Item) -> bool:
         """Return whether the item's records were in sync when they were last observed."""
         condition = self.last_condition(item)
-        # Deleting a RecordSet does not change its item's generation.
+        # Check `deleting` separately. Deleting a RecordSet does not change its item's generation, so the old
+        # `Programmed=True` still looks current.
         if condition is None or condition.status is not ConditionStatus.TRUE or item.deleting:
             return False
-        # Neither does a health check that selects other values. The resulting difference is not drift.
+        # A health check can select other values without a new generation. The item then needs an ordinary update, which
+        # must not be counted as a repair of drift.
         health = self._health_of(item.key)
         return health is None or _served_values(health.data) == _served_values(self._stored(item).data)
 
@@ -189,12 +192,12 @@ class StatusStore:
         return condition.reason not in UNFINISHED_REASONS or not item.source.allowed
 
     def observe_zone(self, zone: RemoteZone) -> None:
-        """Publish the zone's name servers and data with the next write."""
+        """Remember the zone's name servers and public data, to include them in the next write of the status."""
         self._name_servers = zone.name_servers
         self._public_data = zone.public_data
 
     def observe_ttls(self, items: Iterable[Item]) -> None:
-        """Publish the adjustments of these items with the next write."""
+        """Remember which items have a different TTL at the service than in their spec, for the next status write."""
         for item in items:
             if item.adjusted_ttl_s is None or item.source.ttl is None:
                 self.ttl_adjustments.pop(item.key, None)
@@ -204,7 +207,7 @@ class StatusStore:
                 )
 
     def forget_zone(self) -> None:
-        """Drop everything about a zone that no longer exists."""
+        """Clear the zone's ID, creation token, public data and ownership status, because the zone does not exist."""
         self.zone = ZoneState()
         self._public_data = {}
         self.ownership = None
@@ -213,7 +216,11 @@ class StatusStore:
         await self._send(self._reporter.add_finalizers(self._view.parts))
 
     async def save_zone(self, state: ZoneState, *, is_intent: bool = False) -> None:
-        """Write the zone's state now. An intent fails with Conflict if the ZoneUnit has changed since it was read."""
+        """Write the zone's state to the ZoneUnit's status immediately.
+
+        Set `is_intent` for the write that precedes the creation of a zone. That write fails with Conflict if the
+        ZoneUnit has changed since it was read.
+        """
         self.zone = state
         stored = self._dump_zone()
         zone = PrivateProviderData(data=dict(stored.data) or None, state=dict(stored.state) or None)
@@ -258,7 +265,8 @@ class StatusStore:
     def _dump_zone(self) -> StoredZone:
         data = dict(self._public_data)
         if self._view.parts[0].spec.zone.is_private:
-            # Readers of the Zone must keep its names from public servers even before the provider has answered.
+            # Mark a private zone as private from the first status on, before the DNS service has returned the zone.
+            # Code that reads the Zone relies on this field to avoid sending the zone's names to public name servers.
             data[ZONE_TYPE_FIELD] = PRIVATE_GROUP
         stored = self._format.dump_zone(self.zone, data)
         state = dict(stored.state)
@@ -274,7 +282,8 @@ class StatusStore:
         stored = self._dump_record_set(item, result.state)
         if (adjustment := self.ttl_adjustments.get(item.key)) is not None:
             stored = replace(stored, data={**stored.data, TTL_ADJUSTMENT: adjustment.dump()})
-        # A terminating RecordSet need not be valid; it reports what delays its deletion.
+        # Report a validation error only if the RecordSet is not terminating. An invalid RecordSet can still be deleted,
+        # and should then report what delays the deletion.
         if item.error and not item.deleting:
             return replace(invalid_item_result(item.error), data=stored.data, state=stored.state)
         return ItemResult(

@@ -1,7 +1,11 @@
-"""Creation, adoption and deletion of a zone at the service.
+"""Create, adopt and delete a zone at the DNS service.
 
-A zone is managed by its saved ID, never by its name. Failed requests raise ProviderError, and failed status writes
-raise KubeError.
+A service can have several zones for one domain, so a Zone manages only the zone whose ID is saved in its ZoneUnit.
+Suppose that the Zone example.com is new. `ZoneManager` saves a creation token, creates the zone with that token, and
+saves the zone's ID. If the response is lost, the next reconcile finds the zone by the token, and does not create a
+second zone.
+
+Failed requests raise ProviderError, and failed status writes raise KubeError.
 """
 
 from __future__ import annotations
@@ -37,10 +41,11 @@ DELETING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The zone is b
 
 @dataclass(frozen=True, slots=True)
 class ZoneOutcome:
-    """The Zone's conditions after a step.
+    """The result of reading, creating, adopting or deleting a zone, including the conditions to report on the Zone.
 
     Attributes:
-        zone: Set only if this Zone manages it. Its records can be created and updated if `programmed` is also True.
+        zone: The zone at the service, if this Zone manages it. Records can be created and updated only if `programmed`
+            is also True.
         is_gone: The Zone has nothing at the service, so its RecordSets have no records to delete.
         retry_s: When to requeue, if that is not the usual delay after a rejection.
     """
@@ -65,7 +70,10 @@ _DESTINATION_IN_USE: Final = condition_false(
 
 @dataclass(frozen=True, slots=True)
 class ZoneManager:
-    """The operations on one Zone's zone. `acquire` reserves a zone ID, or returns False if another Zone has it."""
+    """The operations on the zone that one Zone object manages at the DNS service.
+
+    `acquire` reserves a zone ID for this Zone, or returns False if another Zone manages that zone.
+    """
 
     provider: ApiProvider
     backend: Backend
@@ -77,7 +85,8 @@ class ZoneManager:
 
     @property
     def _owned_elsewhere(self) -> ZoneOutcome:
-        # The advice to delete the Zone would take a moving zone offline at its active place.
+        # The usual message advises deleting the Zone. During a zone move, that would also take the zone offline at the
+        # provider that still serves it. So the destination of a move advises canceling the move instead.
         return ZoneOutcome(_DESTINATION_IN_USE if self.spec.standby else OWNED_BY_ANOTHER_ZONE, is_gone=True)
 
     @property
@@ -88,7 +97,10 @@ class ZoneManager:
         return zones
 
     async def ensure(self, *, configure: bool) -> ZoneOutcome:
-        """Observe the managed zone, or else adopt or create one. `configure` also repairs settings such as its tags."""
+        """Read the zone that this Zone manages. If there is none yet, adopt or create a zone.
+
+        With `configure`, also repair the settings of an existing zone, such as its tags.
+        """
         try:
             adopted_id = self._adopted_zone_id()
         except ValueError as error:
@@ -127,9 +139,10 @@ class ZoneManager:
         return ZoneOutcome(zone=zone)
 
     async def delete(self) -> ZoneOutcome:
-        """Take the next step in deleting the zone. The outcome `is_gone` when none is left.
+        """Take the next step in deleting the zone. The deletion is complete when the outcome has `is_gone`.
 
-        `spec.adoption` is ignored. It shows that a zone was asked for, not that it was ever managed.
+        Only a zone that the status identifies is deleted. The ID in `spec.adoption` is ignored, because the adoption
+        may never have succeeded, and the zone would then be someone else's.
         """
         state = self.store.zone
         if state.zone_id is None:
@@ -169,7 +182,8 @@ class ZoneManager:
     async def _create(self) -> ZoneOutcome:
         token = self.store.zone.creation_token
         is_denied = self.parameters.zone_creation_policy is CreationPolicy.DENY
-        # With a saved token, a zone may have been created before the policy changed.
+        # If a creation token is saved, search for the zone even though the policy denies creation. An earlier request
+        # may have created the zone before the policy changed.
         if is_denied and token is None:
             return self._creation_denied()
         search = await self._zones.find_zone(token)
@@ -190,7 +204,8 @@ class ZoneManager:
             self.store.forget_zone()
             return self._pending(CREATING)
         except ProviderError as error:
-            # A token that certainly created nothing could later match a zone that someone else creates.
+            # The only request with this creation token has definitely failed, so discard the token. If it were kept, a
+            # zone that someone else creates later could be mistaken for the result of that request.
             if is_first_attempt and not error.outcome_unknown:
                 self.store.forget_zone()
             raise
@@ -206,14 +221,18 @@ class ZoneManager:
         return await self._maintain(zone)
 
     async def _save_new_zone(self, zone: RemoteZone, state: ZoneState) -> None:
-        """Save the zone's ID. This must precede any record change, which would otherwise be lost with the ID."""
+        """Write the ID of a created or adopted zone to the status immediately.
+
+        This must happen before any record is changed. Otherwise, a crash could lose the ID, and with it the way to find
+        those records.
+        """
         self.store.observe_zone(zone)
         await self.store.save_zone(replace(state, zone_id=zone.id, account=self.backend.account_id))
 
     async def _maintain(self, zone: RemoteZone, *, configure: bool = True) -> ZoneOutcome:
-        """Configure a managed zone, and wait for its creation to propagate."""
+        """Apply the ZoneClass's settings to a managed zone, and report it as pending while its creation propagates."""
         self.store.observe_zone(zone)
-        # The Go dns-api does not save the account.
+        # Always set the account, because a status that the Go implementation of dns-api wrote does not have it.
         self.store.zone = state = replace(self.store.zone, account=self.backend.account_id)
         settings = self.backend.abilities.zone_settings
         if configure and settings is not None:
@@ -225,7 +244,11 @@ class ZoneManager:
         return ZoneOutcome(zone.unusable or PROGRAMMED, zone=zone)
 
     async def _delete_unconfirmed_zone(self) -> ZoneOutcome:
-        """Delete the zone, if any, that a request with a lost response created."""
+        """Finish the deletion of a Zone that has a creation token but no zone ID.
+
+        The request to create the zone may have succeeded although its response was lost. Search for that zone, and
+        delete it if it exists.
+        """
         search = await self._zones.find_zone(self.store.zone.creation_token)
         if search.created is not None:
             if not self.acquire(search.created.id):

@@ -1,14 +1,18 @@
-"""Ownership tracking: checks plans against the zone's ownership records, and keeps those records up to date.
+"""Ownership tracking: check plans against the zone's ownership entries, and keep the entries up to date.
 
-The status proves what this cluster owns, and the snapshot follows it. Only a record that the status does not list, or
-that another owner shares, waits for its entries. See ADR 0026. The rules between owners are in `ownership/policy.py`.
+A running cluster knows its records from the ZoneUnit's status. The ownership snapshot is a copy of that knowledge in
+TXT records, for other owners and for a rebuilt cluster. Suppose that `shop` creates `www`. The ownership entry is
+written first, and then the record. If `shop` later edits `www`, the record changes at once, and the entry follows about
+30 seconds later. Only if another owner shares `www` does the edit wait for its entry.
 
-| Module | Concern |
+See ADR 0026. The rules between owners are in the top-level package, in `ownership/policy.py`.
+
+| Module | What the module does |
 |---|---|
-| `tracker` | The steps of one sync. |
-| `context` | Describes items and listed records as ownership members. |
+| `tracker` | Runs the steps of ownership tracking during one sync. |
+| `context` | Converts items and listed records to the values that ownership entries list. |
 | `review` | Blocks the plans that would harm another owner. |
-| `entries` | Computes the entries that follow from the plans. |
-| `orphans` | Finds the records that only the snapshot still knows. |
-| `snapshot` | Reads and writes the ownership records, and says when that does not work. |
+| `entries` | Computes the ownership entries that follow from the plans. |
+| `orphans` | Finds the records that the snapshot lists, but that no item declares. |
+| `snapshot` | Reads and writes the snapshot, and reports why that fails. |
 """

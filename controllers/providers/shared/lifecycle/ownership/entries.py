@@ -1,6 +1,8 @@
-"""The entries that a record set should have, given its plans and the listed records. This module does no I/O.
+"""Compute the ownership entries that one name and type should have, from its plans and listed records. No I/O.
 
-An entry never lists a value that someone else has put in our record, so that a rebuilt cluster recovers exactly.
+Entries list the values that a RecordSet declares, and never a value that someone else has added. Suppose that `shop`
+declares `www A 192.0.2.1`, and someone adds 192.0.2.9 by hand. The only entry remains that for 192.0.2.1, so a rebuilt
+cluster does not mistake the other address for its own.
 """
 
 from __future__ import annotations
@@ -23,9 +25,10 @@ from zonemodel.records import RecordType
 
 
 def compute_entries(review: Review, key: RecordKey, plans: Sequence[Plan]) -> frozenset[Entry]:
-    """Return the entries for the final plans of one name and type. Raises FormatError."""
+    """Return the ownership entries that one name and type should have, given its checked plans. Raises FormatError."""
     entries = _keep_unowned(review.ownership, key, plans)
-    # The successor goes last, because it may take over a value for another tenant.
+    # Handle terminating items first. If the item that replaces one has the same value but another tenant, its entry
+    # then overwrites the old tenant's entry.
     for plan in sorted(plans, key=lambda plan: not plan.item.deleting):
         if plan.item.deleting:
             entries |= _keep_held(review.ownership, plan)
@@ -39,14 +42,20 @@ def compute_entries(review: Review, key: RecordKey, plans: Sequence[Plan]) -> fr
 
 
 def build_imported_entries(ownership: OwnershipContext, heirs: Mapping[str, Heir]) -> dict[RecordKey, frozenset[Entry]]:
-    """Return the entries of the imported records that are certainly ours. They are retained until an item has them."""
+    """Return the ownership entries for the imported records that certainly belong to this cluster.
+
+    The entries are marked as retained until a RecordSet takes the records, so that the records are not offered for
+    removal as orphans.
+    """
     found: dict[RecordKey, frozenset[Entry]] = {}
     for record in ownership.listing.with_ids(heirs):
         heir, key = heirs[record.id], (Fqdn(record.name), RecordType(record.type))
         if not heir.is_proven:
             continue
         tag = tenant_tag(ownership.view.state.zone, heir.namespace) if heir.namespace else ""
-        with suppress(FormatError):  # A request for the record reports the error.
+        # Skip a record whose value cannot be stored in an entry. A RecordSet that later declares the value reports the
+        # error.
+        with suppress(FormatError):
             policy, members = ownership.policy(key), ownership.present_members(key, record)
             if not policy.owners_of(members):
                 entries = policy.build_entries(members, tag).values()
@@ -55,7 +64,11 @@ def build_imported_entries(ownership: OwnershipContext, heirs: Mapping[str, Heir
 
 
 def _keep_unowned(ownership: OwnershipContext, key: RecordKey, plans: Sequence[Plan]) -> dict[Member, Entry]:
-    """Return the entries of records that none of the plans has. They wait for their tenant, or become orphans."""
+    """Return this owner's existing entries for the listed records that belong to none of the plans.
+
+    The entries are kept so that the tenant can still recover the records, and so that the records can be reported as
+    orphans.
+    """
     held_ids = {record.id for plan in plans for record in plan.held}
     unowned = [record for record in ownership.listing.with_key(key) if record.id not in held_ids]
     if not unowned:
@@ -64,7 +77,8 @@ def _keep_unowned(ownership: OwnershipContext, key: RecordKey, plans: Sequence[P
     for plan in plans:
         identified = ownership.unlisted_units(plan, unowned)
         units = {record_id: members for record_id, members in units.items() if record_id in identified}
-    # A record set that has other values too can never be recovered. Its entries must not hold up another owner.
+    # If a record set also has values that this owner does not list, no RecordSet can recover it. Drop its entries if
+    # another owner lists any of its values, because the entries would only block that owner's changes.
     own_ids = policy.find_own(units)
     kept = merge({each: members for each, members in units.items() if each in own_ids or not policy.owners_of(members)})
     return {entry.member: entry for entry in policy.own if entry.member in kept}
@@ -80,7 +94,9 @@ def _follow_item(review: Review, plan: Plan) -> dict[Member, Entry]:
     ownership, item = review.ownership, plan.item
     policy = ownership.policy_of(item)
     if plan.blocked is not None and plan.change is None and not plan.held and not policy.own:
-        return {}  # Thousands of creations can wait for their batch, and their values do not matter yet.
+        # A blocked item without records or entries needs no entries yet. Return before computing its values, because
+        # thousands of new items can be waiting for a batch.
+        return {}
     desired = ownership.desired_members(item)
     tag = tenant_tag(ownership.view.state.zone, item.source.tenant)
     if plan.is_done:
@@ -90,13 +106,17 @@ def _follow_item(review: Review, plan: Plan) -> dict[Member, Entry]:
     entries = _keep_held(ownership, plan)
     has_lost_to_others = bool(plan.foreign) or len(held) < len(plan.owned)
     if not has_lost_to_others:
-        # A change that is held back keeps its entries, or each retry would cost two revisions.
+        # Keep the entries that were already written for the desired values, even if the change is blocked for now.
+        # Otherwise, each retry would take two revisions of the snapshot: one to remove the entries, and one to add them
+        # again.
         entries |= {entry.member: entry for entry in policy.own if entry.member in desired}
     if not has_lost_to_others and not held:
-        # A listing can miss records. A later one must still be able to recover them.
+        # The listing shows no records for the item, but may have missed them. Keep the entries, so that the item can
+        # still recover the records from a later listing.
         entries |= {entry.member: entry for entry in ownership.policy(item.name_and_type).own}
     existing = merge(ownership.units(item.name_and_type, held))
-    # The service may refuse to turn the proxy off, and the origin must then stay hidden.
+    # While the existing record is proxied, write no entry with a real address, even if the plan turns the proxy off.
+    # The service may reject that change, and the entry would then reveal the origin in a public TXT record.
     is_hidden = proxied_member(item.source.type) in existing
     written = desired if plan.change is not None and not is_hidden else desired & existing
     entries |= policy.build_entries(written, tag)

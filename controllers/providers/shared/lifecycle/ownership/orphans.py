@@ -1,7 +1,8 @@
-"""Orphans: records that this owner's snapshot lists, but that nothing declares. This module does no I/O.
+"""Find orphans, which are records that this owner's snapshot lists but that no item declares. This module does no I/O.
 
-They remain after a rebuild, a restore or a move. During a rebuild, every record that has not been applied yet looks
-the same, so an orphan is deleted only on request, or when its own tenant's new targets replace it.
+Orphans remain after a rebuild, a restore or a move. Suppose that a cluster is rebuilt, and the RecordSet for the
+`www A` of `shop` has not been applied yet. The record looks like an orphan, although it is still needed. So an orphan
+is deleted only if a user confirms the removal, or if a new RecordSet replaces it, as a `www CNAME` of `shop` would.
 """
 
 from __future__ import annotations
@@ -50,7 +51,10 @@ class Orphan:
 
 
 def plan_deletion(records: Sequence[RemoteRecord], codec: Codec, zone: Fqdn) -> Plan:
-    """Return the plan of a terminating item that represents the missing RecordSet of these records."""
+    """Return a plan that deletes records which have no RecordSet. All records must have the same name and type.
+
+    Every plan needs an item, so this makes up a terminating item in `ORPHAN_NAMESPACE`.
+    """
     name, record_type = Fqdn(records[0].name), RecordType(records[0].type)
     source = UnitRecordSet(
         record_set_namespace=ORPHAN_NAMESPACE,
@@ -65,7 +69,10 @@ def plan_deletion(records: Sequence[RemoteRecord], codec: Codec, zone: Fqdn) -> 
 
 
 def find_orphans(ownership: OwnershipContext, holders: Holders, plans: Sequence[Plan]) -> list[Orphan]:
-    """Return the orphans in a complete listing, for which all items have plans. Retained ones come last."""
+    """Return the records that this owner's snapshot lists, but that no item declares. Retained records come last.
+
+    The listing must have the whole zone, and `plans` must cover all items. Otherwise, the result would be wrong.
+    """
     by_key: dict[RecordKey, list[Plan]] = {}
     for plan in plans:
         by_key.setdefault(plan.item.name_and_type, []).append(plan)
@@ -79,12 +86,16 @@ def find_orphans(ownership: OwnershipContext, holders: Holders, plans: Sequence[
 
 
 def _find_undeclared(holders: Holders, key: RecordKey, plans: Sequence[Plan]) -> list[RemoteRecord]:
-    """Return the records that no item has, and that none would take once it is valid and allowed."""
+    """Return this installation's records of one name and type that no item owns, and that no item would take.
+
+    An item that is invalid or no longer allowed still counts, because it takes the records once that is corrected.
+    """
     held_ids = {record.id for plan in plans for record in plan.held}
     undeclared = []
     for record in holders.listing.with_key(key):
         holder = None if record.id in held_ids else holders.holder_of(record)
-        # An invalid item has no members, so all others would look like its peers.
+        # A valid item never takes routing policy members with other set identifiers, so those count as undeclared. Skip
+        # invalid items here. They have no set identifiers, so every member would look like such a record.
         valid = (plan.item for plan in plans if not plan.item.error and not plan.item.deleting)
         is_left_alone = any(is_peer(holders.codec, item, record) for item in valid)
         if holder is not None and (is_left_alone or not holders.is_declared(key, holder)):
@@ -93,7 +104,11 @@ def _find_undeclared(holders: Holders, key: RecordKey, plans: Sequence[Plan]) ->
 
 
 def plan_leftovers(holders: Holders, plans: Sequence[Plan]) -> list[Plan]:
-    """Return the deletions of the records whose type the new targets of these plans replace."""
+    """Return plans that delete the records without a RecordSet that these plans replace with another type.
+
+    For example, a rebuilt cluster finds the old `www A` of `shop`, and `shop` now declares `www CNAME`. The A record
+    must be deleted for the CNAME to be created.
+    """
     held_ids = {record.id for plan in plans for record in plan.held}
     by_key: dict[tuple[str, str], dict[str, RemoteRecord]] = {}
     for plan in plans:
@@ -109,20 +124,23 @@ def _is_superseded(leftover: RemoteRecord, plan: Plan, holders: Holders) -> bool
     codec = holders.codec
     if not plan.owned or not codec.keeps_targets(plan.item, plan.owned):
         return True
-    # With equal targets, the RecordSet of the other family may still be on its way. Only a takeover does not wait for it.
+    # The plan keeps its existing targets, so the hostname has not moved. If the plan is for `www A`, the RecordSet for
+    # the leftover `www AAAA` may just not have arrived yet, so keep the leftover. The exception is a takeover of
+    # someone else's records, which deletes the leftover unless it has the same target as the adopted record.
     has_same_target = any(codec.members(leftover, ()) == codec.members(each, ()) for each in plan.owned)
     return plan.adopts and holders.holder_of(leftover) is None and not has_same_target
 
 
 def select_removable(orphans: Sequence[Orphan]) -> list[Orphan]:
-    """Return the orphans that the status lists and that a confirmation removes."""
+    """Return the orphans that a user's confirmation deletes: those shown in the status, unless retained."""
     return [orphan for orphan in orphans[:MAX_LISTED_ORPHANS] if not orphan.is_retained]
 
 
 def compute_removal_token(removable: Sequence[Orphan], unit_uid: str) -> str | None:
-    """Return the value that confirms the removal of exactly these records.
+    """Return the token that a user must set on the Zone to confirm the deletion of exactly these orphans.
 
-    With the UID, a confirmation that stays in Git matches nothing in a rebuilt cluster.
+    The token includes the ZoneUnit's UID. So a confirmation that stays in Git matches nothing in a rebuilt cluster,
+    where all records look orphaned at first.
     """
     if not removable:
         return None

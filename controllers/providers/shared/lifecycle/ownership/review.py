@@ -1,4 +1,9 @@
-"""The check of plans against the ownership entries, without I/O."""
+"""Check plans against the ownership entries, and block the changes that would harm another owner. No I/O.
+
+Suppose that the clusters `blue` and `green` both have an ownership entry for `www A 192.0.2.1`. If `blue` changes the
+address, the plan is blocked until `green` makes the same change or gives up the record. If `blue` deletes its
+RecordSet, only the entry of `blue` is removed, and the record stays for `green`.
+"""
 
 from __future__ import annotations
 
@@ -32,12 +37,13 @@ def depends_on_ownership(plan: Plan) -> bool:
 
 @dataclass(frozen=True)
 class Review:
-    """The verdicts of one sync.
+    """The check of one sync's plans against other owners' entries, and the findings that later steps need.
 
     Attributes:
         has_duplicate_owner: A second cluster has this owner ID.
-        left: For each deletion, the values that it leaves to other owners. This owner's entries for them must go.
-        opposed: The RecordSets whose change waits for another owner.
+        left: For each terminating RecordSet, the values that stay because another owner shares them. This owner's
+            entries for these values must be removed.
+        opposed: The RecordSets whose change is blocked because another owner still needs the current values.
         awaits_others: The RecordSets that are blocked until another owner or an operator acts.
     """
 
@@ -49,7 +55,10 @@ class Review:
     _shared: dict[ObjectKey, list[RemoteRecord]] = field(default_factory=dict)
 
     def find_kept_ids(self, plans: Sequence[Plan]) -> frozenset[str]:
-        """Note the records that these deletions must leave to other owners, and return their IDs."""
+        """Return the IDs of the records that deletions must leave in place, because another owner may share them.
+
+        The records are also remembered for `check`.
+        """
         ownership = self.ownership
         for plan in plans:
             if plan.item.deleting and plan.change is not None and plan.key not in self._retyped:
@@ -60,7 +69,10 @@ class Review:
         return frozenset(record.id for records in self._shared.values() for record in records)
 
     def name_other_owners(self, plan: Plan) -> Plan:
-        """Add the name's other owners to a conflict that the planner found, such as one with a CNAME record."""
+        """If a plan is blocked by a conflict, add to its message which other owner IDs have records at the name.
+
+        The planner finds conflicts, such as an A record beside a CNAME, without knowing whose records they are.
+        """
         if plan.blocked is None or plan.blocked.reason not in _CONFLICT_REASONS or plan.key in self.awaits_others:
             return plan
         owners = self.ownership.view.other_owners_at(plan.item.name)
@@ -71,7 +83,11 @@ class Review:
 
     @cached_property
     def _retyped(self) -> set[ObjectKey]:
-        """The deletions that make way for another type. They change a name, and do not withdraw from it."""
+        """The terminating items that an item of another type replaces, as when `www CNAME` replaces `www A`.
+
+        They are checked as edits. A deletion would leave a shared record to the other owner, but here the record has to
+        go.
+        """
         items, live_items = self.ownership.items, self.ownership.live_items
         replacements = find_replacements((each.source for each in items), self.ownership.codec.abilities.types_conflict)
         replaced = {key for each in replacements for key in each.old}
@@ -85,7 +101,9 @@ class Review:
             message = f"{TRACKING_BLOCKED}, because {competing}"
             return self._wait(plan, message, Cause.TRACKING_BLOCKED) if depends_on_ownership(plan) else plan
         if not plan.item.deleting and is_ownership_name(plan.item.name, self.ownership.view.state.zone):
-            return replace(plan.block(RESERVED_NAME), foreign=())  # It would forge or take over ownership records.
+            # The name is reserved for the TXT records that store ownership. A RecordSet there could forge or take over
+            # those records.
+            return replace(plan.block(RESERVED_NAME), foreign=())
         try:
             if plan.key in self._retyped:
                 return self._check_change(plan)
@@ -105,20 +123,27 @@ class Review:
         if plan.change is not None and (doubt := ownership.view.find_doubt(key)):
             return self._wait_for_doubt(plan, doubt)
         if self.has_duplicate_owner and plan.change is not None and self._removes_name(plan.item):
-            # The other cluster may still declare the records. As orphans, they go only with a confirmation.
+            # A second cluster uses this owner ID and may still declare the records. So finish the deletion but keep the
+            # records. They become orphans, which a user can remove with a confirmation.
             return plan.keep_records()
         if not shared or key in ownership.live_items:
             return plan
         members = merge(ownership.units(key, shared))
         is_listed = any(entry.member in members for entry in ownership.memory.get_published(key))
-        # If all other owners withdraw too, only the status can show afterwards that the records are ours to delete.
+        # Remove this owner's entries for the shared records only once the status has the records' IDs. If the other
+        # owners remove their entries at the same time, only the status still shows that this RecordSet must delete the
+        # records.
         is_in_status = all(record.id in ownership.saved[plan.key].ids for record in shared)
         if is_in_status:
             self.left[plan.key] = members
         return plan.block(CHECKING_OWNERS) if is_listed else plan
 
     def _removes_name(self, item: Item) -> bool:
-        """Return whether a deletion is neither an eviction, nor a disabled record, nor a change of how a name resolves."""
+        """Return whether a terminating item is an ordinary deletion, after which nothing replaces its records.
+
+        Return False if the item is disabled or no longer allowed, as after an eviction. Also return False if another
+        item has the same name, and the same type or the other address family.
+        """
         successors = (item.name_and_type, (item.name, OTHER_FAMILY.get(item.source.type)))
         return (
             item.source.allowed and not item.source.disabled and self.ownership.live_items.keys().isdisjoint(successors)
@@ -134,7 +159,9 @@ class Review:
         if existing - desired and (doubt := ownership.view.find_doubt(item.name_and_type)):
             return self._wait_for_doubt(plan, doubt)
         policy = ownership.policy_of(item)
-        # Only an owner that has the records can ask for their change. An adoption must take them as they are.
+        # An edit of this owner's records is blocked only by owners that still need the current values. An adoption that
+        # would change the records is blocked by any other owner that lists them, because shared records must be adopted
+        # as they are.
         owners = policy.owners_of(existing) if plan.adopts else policy.find_opponents(existing, desired)
         if not owners:
             return plan
@@ -148,8 +175,10 @@ class Review:
         ownership, item = self.ownership, plan.item
         if ownership.is_in_status(item):
             return plan
-        # Another owner's entry can precede its record, or outlast one that was deleted by hand. With an equal entry of
-        # ours, the two would share the record. If both entries exist already, the service decides who creates it.
+        # Block the creation if another owner has an entry for one of the new values, although no record exists. That
+        # owner may be about to create the record, or someone may have deleted it by hand. Adding an equal entry would
+        # make the two owners share the record without an adoption. If both entries exist already, proceed, and let the
+        # service decide which owner creates the record.
         policy = ownership.policy_of(item)
         unlisted = ownership.desired_members(item) - {entry.member for entry in policy.own}
         if policy.owners_of(unlisted):
@@ -157,7 +186,10 @@ class Review:
         return plan
 
     def _explain_conflict(self, plan: Plan) -> Plan:
-        """Name the owner of the records that the RecordSet could not recover, if an entry lists them."""
+        """Improve the message of a plan that is blocked by existing records, if ownership entries explain the conflict.
+
+        The new message names the other owner of the records, or says why their ownership is ambiguous.
+        """
         ownership, key = self.ownership, plan.item.name_and_type
         units, policy = ownership.unlisted_units(plan, plan.foreign), ownership.policy(key)
         if policy.owners_of(merge(units)):

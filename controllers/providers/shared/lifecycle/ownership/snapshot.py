@@ -1,4 +1,10 @@
-"""Reading and writing one owner's snapshot across syncs, and the problems that this reveals."""
+"""Read and write this owner's ownership snapshot, and detect the problems that stop ownership tracking.
+
+Each write of the snapshot is a *revision*, and costs several requests. So only the entries that a change depends on are
+written at once. Suppose that `shop` edits `www`, and `blog` edits `api` ten seconds later. Both records change
+immediately. Their new entries stay *pending* in `SnapshotMemory`, and are written in one revision 30 seconds after the
+first edit.
+"""
 
 from __future__ import annotations
 
@@ -33,9 +39,12 @@ from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
 REVISION_DELAY_S: Final = 30.0
-"""How long the snapshot may lag behind an edit. All edits of that time share one revision."""
+"""How long the ownership snapshot may lag behind an edit. All edits within this time are written in one revision."""
 DUPLICATE_REPORT_S: Final = 3600.0
-"""How long a second writer with our ID is reported after its last revision. It answers ours in each of its drift checks."""
+"""How long a second cluster with the same owner ID is reported after it last wrote the ownership snapshot.
+
+While both clusters run, each answers the other's write in its next drift check, so the report does not expire.
+"""
 MAX_NAMED_TENANTS: Final = 3
 TURN_OFF: Final = (
     "turn tracking off (`dns-api zone set ZONE --owner-id off`, `ownership.mode: Disabled` in the ZoneClass, "
@@ -47,30 +56,40 @@ Entries = frozenset[Entry]
 
 
 class Freshness(Enum):
-    """How much a sync must know about the ownership records."""
+    """How up to date the ownership entries must be for the changes that a sync has planned."""
 
-    REMEMBERED = auto()  # nothing is changed, so the last read will do
-    KNOWN_OWNERS = auto()  # an edit or a creation
-    ALL_OWNERS = auto()  # a deletion or an adoption, which must not harm an owner that is new
+    # The sync changes nothing, so the entries from the last read are enough.
+    REMEMBERED = auto()
+    # The sync edits or creates records. Read the snapshots of the owners that are already known.
+    KNOWN_OWNERS = auto()
+    # The sync deletes or adopts records. Also search for owners that are new to the zone, which may share the records.
+    ALL_OWNERS = auto()
 
 
 @dataclass(slots=True)
 class SnapshotMemory:
-    """What is kept between syncs. After a restart, the first complete listing restores all that matters.
+    """What the controller remembers about a zone's ownership snapshot between syncs.
+
+    A restart loses this state. The first complete listing afterward rebuilds the parts that are needed.
 
     Attributes:
-        view: The last read, or None before the first.
-        pending: The entries that record sets get with the next revision.
-        due: When that revision is written, in monotonic seconds. None means at once.
-        rejected_entries: The entries that could not precede their records, and why. They are not tried again before `retry_at`.
-        unconfirmed: The entries in writes that failed, which may have been applied all the same.
+        view: The ownership entries of all owners as last read, or None before the first read.
+        pending: By name and type, the entries that the next write (revision) of the snapshot will store.
+        due: When the next revision is written, in monotonic seconds. None means at once.
+        rejected_entries: The entries that had to be written before their records but were rejected, with the error.
+            They are not tried again before `retry_at`.
+        unconfirmed: The entries that a failed write tried to add or remove. The write may have been applied all the
+            same.
         is_writing: A write has begun, and is not known to have ended.
-        must_announce: The next revision is needed even without a change, to show a second cluster with our ID that we exist.
-        unproven: The entries of records that are not created yet, or already deleted. Equal records are someone else's.
-        absent: The undeclared record sets that the last complete listing did not have.
+        must_announce: Write the next revision even if no entry changes, so that a second cluster with this owner ID
+            notices this cluster.
+        unproven: The entries of records that are not created yet, or already deleted. A record that matches such an
+            entry is someone else's.
+        absent: The names and types without an item whose records were just deleted, or were missing from the last
+            complete listing. Their entries are dropped if the next complete listing lacks the records too.
         orphan_names: The names of the orphans in the last complete listing.
         write_problem: Why the last revision was not written, or not all of it.
-        duplicate_seen_at: When a revision of another writer with our ID last appeared, in monotonic seconds.
+        duplicate_seen_at: When a revision from another writer with this owner ID was last seen, in monotonic seconds.
     """
 
     zone_id: str
@@ -94,7 +113,7 @@ class SnapshotMemory:
         return self.view.published.get(key, frozenset()) if self.view is not None else frozenset()
 
     def get_entries(self, key: RecordKey) -> Entries:
-        """Return a record set's entries as the next revision will have them."""
+        """Return this owner's entries for a name and type, including changes that are not written yet."""
         return self.pending.get(key, self.get_published(key))
 
     def set_entries(self, key: RecordKey, entries: Entries) -> None:
@@ -104,7 +123,7 @@ class SnapshotMemory:
             self.pending[key] = entries
 
     def list_keys(self) -> list[RecordKey]:
-        """Return the sorted record sets that have entries."""
+        """Return the sorted names and types for which this owner has entries, including unwritten changes."""
         published = self.view.published if self.view is not None else {}
         return sorted(key for key in {*published, *self.pending} if self.get_entries(key))
 
@@ -119,13 +138,13 @@ class SnapshotMemory:
 
 @dataclass(slots=True)
 class SnapshotSyncer:
-    """The ownership requests of one sync.
+    """The reader and writer of the ownership snapshot during one sync.
 
     Attributes:
-        is_complete: The listing has the whole zone, and therefore its ownership records.
+        is_complete: `listing` has the whole zone, so the snapshots can be read from the listing.
         declared: The record sets that the zone's items declare.
-        namespaces: The namespace of each tenant tag, for messages.
-        retry_s: The delay after a revision was refused.
+        namespaces: Maps the tenant hashes in ownership entries to namespaces, for messages.
+        retry_s: The delay before a rejected write of the snapshot is retried.
     """
 
     backend: Backend
@@ -170,12 +189,15 @@ class SnapshotSyncer:
     async def _read_listed(self, freshness: Freshness) -> ZoneState:
         owner, known = self.memory.owner, self._known_state()
         if any(is_ownership_name(Fqdn(name), self.backend.zone) for name, _ in self.listing.unverified_sets):
-            return await read_state(self.backend, (owner,), known)  # The backend knows whether to trust the listing.
+            # An ownership record is missing from the listing, but is not confirmed to be gone. Read through the
+            # backend, which knows whether the listing can be trusted.
+            return await read_state(self.backend, (owner,), known)
         if isinstance(self.backend, ListingReuse):
             self.backend.reuse_listing(self.listing)
         listed = await assemble_state(self._listed, await list_states(self._listed, ()), known)
         state = await confirm_state(self.backend, owner, listed, known)
-        # The listing of a large zone takes long, and its pages can miss a manifest that is being replaced.
+        # Before a deletion or adoption, search for all owners' manifests again. Listing a large zone takes many
+        # requests, and can miss a manifest that another owner replaces in the meantime.
         if freshness is Freshness.ALL_OWNERS and self.backend.enumerates and state is listed:
             return await refresh_state(self.backend, owner, state, searches=True)
         return state
@@ -199,20 +221,28 @@ class SnapshotSyncer:
         for key, entries in list(memory.pending.items()):
             is_rewritten = before is not None and before.published.get(key) != memory.view.published.get(key)
             if is_rewritten and key not in self.declared:
-                # The removal was meant for the earlier entries. These may be those of a second cluster's record.
+                # Someone else has rewritten the entries of a record set that no item here declares. Drop the pending
+                # change, such as a removal, which was meant for the old entries. The new entries may describe a second
+                # cluster's record.
                 del memory.pending[key]
             else:
                 memory.set_entries(key, entries)
 
     def _has_another_writer(self, before: ZoneOwnership, after: ZoneOwnership) -> bool:
-        """Return whether a revision that this process did not write looks like that of a controller."""
+        """Return whether a change between two reads of this owner's snapshot reveals a second cluster with its ID.
+
+        Changes by this process, by the `dns-api ownership` commands and by manual damage do not count.
+        """
         if before.published == after.published:
             return not self.memory.is_writing and self._is_announcement(before, after)
-        # Entries also come and go when a snapshot is deleted or damaged by hand.
+        # Compare only the snapshots that are intact in both reads. Entries also disappear and return when someone
+        # deletes or damages a snapshot by hand, and that is no sign of a second cluster.
         layouts = [each for each in Layout if self._is_intact(before, each) and self._is_intact(after, each)]
         old, new = _select_entries(before, layouts), _select_entries(after, layouts)
         added, removed = new - old - self.memory.unconfirmed, old - new - self.memory.unconfirmed
-        # `dns-api ownership` adds markers, which have no tenant, and another owner's entries. It releases undeclared records.
+        # Ignore what the `dns-api ownership` commands do. They add entries without a tenant (from legacy markers),
+        # transfer entries from another owner, and remove entries of undeclared records. Any other change is taken as a
+        # second cluster's.
         has_added = any(entry.get(TENANT_KEY) and not _was_foreign(entry, before) for entry in added)
         return has_added or any((entry.fqdn, entry.record_type) in self.declared for entry in removed)
 
@@ -228,16 +258,21 @@ class SnapshotSyncer:
     # Writing
 
     def expect_edit(self) -> None:
-        """Delay the next revision, so that it does not hold up this edit and also covers those that follow."""
+        """Schedule the next write of the snapshot for `REVISION_DELAY_S` from now, unless it is already due sooner.
+
+        Call this before the entries of an edit become pending. The edit then does not wait for the write, and the edits
+        that follow share the same write.
+        """
         latest = self.now() + REVISION_DELAY_S
         wait_s = self.next_revision_s()
         if wait_s is None or wait_s > REVISION_DELAY_S:
             self.memory.due = latest
 
     def next_revision_s(self) -> float | None:
-        """Return the time until a revision is due, which is not positive if it is. None if none is needed."""
+        """Return the seconds until the snapshot must be written, or None if it is current. Zero or less means now."""
         memory, state = self.memory, self.view.state
-        # Even an empty first snapshot is written, to learn at once whether the credentials and the service allow it.
+        # Write a first snapshot even if it has no entries. That shows immediately whether the credentials and the
+        # service allow ownership records.
         is_missing = (memory.owner, Layout.STANDARD) not in state.snapshots
         is_damaged = any(each.is_repairable_by(memory.owner) for each in state.ambiguities)
         if not (memory.pending or memory.must_announce or is_missing or is_damaged or state.needs_split(memory.owner)):
@@ -245,9 +280,13 @@ class SnapshotSyncer:
         return 0.0 if memory.due is None else memory.due - self.now()
 
     async def write_first(self, urgent: Mapping[RecordKey, Entries]) -> dict[RecordKey, OwnershipError]:
-        """Write entries that changes wait for. Return the error for each record set that did not get its entries."""
+        """Write the ownership entries that must exist before their record changes are sent.
+
+        Return the error for each name and type whose entries were not written.
+        """
         memory = self.memory
-        # Repeating a refused write in every sync would delay the edits of that sync.
+        # If all of these entries were rejected recently, return the same errors without a request. Repeating the write
+        # in every sync would delay the zone's other changes, which are sent after it.
         if self.now() < memory.retry_at and all(each in memory.rejected_entries for each in urgent.items()):
             self._has_failed = True
             return {key: memory.rejected_entries[key, entries] for key, entries in urgent.items()}
@@ -261,7 +300,10 @@ class SnapshotSyncer:
         return failures
 
     async def write(self, urgent: Mapping[RecordKey, Entries]) -> dict[RecordKey, OwnershipError]:
-        """Write a revision with these entries and all pending ones. Return the error for each that it does not have."""
+        """Write a revision of the snapshot with the `urgent` entries and all pending entries.
+
+        Return the error for each name and type whose entries were not written.
+        """
         wanted = {**self.memory.pending, **urgent}
         try:
             failures = await self._write(wanted)
@@ -270,7 +312,9 @@ class SnapshotSyncer:
             return dict.fromkeys(wanted, error)
         for key in wanted.keys() - failures.keys():
             self.memory.pending.pop(key, None)
-        self.memory.retry_now()  # The revision may have made room.
+        # The revision was written, and may have removed entries. So entries that were rejected earlier because the
+        # snapshot or the zone was full may fit now. Allow an immediate retry.
+        self.memory.retry_now()
         if failures:
             tenants = {entry.get(TENANT_KEY) for key in failures for entry in wanted[key]}
             self._record_failure(next(iter(failures.values())), tenants)
@@ -290,7 +334,8 @@ class SnapshotSyncer:
         try:
             await self._commit(state, changes, failures)
         except QuotaError as error:
-            # Without the new entries, the revision needs no more records than the one that it replaces.
+            # The zone is at its record quota. Try again without the changes that make the snapshot grow. The new
+            # revision then needs no more TXT records than the current revision, so removals can still be written.
             growing = {key: error for key, each in changes.items() if each.grows and key not in failures}
             if not growing:
                 raise
@@ -299,7 +344,10 @@ class SnapshotSyncer:
         return failures
 
     async def _prepare_repair(self) -> ZoneState:
-        """Return the state to write from, in which a damaged snapshot of our own is the current one."""
+        """Return the state to write from, so that the next write replaces this owner's snapshot if it is damaged.
+
+        This first deletes the unreadable TXT values that belong to the damaged snapshot.
+        """
         state, owner = self.view.state, self.memory.owner
         repairable = [each for each in state.ambiguities if each.is_repairable_by(owner)]
         if debris := [text for each in repairable for text in each.debris]:
@@ -321,14 +369,19 @@ class SnapshotSyncer:
         self.memory.is_writing = False
 
     async def release_former(self, former: OwnerID, keys: Collection[RecordKey]) -> bool:
-        """Remove an earlier owner ID's entries for these record sets. Return whether none is left."""
+        """After a change of owner ID, remove the entries that the `former` ID has for these names and types.
+
+        Return False if the write failed.
+        """
         released = [entry for key in keys for entry in self.view.foreign_entries(key) if entry.owner == former]
         if not released:
             return True
         try:
             result = await Publisher(self.backend, former).update((), released, self.view.state)
         except OwnershipError:
-            return False  # The entries are ignored until the next drift check tries again.
+            # The old entries do no harm here, because they are not treated as another owner's. The next drift check
+            # tries again.
+            return False
         self._observe(result.state)
         return True
 
@@ -341,13 +394,16 @@ class SnapshotSyncer:
         self.memory.write_problem = problem or self.memory.write_problem
 
     def forget_solved_problem(self) -> None:
-        """Call this at the end of a sync. Records that wait for a write are part of every sync."""
+        """At the end of a sync, clear the reported write problem if no write failed and nothing is left to write.
+
+        A record that is still blocked by the problem takes part in every sync, and would have made a write fail again.
+        """
         if not self._has_failed and self.next_revision_s() is None:
             self.memory.write_problem = None
             self.memory.rejected_entries = {}
 
     def _explain_failure(self, error: OwnershipError, tenant_tags: Collection[str]) -> TrackingProblem | None:
-        """Return the problem, or None if a retry may overcome the error."""
+        """Return the problem to report on the Zone for a failed snapshot write, or None if it is temporary."""
         match error:
             case QuotaError():
                 reason = TrackingFault.WRITE_REFUSED
@@ -379,7 +435,8 @@ class SnapshotSyncer:
         zone, owner_label = self.backend.zone, f"{owner_hash(self.memory.owner)}." if self.backend.enumerates else ""
         manifests = " and ".join(f"{each.state_label}.{owner_label}{zone}" for each in Layout)
         pages = " or ".join(f"{each.page_label}." for each in Layout)
-        # The label next to the zone is a page's digest, so a policy for subdomains cannot name these.
+        # In the name of a snapshot page, the label directly below the zone is a digest that changes with the content.
+        # So an update policy cannot allow these names as one subdomain, and has to allow TXT records in the whole zone.
         policy = (
             "" if self.backend.enumerates else " (for BIND, `grant KEY zonesub TXT;`, which allows all TXT records)"
         )
@@ -411,7 +468,7 @@ class SnapshotSyncer:
 
 
 def describe_competing_histories(view: ZoneOwnership) -> str:
-    """Return the cause and the fix if an owner's manifests compete, or "" if none do."""
+    """Return the cause and the fix if two writers have left conflicting snapshots under one owner ID, or ""."""
     for each in view.state.ambiguities:
         if each.reason.is_about_history:
             return (
@@ -430,7 +487,10 @@ def _select_entries(view: ZoneOwnership, layouts: Collection[Layout]) -> set[Ent
 
 
 class _ListedRecords:
-    """An ownership backend that reads from a listing. Writes go to the real backend."""
+    """An ownership backend that reads TXT records from an existing listing of the zone, to save requests.
+
+    Writes go to the real backend.
+    """
 
     def __init__(self, backend: Backend, codec: Codec, listing: Listing) -> None:
         self.zone = backend.zone

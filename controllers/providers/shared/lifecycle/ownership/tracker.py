@@ -1,4 +1,10 @@
-"""Ownership tracking during one sync."""
+"""The steps of ownership tracking during one sync of a zone's records.
+
+Suppose that `shop` creates `www`. `read` fetches the ownership entries, and `check` blocks the plan if another owner
+lists the same value. `publish` writes the entry for `www` before the record is sent, so that a rebuilt cluster can
+recover the record. After the record changes are sent, `follow` writes any delayed entries of earlier edits that have
+become due.
+"""
 
 from __future__ import annotations
 
@@ -45,12 +51,13 @@ from zonemodel.records import RecordType
 
 @dataclass(frozen=True, slots=True)
 class Tracking:
-    """How a zone tracks ownership.
+    """The settings and remembered state of ownership tracking for one zone.
 
     Attributes:
         items: All items of the zone, even those that get no plan in this sync.
         former_owners: Earlier owner IDs that may still have entries for the records in the status.
-        only_deletes: The zone is terminating or paused, so its other items have no real plans, and a later sync may not come.
+        only_deletes: The zone is terminating or paused, so only deletions are planned. Orphans are then not searched
+            for. Pending entries are written at once, because there may be no later sync.
         unit_uid: The UID of the ZoneUnit.
         removal_token: The user's confirmation that orphans may be deleted.
     """
@@ -64,7 +71,11 @@ class Tracking:
     now: Callable[[], float] = system.monotonic
 
     def needs_complete_listing(self, names: Collection[str]) -> bool:
-        """Return whether a sync of these names is the first, or may involve orphans."""
+        """Return whether ownership tracking needs a listing of the whole zone, instead of only the records at `names`.
+
+        That is so before the snapshot was first read, while missing records await a second listing, and if one of the
+        names may have orphans.
+        """
         memory = self.memory
         if memory.view is None or memory.absent or not memory.orphan_names.isdisjoint(names):
             return True
@@ -72,7 +83,11 @@ class Tracking:
         return any(key[0] in names and key not in declared for key in memory.list_keys())
 
     def count_lookups(self, backend: Backend, names: Collection[str]) -> int:
-        """Return the requests that other owners and further names add to the sync of a single name."""
+        """Estimate the extra requests for reading `names` one by one in a tracked zone, compared with reading one name.
+
+        Each other owner and each further name counts as one request. Return 0 if the backend does not look up snapshots
+        by name.
+        """
         view = self.memory.view
         if view is None or not isinstance(backend, StateLookup):
             return 0
@@ -82,7 +97,11 @@ class Tracking:
 
 
 async def check_other_owners(backend: Backend, owner: OwnerID) -> ConditionResult | None:
-    """Return why ownership records forbid deleting the zone, or None if they do not."""
+    """Return a condition that blocks the deletion of the zone, or None if the zone may be deleted.
+
+    The deletion is blocked if another owner has entries in the zone, or if the ownership entries are ambiguous or
+    cannot be read.
+    """
     try:
         view = await read_ownership(backend, owner)
     except OwnershipError as error:
@@ -92,10 +111,13 @@ async def check_other_owners(backend: Backend, owner: OwnerID) -> ConditionResul
 
 
 class OwnershipTracker:
-    """One owner's view of the ownership records during one sync. Call its methods in their order, `follow` after sending.
+    """The steps of ownership tracking for one sync.
+
+    Call `read`, `check`, `review_orphans` and `publish` in this order. Then send the record changes, and call `follow`.
 
     Attributes:
-        transient_error: A failure that blocks changes, and that a retry may overcome.
+        transient_error: A temporary failure to read or write the ownership entries, which has blocked changes in this
+            sync.
     """
 
     def __init__(
@@ -107,7 +129,7 @@ class OwnershipTracker:
         *,
         is_complete: bool = True,
     ) -> None:
-        """`is_complete` means that the planner's listing has the whole zone."""
+        """Create the tracker. Set `is_complete` only if `planner.listing` has the whole zone."""
         self._tracking = tracking
         self._memory = tracking.memory
         self._planner = planner
@@ -135,7 +157,11 @@ class OwnershipTracker:
     # Review
 
     async def read(self, plans: Sequence[Plan], saved: States, heirs: Mapping[str, Heir]) -> Review | None:
-        """Read as much of the ownership records as these plans need. Return None if that fails."""
+        """Read the ownership entries that are needed to check these plans.
+
+        Return None if the read fails, or if two writers have left conflicting snapshots under one owner ID. `check`
+        then blocks all changes.
+        """
         names = {plan.item.name for plan in plans if depends_on_ownership(plan)}
         try:
             view = await self._syncer.read(_required_freshness(plans), names)
@@ -152,7 +178,8 @@ class OwnershipTracker:
             former_owners=self._tracking.former_owners,
         )
         if not view.state.has_manifest(view.owner_id):
-            # The first revision ends the import for every later cluster, so it must have all that was imported.
+            # This owner has no snapshot yet. Once a snapshot exists, a rebuilt cluster skips the import of
+            # external-dns's registry. So the first snapshot must already have entries for the imported records.
             for key, entries in build_imported_entries(ownership, heirs).items():
                 self._memory.set_entries(key, self._memory.get_entries(key) or entries)
         self._review = Review(ownership, self._memory.has_duplicate_owner(self._tracking.now()))
@@ -165,7 +192,10 @@ class OwnershipTracker:
         return self._review.check(plan)
 
     def review_orphans(self, plans: Sequence[Plan], holders: Holders) -> list[Plan]:
-        """Mark and list the records that nothing declares. Return the deletions of those whose removal is confirmed."""
+        """Find the records that the snapshot lists but no item declares, and return the confirmed deletions.
+
+        This also marks the entries of retained records, and remembers the orphans for the Zone's status.
+        """
         if holders.ownership is None or self._tracking.only_deletes:
             return []
         self._mark_retained(holders)
@@ -176,7 +206,12 @@ class OwnershipTracker:
         return self._review is None or bool(describe_competing_histories(self._syncer.view))
 
     def _mark_retained(self, holders: Holders) -> None:
-        """Mark the entries that nothing declares, so that a rebuilt cluster or another policy treats them alike."""
+        """Note in the ownership entries which records were kept on purpose after their RecordSet was deleted.
+
+        An entry is marked as released if its source gave up the hostname. Under `recordDeletionPolicy: Retain`, every
+        entry that no item declares is marked as retained. The marks are stored in the snapshot, so they still apply
+        after a rebuild or a change of the policy.
+        """
         for record in holders.listing.with_ids(key for key, heir in holders.heirs.items() if heir.is_released):
             key, released = (Fqdn(record.name), RecordType(record.type)), holders.find_entries(record)
             marked = (mark_released(each) if each in released else each for each in self._memory.get_entries(key))
@@ -205,7 +240,11 @@ class OwnershipTracker:
         return deletions
 
     def _drop_absent(self, plans: Sequence[Plan]) -> None:
-        """Drop the entries that have neither an item nor records. One listing can be wrong, so that takes two."""
+        """Drop the ownership entries that have neither an item nor a record at the service.
+
+        A single listing can miss records, so an entry is dropped only when a second complete listing lacks the record
+        too.
+        """
         assert self._review is not None
         planned = {plan.item.name_and_type for plan in plans}
         absent = set()
@@ -217,7 +256,8 @@ class OwnershipTracker:
                 continue
             if key in self._memory.absent:
                 self._memory.set_entries(key, entries)
-                # The entries may have reserved a hostname that another tenant is waiting for.
+                # The dropped entries may have reserved a hostname, and so blocked another tenant's RecordSet. Sync
+                # again soon if any plan is blocked by a conflict.
                 self._needs_listing |= any(plan.is_refused for plan in plans)
             else:
                 absent.add(key)
@@ -226,7 +266,11 @@ class OwnershipTracker:
     # Entries
 
     async def publish(self, plans: Sequence[Plan]) -> list[Plan]:
-        """Write the entries that must precede these final plans, and block the plans that cannot proceed in this sync."""
+        """Write the ownership entries that must exist before these plans are sent, and queue the other entries.
+
+        Return the plans. A plan is blocked if its entries could not be written, or if other owners' entries must be
+        read again first.
+        """
         review = self._review
         if review is None or self._is_stopped:
             return list(plans)
@@ -258,13 +302,18 @@ class OwnershipTracker:
             failures |= await self._syncer.write_first(urgent)
         for key in _find_type_changes(review.ownership, plans) - shared:
             failures.pop(key, None)
-        # Another owner may have acted on the entries that these replace.
+        # If entries of shared records were written, sync again soon. Another owner may have changed or deleted the
+        # records at the same time, based on the previous entries.
         checking = {plan.item.name_and_type for plan in plans if plan.blocked is CHECKING_OWNERS}
         self._needs_listing |= bool((shared | checking) - failures.keys())
         return [self._after_publishing(review.name_other_owners(plan), failures, joining) for plan in plans]
 
     def _group_by_key(self, ownership: OwnershipContext, plans: Sequence[Plan]) -> dict[RecordKey, list[Plan]]:
-        """Return the plans of each record set whose records and items this sync has seen in full."""
+        """Group the plans by name and type, except where the ownership entries must not change in this sync.
+
+        The entries stay as they are if a live item of the record set has no plan, if the listing may have missed the
+        records, or if a deletion is still propagating.
+        """
         groups: dict[RecordKey, list[Plan]] = {}
         for plan in plans:
             if not plan.is_orphan:
@@ -278,12 +327,20 @@ class OwnershipTracker:
         return seen
 
     def _awaits_deletion(self, plans: Sequence[Plan]) -> bool:
-        """Return whether a record set keeps its entries, because name servers may still answer with its deleted records."""
+        """Return whether a record set was deleted without a successor, and the deletion is still propagating.
+
+        Name servers may still answer with the deleted records, so the ownership entries stay until the deletion has
+        propagated.
+        """
         has_successor = any(not plan.item.deleting and (plan.blocked is None or plan.held) for plan in plans)
         return not has_successor and any(plan.is_deleted and self._is_propagating(plan.key) for plan in plans)
 
     def _must_precede(self, ownership: OwnershipContext, plans: Sequence[Plan], entries: Entries) -> bool:
-        """Return whether a record set's entries must be written now, instead of following its records."""
+        """Return whether a record set's new ownership entries must be written before its record changes are sent.
+
+        That is so if another owner may share the records, or if records get new entries because they are created, or
+        changed while being adopted. The entries of an ordinary edit or deletion can be written afterward.
+        """
         item = plans[-1].item
         published = self._memory.get_published(item.name_and_type)
         if entries == published:
@@ -302,7 +359,11 @@ class OwnershipTracker:
         return not {each.member for each in entries} <= {each.member for each in self._memory.get_published(key)}
 
     def _note_unproven(self, plans: Sequence[Plan], urgent: Mapping[RecordKey, Entries]) -> None:
-        """Remember the entries that are written ahead of a creation, until the RecordSet has its records."""
+        """Update `memory.unproven` with the ownership entries that are about to be written before their records exist.
+
+        The creation can still fail. If someone else then creates an equal record, the entry must not make that record
+        count as this owner's. An entry leaves the set once the RecordSet has records, or the entry is removed.
+        """
         memory = self._memory
         with_records = {plan.item.name_and_type for plan in plans if plan.held}
         memory.unproven = {
@@ -321,7 +382,9 @@ class OwnershipTracker:
         error = failures.get(key)
         is_joining = key in joining and plan.is_done and not plan.item.deleting
         if error is None and is_joining:
-            # The other owner may be deleting the records. The status lists them, so that they are then created again.
+            # The RecordSet has just begun to share records with another owner, which may be deleting them at this
+            # moment. Stay pending until the next listing. Save the record IDs now, so that the RecordSet creates the
+            # records again if they vanish.
             return replace(plan.block(CHECKING_OWNERS), state=add_ids(plan.state, plan.owned_ids))
         if error is None:
             return plan
@@ -331,7 +394,7 @@ class OwnershipTracker:
         return plan
 
     async def follow(self, accepted: Sequence[Plan]) -> None:
-        """Take note of the changes that the service has accepted, and write the next revision if it is due."""
+        """After the changes are sent, note the `accepted` deletions, and write the pending entries if they are due."""
         if self._review is None or self._is_stopped:
             return
         ownership = self._review.ownership
@@ -339,7 +402,9 @@ class OwnershipTracker:
             key = plan.item.name_and_type
             if plan.is_orphan:
                 self._memory.absent.add(key)
-            if key not in ownership.live_items:  # The change was a deletion without a successor.
+            # The records were deleted, and no item declares them any longer. Their entries stay until a later write of
+            # the snapshot, and must not match an equal record that someone else creates in the meantime.
+            if key not in ownership.live_items:
                 deleted = merge(ownership.units(key, plan.owned))
                 self._memory.unproven.update(each for each in self._memory.get_entries(key) if each.member in deleted)
         wait_s = self._syncer.next_revision_s()
@@ -364,16 +429,18 @@ class OwnershipTracker:
 
     @property
     def owner_ids(self) -> tuple[OwnerID, ...]:
-        """The IDs that may have entries for the records in the status."""
+        """The current owner ID, and the earlier IDs that may still have ownership entries for this Zone's records."""
         return *self._former_owners, self._memory.owner
 
     def get_status(self, previous: OwnershipStatus | None) -> OwnershipStatus | None:
-        """Return the Zone's status. What this sync has not observed is taken from the `previous` one."""
+        """Return the ownership part of the Zone's status. What this sync did not observe comes from `previous`."""
         status = previous or OwnershipStatus(owner_id=self._memory.owner)
         if self._review is not None:
             problem = self._syncer.find_problem() or ownership_error_problem(self.transient_error)
         elif status.has_duplicate_owner:
-            return status  # It protects the records of the second cluster, so a failed read must not replace it.
+            # The read failed, so keep reporting DuplicateOwner. That report keeps deletions from removing records that
+            # the second cluster may need.
+            return status
         else:
             problem = ownership_error_problem(self.transient_error or self._permanent_error)
         update: dict[str, object] = {"owner_id": self._memory.owner, "problem": problem}
@@ -384,7 +451,7 @@ class OwnershipTracker:
         return status.model_copy(update=update)
 
     def waits_s(self) -> list[float]:
-        """Return the delays after which there may be more to do."""
+        """Return the delays after which ownership tracking needs another sync, for example to write pending entries."""
         intervals = self._planner.provider.intervals
         waits_s = []
         if self._needs_listing:
@@ -415,7 +482,11 @@ def _required_freshness(plans: Sequence[Plan]) -> Freshness:
 
 
 def _find_type_changes(ownership: OwnershipContext, plans: Sequence[Plan]) -> set[RecordKey]:
-    """Return the new record sets that replace live ones. To a tenant these are edits, so no snapshot may stop them."""
+    """Return the new record sets that replace records listed in the status, as a CNAME replaces an A record.
+
+    For the tenant, this is an edit of a published name. So the change is sent even if its ownership entries cannot be
+    written first, unless another owner shares the records.
+    """
     live_names = {
         plan.item.name for plan in plans if plan.replaced_by is not None and ownership.is_in_status(plan.item)
     }
@@ -423,8 +494,9 @@ def _find_type_changes(ownership: OwnershipContext, plans: Sequence[Plan]) -> se
 
 
 def _may_be_shared(ownership: OwnershipContext, plans: Sequence[Plan], entries: Entries) -> bool:
-    """Return whether another owner may act on a record set that is getting these entries."""
-    # The entries of another owner can lag behind its edits, so an adopted record may be its without one.
+    """Return whether another owner may also own the record set that is about to get these ownership entries."""
+    # Another owner writes its entries some time after an edit. So if the zone has any other owner, an adopted record
+    # may belong to that owner although no entry says so yet.
     has_other_owners = any(owner != ownership.view.owner_id for owner in ownership.view.state.owners)
     if has_other_owners and any(plan.adopts for plan in plans):
         return True
