@@ -218,7 +218,7 @@ class Entry:
 
     @property
     def is_exact(self) -> bool:
-        """Whether the entry identifies a record. dnsweaver also stores unversioned markers, which cover a whole name."""
+        """Whether the entry identifies a record. The unversioned markers of dnsweaver cover a whole name instead."""
         return isinstance(self.parsed, Marker)
 
     @property

@@ -452,7 +452,7 @@ class Planner:
         return replace(plan, foreign=foreign)
 
     def _plan_conflict(self, plan: Plan, foreign: Sequence[RemoteRecord], listing: Listing) -> Plan:
-        """Adopt the `foreign` records, which have the item's name and type but are not its own, or report a conflict."""
+        """Plan an item that does not own the existing records of its name and type: adopt them, or block the plan."""
         item = plan.item
         for record in foreign:
             if (reason := self.provider.codec.abilities.unmanageable(record)) is not None:
