@@ -146,7 +146,7 @@ test-endurance: setup ## Run every test with full iteration counts, including th
 
 .PHONY: simulate
 simulate: setup ## Run 200 generated simulations from a random seed, or from SEED
-	@$(TEST_PYTHON) -m tests.simulation --count 200 $(if $(SEED),--seed $(SEED))
+	@$(TEST_PYTHON) -m tests.simulator --count 200 $(if $(SEED),--seed $(SEED))
 
 fuzz: setup ## Fuzz the name server with full iteration counts
 	@echo "==> fuzz"
@@ -159,9 +159,9 @@ test-kube-short: setup ## Run a subset of test-kube that takes a few minutes
 	@$(TEST_PYTHON) -m tests.cluster --short
 
 # These modules start no name server, select its data plane or run in the simulator, so DNS_API_PURE_PYTHON has no effect on them.
-PLANE_INDEPENDENT := test_broken_dnssec test_fuzz test_guided_fuzz test_native_bulk test_native_matcher test_native_parsers \
-	test_native_udp test_persistent test_tcp_turns test_zone_index transfer/test_diff transfer/test_native_packing \
-	transfer/test_notifier transfer/test_tsig
+PLANE_INDEPENDENT := answer/test_matcher_fuzz answer/test_matcher_guided_fuzz listening/test_turns plane/test_catalog \
+	plane/test_native_matcher plane/test_native_parsers plane/test_native_udp transfer/test_diff transfer/test_handler_tsig \
+	transfer/test_message_writer_native transfer/test_notifier zone/test_dnssec zone/test_index zone/test_persistent
 
 test-pure: setup-test ## Run the name server tests without the native data plane
 	@echo "==> name server tests in pure Python"

@@ -25,7 +25,7 @@ from tests.cpu_report import SHARD_NUMBER, CpuReport
 from tests.effort import SEED, effort
 from tests.isolation import has_real_control_plane, isolated
 from tests.shards import CI_SHARD_COUNT, Shard, find_group, shard_number
-from tests.simulation.world import active_world
+from tests.simulator.world import active_world
 from tests.support import requirements
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from typing import Final
 import pytest
 
 from tests.effort import vary_seed
-from tests.simulation.world import World, simulate
+from tests.simulator.world import World, simulate
 
 _MODULE_WORLD: Final = pytest.StashKey[World]()
 

@@ -37,8 +37,8 @@ class Shard:
 def find_group(item: pytest.Item) -> str | None:
     """Return the name of the group that must stay on one worker with this test, or None if it can run anywhere.
 
-    A module stays together, so that its fixtures and caches are built once. The simulator's modules are the exception.
-    Some take minutes, and their tests start their own clusters.
+    A module stays together, so that its fixtures and caches are built once. The modules in tests/simulation are the
+    exception. Some take minutes, and their tests start their own clusters.
     """
     if marker := item.get_closest_marker("xdist_group"):
         return str(marker.args[0])

@@ -28,12 +28,13 @@ STANDALONE: Final = (
     *sorted(
         str(path.relative_to(ROOT))
         for name in ("apiserver", "store")
-        for path in (ROOT / "tests/standalone" / name).glob("test_*.py")
+        for path in (ROOT / "tests/standalone" / name).rglob("test_*.py")
     ),
     "tests/standalone/test_differential.py",
-    "tests/standalone/kubectl",
+    "tests/standalone/test_helm.py",
+    *sorted(str(path.relative_to(ROOT)) for path in (ROOT / "tests/standalone").glob("test_kubectl_*.py")),
 )
-COLLECTOR: Final = "tests/standalone/apiserver/test_garbage_collector.py"
+COLLECTOR: Final = "tests/standalone/apiserver/cleanup/test_garbage_collector.py"
 """Takes minutes, because kube-controller-manager discovers new kinds only every 30 seconds."""
 FUZZ: Final = "tests/standalone/apiserver/test_robustness.py"
 """Sends random requests, to which kube-apiserver's responses vary."""

@@ -36,8 +36,8 @@ from tests.interop.daemons import start
 from tests.interop.signed_network import answers, run
 from tests.product.product import ROOT, Product
 from tests.server.client import DnsClient
-from tests.simulation.cluster import Object
-from tests.simulation.site import manifest, provider_ref
+from tests.simulator.cluster import Object
+from tests.simulator.site import manifest, provider_ref
 from tests.support.name_servers import ThirdPartyServer
 from tests.support.objects import new_namespace, to_yaml
 from tools.polling import poll_until

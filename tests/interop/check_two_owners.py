@@ -20,7 +20,7 @@ from tests.cli.command import Cli
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET, Bind
 from tests.product.harness import condition, is_programmed
 from tests.product.product import Product
-from tests.simulation.site import manifest, provider_ref
+from tests.simulator.site import manifest, provider_ref
 from tests.support.name_servers import HOST
 from tools.polling import TIMEOUT_S, poll_until
 

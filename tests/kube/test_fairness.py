@@ -15,7 +15,7 @@ from kube.transport import ClientConfig
 from kube.workqueue import WorkQueue
 from tests.kube.informers import thing
 from tests.kube.things import THINGS
-from tests.simulation.world import STEP_S
+from tests.simulator.world import STEP_S
 
 
 class Cpu:

@@ -1,4 +1,4 @@
-"""Tests for the proxy variables. `tests/cli/test_kubeconfig_fields.py` compares those that need no DNS with kubectl."""
+"""Tests for the proxy variables. `tests/cli/test_connection_kubeconfig.py` compares those that need no DNS with kubectl."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ from kube.ratelimit import (
     WaitTooLongError,
     map_concurrently,
 )
-from tests.simulation.world import STEP_S, active_world
+from tests.simulator.world import STEP_S, active_world
 
 
 def test_bucket_allows_a_burst_then_limits_the_rate() -> None:

@@ -18,7 +18,7 @@ from zonemodel.name import WireName
 from zonemodel.rrset import ZoneData
 from zonemodel.zonefile.codec import parse_zone_text
 
-ZONES = Path(__file__).parent / "zones"
+ZONES = Path(__file__).parent / "imports/zones"
 HEAD = "$ORIGIN t.example.\n$TTL 300\n@ SOA ns1.example.net. hostmaster 7 7200 900 1209600 60\n@ NS ns1.example.net.\n"
 TARGET = ImportTarget(
     "t.example", None, NamespacedRef(name="hosted"), ProviderRef(name="hosted.dns.appthrust.io", version="v1alpha1")

@@ -21,8 +21,8 @@ from standalone.up.install import install
 from tests.cluster.installation import SETTINGS, Installation
 from tests.cluster.product import ClusterProduct
 from tests.product.product import Product, Up
-from tests.simulation.up import SimulatedUp
-from tests.simulation.world import World, active_world
+from tests.simulator.up import SimulatedUp
+from tests.simulator.world import World, active_world
 from tests.standalone.insecure import InsecureApiServer
 from tools.control_plane import binary_dir
 

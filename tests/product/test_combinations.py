@@ -19,8 +19,8 @@ import pytest
 from controllers.core.zoneunit.pacing import SHARE_OBJECTS
 from tests.cli.command import Cli, Result
 from tests.product.update.client import Updater
-from tests.simulation.up import SimulatedUp
-from tests.simulation.world import active_world
+from tests.simulator.up import SimulatedUp
+from tests.simulator.world import active_world
 from tests.support.objects import PROVIDER, manifest, new_namespace
 from tools.polling import eventually
 

@@ -13,8 +13,8 @@ import pytest
 from tests.cli.command import Cli, printed_restore
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET
 from tests.product.run import Products
-from tests.simulation.primary import FakePrimary
-from tests.simulation.world import active_world
+from tests.simulator.primary import FakePrimary
+from tests.simulator.world import active_world
 from tests.support.name_servers import HOST
 
 pytestmark = pytest.mark.slow

@@ -28,7 +28,7 @@ from tests.cli.command import ROOT, Cli
 from tests.product.product import EXAMPLE, READY, Product
 from tests.product.run import Products
 from tests.server.client import DnsClient
-from tests.simulation.up import SimulatedUp
+from tests.simulator.up import SimulatedUp
 from tools.polling import TIMEOUT_S
 from tools.ports import free_port
 

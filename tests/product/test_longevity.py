@@ -20,7 +20,7 @@ from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.run import Products
 from tests.product.update.client import Updater, create_key
-from tests.simulation.world import active_world
+from tests.simulator.world import active_world
 from tools.control_plane import binary_dir
 
 pytestmark = pytest.mark.skipif(binary_dir() is not None, reason="measures the embedded API")

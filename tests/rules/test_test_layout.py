@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from pathlib import Path
 
 import pytest
 
@@ -44,3 +45,40 @@ def test_no_file_imports_from_a_test_module() -> None:
 )
 def test_every_form_of_import_is_recognized(statement: str, is_reported: bool) -> None:
     assert bool(imports_of_test_modules([parse(ROOT / "tests/example.py", statement)])) is is_reported
+
+
+def directories_without_a_package(root: Path) -> list[str]:
+    """Return the directories with tests that lie under a product package's name, but mirror no package.
+
+    A directory that contains only support code or data, such as a fake server, can have any name.
+    """
+    tests = root / "tests"
+    directories = {
+        path.parent.relative_to(tests)
+        for package in (*PACKAGES, "bench", "tools")
+        for pattern in ("test_*.py", "check_*.py")
+        for path in (tests / package).rglob(pattern)
+    }
+    return sorted(f"tests/{each}" for each in directories if not (root / each / "__init__.py").is_file())
+
+
+def test_every_test_directory_mirrors_a_package() -> None:
+    assert directories_without_a_package(ROOT) == [], "Move the tests to the path of the package that they test."
+
+
+@pytest.mark.parametrize(
+    ("path", "reported"),
+    [
+        ("tests/operations/zones/test_history.py", []),
+        ("tests/operations/zone/test_history.py", ["tests/operations/zone"]),
+        ("tests/operations/zones/history/check_rollback.py", ["tests/operations/zones/history"]),
+        ("tests/operations/fake/server.py", []),
+        ("tests/product/tenancy/test_names.py", []),
+    ],
+    ids=["package", "no such package", "module instead of a package", "support code", "whole product"],
+)
+def test_directory_without_a_package_is_recognized(tmp_path: Path, path: str, reported: list[str]) -> None:
+    for name in ("operations/zones/__init__.py", "operations/zones/history.py", path):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).touch()
+    assert directories_without_a_package(tmp_path) == reported

@@ -1,1 +1,1 @@
-"""A deterministic simulator for the whole product. See docs/development/simulator.md."""
+"""Tests of the whole product that run on a simulated cluster, and tests of the simulator in `tests/simulator`."""

@@ -6,9 +6,9 @@ from typing import Any, Final
 
 from controllers.apps.source.routing import HEALTH_CHECK_ANNOTATION
 from controllers.runtime.recorder import EVENTS
-from tests.simulation.cluster import Object
-from tests.simulation.site import Site
 from tests.simulation.zone_edits import SETTLE_S
+from tests.simulator.cluster import Object
+from tests.simulator.site import Site
 
 ANNOTATION = "external-dns.alpha.kubernetes.io/"
 LABEL = "api"

@@ -10,9 +10,9 @@ from typing import Final
 from controllers.api.group import LEASES, RECORD_SETS
 from standalone.store.record import Event
 from tests.product.harness import condition
-from tests.simulation.cluster import MANAGERS, Cluster, Features, Object, run_cluster
-from tests.simulation.paths import PATHS
-from tests.simulation.site import HOSTED, PLATFORM, SHOP, Change, Site, View, create_namespaces
+from tests.simulator.cluster import MANAGERS, Cluster, Features, Object, run_cluster
+from tests.simulator.paths import PATHS
+from tests.simulator.site import HOSTED, PLATFORM, SHOP, Change, Site, View, create_namespaces
 
 LABEL: Final = "child"
 LONG_S: Final = 900.0

@@ -12,10 +12,10 @@ from unittest.mock import patch
 from controllers.api.condition import ORDINARY_CHANGE_S
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from standalone.store.record import Event
-from tests.simulation.backends import Route53Backend
-from tests.simulation.cluster import SMALL_SIZES, Cluster, Features, run_cluster
-from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, Site, create_namespaces, only
 from tests.simulation.tracked_zones import expose
+from tests.simulator.backends import Route53Backend
+from tests.simulator.cluster import SMALL_SIZES, Cluster, Features, run_cluster
+from tests.simulator.site import FOREIGN, FOREIGN_ADDRESS, Site, create_namespaces, only
 from tests.support.objects import new_namespace
 
 TEAMS: Final = 10

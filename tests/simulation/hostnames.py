@@ -10,8 +10,8 @@ from prometheus_client import REGISTRY
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.runtime.recorder import EVENTS
-from tests.simulation.cluster import Features, Object, run_cluster
-from tests.simulation.site import SHOP, Site, create_namespaces
+from tests.simulator.cluster import Features, Object, run_cluster
+from tests.simulator.site import SHOP, Site, create_namespaces
 from tests.support.events import is_shown_for_name
 from tests.support.gateway_move import EDGE, without
 from tests.support.objects import new_namespace

@@ -11,9 +11,9 @@ from operations.imports.external_dns.values import declared_objects
 from tests.cli.command import Cli, Result
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
-from tests.simulation.cluster import Cluster, Object
-from tests.simulation.promises import QUIET_S
-from tests.simulation.site import PLATFORM, SHOP
+from tests.simulator.cluster import Cluster, Object
+from tests.simulator.promises import QUIET_S
+from tests.simulator.site import PLATFORM, SHOP
 
 DOMAIN = "w.example"
 

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from controllers.api.group import ZONE_CLASSES
-from tests.simulation.cluster import Cluster, Features, Object, run_cluster
-from tests.simulation.site import HOSTED, PLATFORM, Site, View, create_namespaces, provider_ref, wait_until_programmed
+from tests.simulator.cluster import Cluster, Features, Object, run_cluster
+from tests.simulator.site import HOSTED, PLATFORM, Site, View, create_namespaces, provider_ref, wait_until_programmed
 
 LONG_S: Final = 600.0
 

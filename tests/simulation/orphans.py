@@ -9,10 +9,10 @@ from typing import Final
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from tests.product.harness import condition
-from tests.simulation.cluster import Cluster, Features, Object, run_cluster
-from tests.simulation.paths import PATHS
-from tests.simulation.promises import create_at_provider
-from tests.simulation.site import (
+from tests.simulator.cluster import Cluster, Features, Object, run_cluster
+from tests.simulator.paths import PATHS
+from tests.simulator.promises import create_at_provider
+from tests.simulator.site import (
     FOREIGN,
     FOREIGN_ADDRESS,
     PLATFORM,

@@ -7,9 +7,9 @@ from contextlib import contextmanager
 from dataclasses import replace
 
 from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES
-from tests.simulation.cluster import Features, run_cluster
-from tests.simulation.paths import PATHS
-from tests.simulation.site import HOSTED, Site, create_namespaces
+from tests.simulator.cluster import Features, run_cluster
+from tests.simulator.paths import PATHS
+from tests.simulator.site import HOSTED, Site, create_namespaces
 
 INGRESS = PATHS["ingress"]
 

@@ -6,7 +6,7 @@ import pytest
 
 from controllers.api.group import RECORD_SETS
 from tests.simulation.hostnames import SETTLE_S, WWW, create, run_route53_site, states
-from tests.simulation.site import SHOP, Site, only
+from tests.simulator.site import SHOP, Site, only
 from tests.support.gateway_move import ingress
 
 pytestmark = pytest.mark.slow

@@ -11,8 +11,8 @@ import pytest
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS
-from tests.simulation.cluster import INTERNAL_GROUP, Features, Object, run_cluster
-from tests.simulation.site import HOSTED, OUTSIDER, PLATFORM, SHOP, Site, View, create_namespaces, only
+from tests.simulator.cluster import INTERNAL_GROUP, Features, Object, run_cluster
+from tests.simulator.site import HOSTED, OUTSIDER, PLATFORM, SHOP, Site, View, create_namespaces, only
 from tests.support.gateway_move import ingress, without
 
 pytestmark = pytest.mark.slow

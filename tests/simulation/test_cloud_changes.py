@@ -11,8 +11,8 @@ import pytest
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from tests.controllers.providers.route53.harness import api_record_set
 from tests.product.harness import condition, is_programmed
-from tests.simulation.cluster import Features, Object, run_cluster
-from tests.simulation.site import (
+from tests.simulator.cluster import Features, Object, run_cluster
+from tests.simulator.site import (
     ANCHOR,
     ANCHOR_ADDRESS,
     HOSTED,

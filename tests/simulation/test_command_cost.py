@@ -21,8 +21,8 @@ from operations.diagnose.references import Neighborhood
 from operations.read.reader import Reader
 from operations.read.selection import ListRequest
 from tests.cli.command import Cli, Result
-from tests.simulation.up import SimulatedUp
-from tests.simulation.world import World, simulate
+from tests.simulator.up import SimulatedUp
+from tests.simulator.world import World, simulate
 
 pytestmark = pytest.mark.slow
 

@@ -22,8 +22,8 @@ from operations.change.prediction import Prediction
 from operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS
 from operations.output.errors import CommandError
 from tests.product.harness import is_programmed
-from tests.simulation.cluster import Cluster, Features, Object, run_cluster
-from tests.simulation.site import (
+from tests.simulator.cluster import Cluster, Features, Object, run_cluster
+from tests.simulator.site import (
     FOREIGN,
     FOREIGN_ADDRESS,
     HOSTED,

@@ -16,8 +16,6 @@ from kube.errors import KubeError
 from operations.read.store import dnssec_status
 from standalone.store.record import Event
 from tests.product.harness import condition
-from tests.simulation import faults
-from tests.simulation.cluster import API, INTERNAL_GROUP, MANAGERS, Object
 from tests.simulation.delegations import (
     LABEL,
     LONG_S,
@@ -29,7 +27,9 @@ from tests.simulation.delegations import (
     wait_for_reason,
     wait_until_gone,
 )
-from tests.simulation.site import (
+from tests.simulator import faults
+from tests.simulator.cluster import API, INTERNAL_GROUP, MANAGERS, Object
+from tests.simulator.site import (
     HOSTED,
     NAME_SERVER_ADDRESS,
     OTHER_TEAM,

@@ -8,9 +8,9 @@ import pytest
 
 from controllers.providers.shared.lifecycle.batch import MAX_UNSPECIFIC_REJECTIONS_PER_SYNC
 from tests.effort import effort
-from tests.simulation import provider_errors
-from tests.simulation.site import OTHER_TEAM, SHOP, Change, Site, only, wait_until_programmed
 from tests.simulation.zone_edits import run_shared_site
+from tests.simulator import provider_errors
+from tests.simulator.site import OTHER_TEAM, SHOP, Change, Site, only, wait_until_programmed
 
 pytestmark = pytest.mark.slow
 

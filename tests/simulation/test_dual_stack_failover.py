@@ -8,11 +8,11 @@ from controllers.api.group import RECORD_SETS
 from controllers.apps.source.routing import BACKUP_ANNOTATION, HEALTH_CHECK_ANNOTATION
 from tests.product.harness import condition, is_programmed
 from tests.simulation.orphans import run_tracked_zone
-from tests.simulation.site import PLATFORM, Change, Site, only, wait_until_programmed
 from tests.simulation.site_setups import run_protected_site
 from tests.simulation.tracked_zones import check_drift, ingress, run_second_site
-from tests.simulation.web_servers import BACKUP, BLUE, BLUE_IPV6, CHECK, NOTICED_S, start_web_server
-from tests.simulation.world import Process
+from tests.simulator.site import PLATFORM, Change, Site, only, wait_until_programmed
+from tests.simulator.web_servers import BACKUP, BLUE, BLUE_IPV6, CHECK, NOTICED_S, start_web_server
+from tests.simulator.world import Process
 
 pytestmark = pytest.mark.slow
 

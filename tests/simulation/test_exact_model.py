@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from tests.simulation.exact.checks import gaps
-from tests.simulation.exact.content import NO_NAME, Content, RRset, look_up, proven_types
-from tests.simulation.exact.model import Zone
-from tests.simulation.exact.tenancy import Claim, Eviction, Grant, Spec, Tenancy
+from tests.simulator.exact.checks import gaps
+from tests.simulator.exact.content import NO_NAME, Content, RRset, look_up, proven_types
+from tests.simulator.exact.model import Zone
+from tests.simulator.exact.tenancy import Claim, Eviction, Grant, Spec, Tenancy
 
 RECORDS = RRset(60, frozenset({"any"}))
 RFC_4592_ZONE: Content = dict.fromkeys(

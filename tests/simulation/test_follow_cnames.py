@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.simulation.cluster import Features, run_cluster
-from tests.simulation.site import OUTSIDER, PLATFORM, Change, Site, View, create_namespaces, wait_until_programmed
+from tests.simulator.cluster import Features, run_cluster
+from tests.simulator.site import OUTSIDER, PLATFORM, Change, Site, View, create_namespaces, wait_until_programmed
 
 pytestmark = pytest.mark.slow
 

@@ -15,11 +15,8 @@ from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS
 from controllers.apps.source.writer import NO_TARGETS_GRACE_S
 from controllers.runtime.recorder import EVENTS
 from tests.product.harness import condition
-from tests.simulation import faults
-from tests.simulation.cluster import INTERNAL_GROUP, Object
 from tests.simulation.hostnames import states
 from tests.simulation.orphans import ZONE, rebuild, run_tracked_zone, wait_for_orphans
-from tests.simulation.site import OTHER_TEAM, PLATFORM, SHOP, Site, View, wait_until_programmed
 from tests.simulation.tracked_zones import (
     BALANCER,
     NEW,
@@ -32,6 +29,9 @@ from tests.simulation.tracked_zones import (
     wait_for_records,
 )
 from tests.simulation.zone_edits import SETTLE_S, blocked, classes, edit, restart_manager, stored_zone
+from tests.simulator import faults
+from tests.simulator.cluster import INTERNAL_GROUP, Object
+from tests.simulator.site import OTHER_TEAM, PLATFORM, SHOP, Site, View, wait_until_programmed
 from tests.support.events import is_shown_for, is_shown_for_name
 from tests.support.objects import new_namespace
 

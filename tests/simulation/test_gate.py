@@ -6,8 +6,8 @@ import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from tests.product.harness import condition
-from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, OTHER_TEAM, PLATFORM, SHOP, Change, Site, only
 from tests.simulation.zone_edits import INGRESS, SETTLE_S, assert_holds, delete_zone, publish, run_shared_site
+from tests.simulator.site import FOREIGN, FOREIGN_ADDRESS, OTHER_TEAM, PLATFORM, SHOP, Change, Site, only
 
 pytestmark = pytest.mark.slow
 

@@ -20,10 +20,10 @@ from controllers.api.update_key import DYNDNS_PATH
 from tests.effort import SEED
 from tests.product.update.client import Updater
 from tests.server.client import framed, query_udp
-from tests.simulation import faults
-from tests.simulation.cluster import ADDRESSES, DNS_PORT, DYNDNS_PORT, GATEWAY_PORT, NAME_SERVERS, Cluster
-from tests.simulation.paths import PATHS, PowerDnsPath, UpdatePath
-from tests.simulation.promises import Promise, Trial
+from tests.simulator import faults
+from tests.simulator.cluster import ADDRESSES, DNS_PORT, DYNDNS_PORT, GATEWAY_PORT, NAME_SERVERS, Cluster
+from tests.simulator.paths import PATHS, PowerDnsPath, UpdatePath
+from tests.simulator.promises import Promise, Trial
 
 pytestmark = pytest.mark.slow
 

@@ -1,4 +1,4 @@
-"""Generated runs, as `python -m tests.simulation` makes them."""
+"""Generated runs, as `python -m tests.simulator` makes them."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ import pytest
 from ownership.view import ZoneOwnership
 from tests.effort import SEED, effort, vary_seed
 from tests.rules.source import ROOT
-from tests.simulation.exact.run import STEPS as EXACT_STEPS
-from tests.simulation.generated import coverage, values
-from tests.simulation.generated.generator import CONTESTED_STEPS, IN_USE_STEPS, VALUES_STEPS, reduce_steps, run_seed
-from tests.simulation.generated.run import STEPS
+from tests.simulator.exact.run import STEPS as EXACT_STEPS
+from tests.simulator.generated import coverage, values
+from tests.simulator.generated.generator import CONTESTED_STEPS, IN_USE_STEPS, VALUES_STEPS, reduce_steps, run_seed
+from tests.simulator.generated.run import STEPS
 
 SIGNED_SEED = 10
 """Its second part has a signed zone with a view, a child, a reverse zone, aliases and health checks."""
@@ -29,7 +29,7 @@ MISSPELT_SEED = 4262
 
 
 def simulate(seed: int, *options: str) -> list[str]:
-    command = [sys.executable, "-m", "tests.simulation", "--seed", str(seed), "--jobs", "1", "--reduce", "none"]
+    command = [sys.executable, "-m", "tests.simulator", "--seed", str(seed), "--jobs", "1", "--reduce", "none"]
     done = subprocess.run([*command, *options], cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout.splitlines()
@@ -103,7 +103,7 @@ def test_run_repeats_exactly_whatever_ran_before_it() -> None:
 
 def test_every_command_that_changes_dns_has_a_step() -> None:
     with_steps = {command for each in STEPS.values() for command in each.commands}
-    advice = "Add a step in tests/simulation/generated/steps, or give the reason in coverage.LEAVE_DNS_ALONE."
+    advice = "Add a step in tests/simulator/generated/steps, or give the reason in coverage.LEAVE_DNS_ALONE."
     assert coverage.changing_commands() == with_steps, advice
     assert coverage.LEAVE_DNS_ALONE.keys() <= set(coverage.all_commands())
 
@@ -121,7 +121,7 @@ def find_strings_without_a_value(schema: dict[str, Any], field: str) -> Iterator
 @pytest.mark.parametrize("provider", ["route53", "cloudflare", "hosted"])
 def test_every_field_of_the_zones_values_can_be_generated(provider: str) -> None:
     missing = list(find_strings_without_a_value(values.entry_schema(provider), ""))
-    assert not missing, "Add a word that fits the field's pattern in tests/simulation/generated/values.py."
+    assert not missing, "Add a word that fits the field's pattern in tests/simulator/generated/values.py."
 
 
 @pytest.mark.parametrize("needed", [set(), {1}, {40}, {3, 4, 17}, {2, 20, 21, 39}])

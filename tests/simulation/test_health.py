@@ -17,11 +17,11 @@ import pytest
 from standalone.store.database import Database
 from tests.cli.command import Cli
 from tests.product.harness import condition, is_programmed
-from tests.simulation.cluster import CHECKED_IPV6_NETWORK, CHECKED_NETWORK, PRIMARY_PORT
-from tests.simulation.primary import FakePrimary
-from tests.simulation.up import SimulatedUp
-from tests.simulation.web_servers import BACKUP, BLUE, BLUE_IPV6, NOTICED_S, start_web_server
-from tests.simulation.world import LOOPBACK, Process, World, simulate
+from tests.simulator.cluster import CHECKED_IPV6_NETWORK, CHECKED_NETWORK, PRIMARY_PORT
+from tests.simulator.primary import FakePrimary
+from tests.simulator.up import SimulatedUp
+from tests.simulator.web_servers import BACKUP, BLUE, BLUE_IPV6, NOTICED_S, start_web_server
+from tests.simulator.world import LOOPBACK, Process, World, simulate
 
 pytestmark = pytest.mark.slow
 

@@ -20,7 +20,7 @@ from tests.controllers.apps.gateway_api import definition, definitions
 from tests.helm.chart import container, parse_manifests, template_values
 from tests.helm.documented import documented_values
 from tests.readme.shell import read_page
-from tests.simulation.cluster import Cluster, Features, Object, run_cluster
+from tests.simulator.cluster import Cluster, Features, Object, run_cluster
 from tests.support.gateway_move import EDGE, OTHER, TEAM, gateway, ingress, route, without
 from tests.support.objects import new_namespace
 

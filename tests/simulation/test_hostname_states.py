@@ -16,9 +16,9 @@ from controllers.runtime.recorder import EVENTS
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, Unavailable
 from kube.timestamp import format_now
-from tests.simulation.cluster import Features, Object, run_cluster
 from tests.simulation.hostnames import ANNOTATION, GATEWAY_API, SETTLE_S, apply, events, findings, gauge, states
-from tests.simulation.site import (
+from tests.simulator.cluster import Features, Object, run_cluster
+from tests.simulator.site import (
     ANCHOR,
     ANCHOR_ADDRESS,
     OTHER_TEAM,

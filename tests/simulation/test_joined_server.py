@@ -12,8 +12,8 @@ from server.config import Address, ServerConfig
 from server.credential import JOIN_VARIABLE, JoinCode
 from tests.cli.command import Cli
 from tests.server.client import DnsClient
-from tests.simulation.up import SimulatedUp
-from tests.simulation.world import LOOPBACK, Process, simulate
+from tests.simulator.up import SimulatedUp
+from tests.simulator.world import LOOPBACK, Process, simulate
 
 NAME = "ns2.example.net"
 EXPIRY_S = 80.0

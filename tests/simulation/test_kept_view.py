@@ -6,12 +6,12 @@ import pytest
 
 from cli.console.cluster import _find_zone_problems
 from operations.read.objects import StoredZone
-from tests.simulation.cluster import INTERNAL_GROUP, Features, Object, run_cluster
 from tests.simulation.hostnames import create
 from tests.simulation.orphans import PROVIDERS, ZONE
-from tests.simulation.site import HOSTED, PLATFORM, SHOP, Site, View, create_namespaces
 from tests.simulation.tracked_zones import NEW, OLD, publications
 from tests.simulation.zone_edits import SETTLE_S, blocked, classes, edit, stored_zone
+from tests.simulator.cluster import INTERNAL_GROUP, Features, Object, run_cluster
+from tests.simulator.site import HOSTED, PLATFORM, SHOP, Site, View, create_namespaces
 from tests.support.advice import find_advised_selector
 from tests.support.gateway_move import EDGE, gateway, ingress, route
 from tests.support.objects import new_namespace

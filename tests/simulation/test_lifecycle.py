@@ -26,11 +26,12 @@ from kube.errors import Forbidden, KubeError
 from operations.backup.uninstall import STOP_TIMEOUT_S
 from operations.read.store import guard_message
 from standalone.up.config import SYSTEM_NAMESPACE
-from tests.simulation.cluster import Cluster, Object, run_cluster
-from tests.simulation.hostile import with_metadata
-from tests.simulation.neighbor import run_neighbor
-from tests.simulation.promises import QUIET_S, create_at_provider, delete_namespace, wait_until_gone
-from tests.simulation.site import (
+from tests.simulation.site_setups import INGRESS, features, run_protected_site
+from tests.simulator.cluster import Cluster, Object, run_cluster
+from tests.simulator.hostile import with_metadata
+from tests.simulator.neighbor import run_neighbor
+from tests.simulator.promises import QUIET_S, create_at_provider, delete_namespace, wait_until_gone
+from tests.simulator.site import (
     ANCHOR,
     ANCHOR_ADDRESS,
     FOREIGN,
@@ -46,7 +47,6 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
-from tests.simulation.site_setups import INGRESS, features, run_protected_site
 
 pytestmark = pytest.mark.slow
 

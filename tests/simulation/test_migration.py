@@ -22,13 +22,13 @@ from kube.objects import ObjectKey
 from operations.imports.external_dns.values import declared_objects
 from operations.read.tracking import derive_owner_id
 from tests.cli.command import Cli
-from tests.simulation.backends import WEBHOOK_PORT
-from tests.simulation.cluster import Object, run_cluster
 from tests.simulation.migration import DOMAIN, Migration, entry
-from tests.simulation.promises import QUIET_S
-from tests.simulation.site import OTHER_TEAM, PLATFORM, SHOP, Change, View, create_namespaces
 from tests.simulation.site_setups import features
 from tests.simulation.tracked_zones import publications
+from tests.simulator.backends import WEBHOOK_PORT
+from tests.simulator.cluster import Object, run_cluster
+from tests.simulator.promises import QUIET_S
+from tests.simulator.site import OTHER_TEAM, PLATFORM, SHOP, Change, View, create_namespaces
 from tests.support.objects import new_namespace
 
 pytestmark = pytest.mark.slow

@@ -7,7 +7,7 @@ import ast
 import pytest
 
 from tests.rules.source import ROOT
-from tests.simulation.generated.model import ABSENT, Answer, Model, Place, Probe, Record, Switch, Zone
+from tests.simulator.generated.model import ABSENT, Answer, Model, Place, Probe, Record, Switch, Zone
 
 PUBLIC, INTERNAL = Place("hosted", ""), Place("hosted", "internal")
 OLD, NEW, OTHER = (frozenset({f"198.18.0.{number}"}) for number in (1, 2, 3))
@@ -81,8 +81,8 @@ MODELS = ("generated.model", "resolver", "exact.content", "exact.tenancy", "exac
 
 @pytest.mark.parametrize("module", MODELS)
 def test_model_shares_no_code_with_the_product(module: str) -> None:
-    nodes = list(ast.walk(ast.parse((ROOT / "tests/simulation" / f"{module.replace('.', '/')}.py").read_text())))
+    nodes = list(ast.walk(ast.parse((ROOT / "tests/simulator" / f"{module.replace('.', '/')}.py").read_text())))
     imported = {alias.name for node in nodes if isinstance(node, ast.Import) for alias in node.names}
     imported |= {node.module or "" for node in nodes if isinstance(node, ast.ImportFrom)}
-    imported -= {f"tests.simulation.{each}" for each in MODELS}
+    imported -= {f"tests.simulator.{each}" for each in MODELS}
     assert not [name for name in imported if (ROOT / name.partition(".")[0]).is_dir()]

@@ -13,9 +13,9 @@ import yaml
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.providers.route53.config import Route53Config
 from tests.cli.command import printed_restore
-from tests.simulation.cluster import Object
 from tests.simulation.moving_zones import run_owner
-from tests.simulation.site import (
+from tests.simulator.cluster import Object
+from tests.simulator.site import (
     HOSTED,
     NAME_SERVER_ADDRESS,
     SHOP,
@@ -29,7 +29,7 @@ pytestmark = pytest.mark.slow
 
 
 def test_move_finishes_while_an_edit_waits_for_the_next_batch(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tests.simulation.backends.Route53Config", partial(Route53Config, max_pending_changes=1))
+    monkeypatch.setattr("tests.simulator.backends.Route53Config", partial(Route53Config, max_pending_changes=1))
     with run_owner(HOSTED, "route53") as owner:
         owner.move("--zone-class next")
         changes = [owner.site.change(SHOP, label) for label in ("sent", "queued")]

@@ -18,11 +18,11 @@ from server.credential import digest_entry
 from standalone.tokens import SHARED_ZONES_EXTRA, Binding, Role, Token
 from standalone.up.prune import Pruner
 from tests.product.harness import condition, is_programmed
-from tests.simulation import faults
-from tests.simulation.cluster import INTERNAL_GROUP, Features, run_cluster
 from tests.simulation.moving_zones import MovingZone, publish, run_moving_site
-from tests.simulation.paths import PATHS
-from tests.simulation.site import (
+from tests.simulator import faults
+from tests.simulator.cluster import INTERNAL_GROUP, Features, run_cluster
+from tests.simulator.paths import PATHS
+from tests.simulator.site import (
     ANCHOR,
     HOSTED,
     PLATFORM,

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from tests.cli.command import printed_restore
-from tests.simulation.cluster import INTERNAL_GROUP, Object
 from tests.simulation.delegations import child_of
 from tests.simulation.moving_zones import publish, run_moving_site
-from tests.simulation.site import ANCHOR, FOREIGN, HOSTED, OTHER_TEAM, PLATFORM, SHOP, View, only, wait_until_programmed
+from tests.simulator.cluster import INTERNAL_GROUP, Object
+from tests.simulator.site import ANCHOR, FOREIGN, HOSTED, OTHER_TEAM, PLATFORM, SHOP, View, only, wait_until_programmed
 
 pytestmark = pytest.mark.slow
 

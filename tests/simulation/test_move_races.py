@@ -14,7 +14,7 @@ from controllers.core.move.controller import MoveReconciler
 from controllers.core.zoneunit.writer import ZoneUnitWriter
 from tests.simulation.delegations import wait_until_gone
 from tests.simulation.moving_zones import publish, run_moving_site
-from tests.simulation.site import HOSTED, SHOP, only, wait_until_programmed
+from tests.simulator.site import HOSTED, SHOP, only, wait_until_programmed
 
 DELAY_S: Final = 8.0
 pytestmark = pytest.mark.slow

@@ -27,11 +27,11 @@ from controllers.runtime.recorder import EVENTS
 from kube import fairness
 from kube.objects import ObjectKey
 from standalone.store.record import Event
-from tests.simulation import cluster as simulated
 from tests.simulation.fleet import Cost, Fleet, run_fleet
 from tests.simulation.orphans import SETTLE_S, run_tracked_zone
-from tests.simulation.site import OTHER_TEAM, SHOP, Site
 from tests.simulation.tracked_zones import NEW, OLD, expose, ingress, records_at, wait_for_records
+from tests.simulator import cluster as simulated
+from tests.simulator.site import OTHER_TEAM, SHOP, Site
 
 pytestmark = pytest.mark.slow
 

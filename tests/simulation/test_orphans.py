@@ -12,9 +12,6 @@ from dns.rcode import Rcode
 from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, REMOVE_ORPHANS, ZONE_UNITS
 from controllers.runtime.recorder import EVENTS
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
-from tests.simulation import primary
-from tests.simulation.backends import RFC2136_PORT
-from tests.simulation.cluster import Features, run_cluster
 from tests.simulation.moving_zones import MovingZone, run_moving_site
 from tests.simulation.orphans import (
     INGRESS,
@@ -29,8 +26,11 @@ from tests.simulation.orphans import (
     run_tracked_zone,
     wait_for_orphans,
 )
-from tests.simulation.paths import PATHS
-from tests.simulation.site import (
+from tests.simulator import primary
+from tests.simulator.backends import RFC2136_PORT
+from tests.simulator.cluster import Features, run_cluster
+from tests.simulator.paths import PATHS
+from tests.simulator.site import (
     FOREIGN_ADDRESS,
     HOSTED,
     OTHER_TEAM,

@@ -12,8 +12,8 @@ from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.providers.rfc2136.backend import PrimaryBackend
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, Rejection
 from tests.simulation.moving_zones import run_moving_site
-from tests.simulation.site import HOSTED, SHOP
 from tests.simulation.zone_edits import INGRESS, SETTLE_S, publish, run_shared_site
+from tests.simulator.site import HOSTED, SHOP
 
 pytestmark = pytest.mark.slow
 

@@ -13,10 +13,7 @@ from controllers.providers.route53.config import MAX_PENDING_CHANGES
 from controllers.providers.shared.lifecycle import reconciler
 from controllers.providers.shared.lifecycle.store import StatusStore
 from tests.product.harness import is_programmed
-from tests.simulation.backends import Route53Backend
-from tests.simulation.cluster import Object
 from tests.simulation.orphans import SETTLE_S, publish, run_tracked_zone
-from tests.simulation.site import OTHER_TEAM, PLATFORM, SHOP, Change, Site, only, wait_until_programmed
 from tests.simulation.tracked_zones import (
     BALANCER,
     OTHER_BALANCER,
@@ -26,6 +23,9 @@ from tests.simulation.tracked_zones import (
     ingress,
     list_entries,
 )
+from tests.simulator.backends import Route53Backend
+from tests.simulator.cluster import Object
+from tests.simulator.site import OTHER_TEAM, PLATFORM, SHOP, Change, Site, only, wait_until_programmed
 
 pytestmark = pytest.mark.slow
 

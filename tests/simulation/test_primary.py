@@ -12,7 +12,7 @@ import pytest
 
 from tests.controllers.providers.rfc2136.servers import KEY, SERVERS, TIMEOUT_S, Record
 from tests.effort import SEED, effort
-from tests.simulation.primary import FakePrimary
+from tests.simulator.primary import FakePrimary
 from tests.support.name_servers import HOST
 
 DOMAIN = "example.test"

@@ -18,10 +18,10 @@ from controllers.audit.records import read_zone
 from controllers.providers.route53.contract import evaluate_parameters
 from kube.errors import KubeError
 from tests.controllers.providers.route53.harness import foreign_zone
-from tests.simulation.cluster import Object
 from tests.simulation.hostnames import SETTLE_S, WEB, WWW, create, run_route53_site, states
-from tests.simulation.network import VirtualSocket
-from tests.simulation.site import PLATFORM, Change, Site, View, only, wait_until_programmed
+from tests.simulator.cluster import Object
+from tests.simulator.network import VirtualSocket
+from tests.simulator.site import PLATFORM, Change, Site, View, only, wait_until_programmed
 from tests.support.gateway_move import ingress
 
 pytestmark = pytest.mark.slow

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from controllers.runtime.recorder import EVENTS
-from tests.simulation.cluster import Cluster, Features, Object, run_cluster
-from tests.simulation.site import PLATFORM, SHOP, Site, create_namespaces, wait_until_programmed
+from tests.simulator.cluster import Cluster, Features, Object, run_cluster
+from tests.simulator.site import PLATFORM, SHOP, Site, create_namespaces, wait_until_programmed
 from tests.support.events import is_shown_for
 
 pytestmark = pytest.mark.slow

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from controllers.api.group import ZONE_UNITS
-from tests.simulation.cluster import Object
 from tests.simulation.moving_zones import Owner, run_owner
-from tests.simulation.site import HOSTED, only
+from tests.simulator.cluster import Object
+from tests.simulator.site import HOSTED, only
 
 pytestmark = pytest.mark.slow
 

@@ -10,8 +10,8 @@ from controllers.providers.shared.lifecycle.steps import Steps
 from kube.workqueue import DEFAULT_BACKOFF
 from tests.product.harness import condition
 from tests.simulation.orphans import publish, run_tracked_zone
-from tests.simulation.site import SHOP
 from tests.simulation.zone_edits import SETTLE_S, restart_manager, stored_zone
+from tests.simulator.site import SHOP
 
 pytestmark = pytest.mark.slow
 

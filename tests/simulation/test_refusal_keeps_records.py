@@ -6,14 +6,14 @@ import pytest
 
 from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.group import RECORD_SETS
-from tests.simulation import faults
-from tests.simulation.backends import Route53Backend
 from tests.simulation.competing_requests import listing
 from tests.simulation.hostnames import grant
 from tests.simulation.orphans import SETTLE_S, change_zone, rebuild, run_tracked_zone
-from tests.simulation.site import FOREIGN, OTHER_TEAM, Site
 from tests.simulation.tracked_zones import NEW, OLD, THIRD, expose, publications, records_at
 from tests.simulation.zone_edits import blocked, classes, edit
+from tests.simulator import faults
+from tests.simulator.backends import Route53Backend
+from tests.simulator.site import FOREIGN, OTHER_TEAM, Site
 
 pytestmark = pytest.mark.slow
 

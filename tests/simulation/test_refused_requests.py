@@ -10,9 +10,9 @@ from kube.objects import ObjectKey
 from tests.simulation.competing_requests import IPV6, listing
 from tests.simulation.hostnames import grant
 from tests.simulation.orphans import PROVIDERS, SETTLE_S, change_zone, run_tracked_zone
-from tests.simulation.site import FOREIGN, HOSTED, OTHER_TEAM, PLATFORM, SHOP, Site, View, only, provider_ref
 from tests.simulation.tracked_zones import NEW, OLD, THIRD, expose, ingress, publications, records_at
 from tests.simulation.zone_edits import blocked, classes, edit
+from tests.simulator.site import FOREIGN, HOSTED, OTHER_TEAM, PLATFORM, SHOP, Site, View, only, provider_ref
 from tests.support.objects import new_namespace
 
 pytestmark = pytest.mark.slow

@@ -14,9 +14,10 @@ from controllers.api.reverse import PTR_ANNOTATION
 from tests.controllers.providers.webhook.services import FakeWebhook
 from tests.product.update.client import Updater
 from tests.server.client import DnsClient
-from tests.simulation.cluster import ADDRESSES, DNS_PORT, Features, Object
-from tests.simulation.paths import PATHS, UpdatePath
-from tests.simulation.site import (
+from tests.simulation.site_setups import run_reverse_site
+from tests.simulator.cluster import ADDRESSES, DNS_PORT, Features, Object
+from tests.simulator.paths import PATHS, UpdatePath
+from tests.simulator.site import (
     HOSTED,
     OTHER_TEAM,
     PLATFORM,
@@ -28,7 +29,6 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
-from tests.simulation.site_setups import run_reverse_site
 
 pytestmark = pytest.mark.slow
 DOMAIN, ADDRESS = "0.18.198.in-addr.arpa", "198.18.0.7"

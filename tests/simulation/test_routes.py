@@ -16,8 +16,6 @@ from controllers.apps.source.writer import NO_TARGETS_GRACE_S
 from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
 from kube.objects import ResourceRef
 from kube.timestamp import format_now
-from tests.simulation import faults
-from tests.simulation.cluster import Object
 from tests.simulation.hostnames import (
     SETTLE_S,
     WEB,
@@ -31,7 +29,9 @@ from tests.simulation.hostnames import (
     states,
 )
 from tests.simulation.migration import DOMAIN, Migration
-from tests.simulation.site import OUTSIDER, PLATFORM, SHOP, Site, only
+from tests.simulator import faults
+from tests.simulator.cluster import Object
+from tests.simulator.site import OUTSIDER, PLATFORM, SHOP, Site, only
 from tests.support.gateway_move import (
     EDGE,
     NEW_ADDRESS,

@@ -17,10 +17,11 @@ from controllers.api.routing import MAX_MEMBER_VALUES
 from controllers.apps.endpoint.writer import RecordSetWriter
 from kube.objects import MAX_METADATA_ENTRIES
 from tests.product.harness import condition
-from tests.simulation import faults
-from tests.simulation.cluster import Object
 from tests.simulation.competing_requests import LABEL, in_namespace, refusals, request
-from tests.simulation.site import (
+from tests.simulation.zone_edits import SETTLE_S, publish, run_shared_site
+from tests.simulator import faults
+from tests.simulator.cluster import Object
+from tests.simulator.site import (
     FOREIGN,
     FOREIGN_ADDRESS,
     HOSTED,
@@ -34,7 +35,6 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
-from tests.simulation.zone_edits import SETTLE_S, publish, run_shared_site
 from tests.support.objects import new_namespace
 
 BLUE, GREEN, RED, BLUE_V6 = "198.51.100.1", "198.51.100.2", "198.51.100.3", "2001:db8::1"

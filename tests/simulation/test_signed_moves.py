@@ -14,12 +14,12 @@ from controllers.api.group import DNSSEC_LABEL, RECORD_SETS, SECRETS
 from controllers.providers.hosted.dnssec.bind import format_key_files
 from controllers.providers.hosted.dnssec.keys import Role, ds_record, generate_key, load_private_key
 from operations.read.store import dnssec_status
-from tests.simulation.backends import RFC2136_PORT, Rfc2136Backend
-from tests.simulation.cluster import INTERNAL_GROUP, Features, Object, run_cluster
-from tests.simulation.monitors import Validator
 from tests.simulation.moving_zones import LONG_S, MovingZone, publish, run_moving_site, wait_for_problem
-from tests.simulation.primary import FakePrimary
-from tests.simulation.site import PLATFORM, SHOP, TTL, Site, View, create_namespaces, only
+from tests.simulator.backends import RFC2136_PORT, Rfc2136Backend
+from tests.simulator.cluster import INTERNAL_GROUP, Features, Object, run_cluster
+from tests.simulator.monitors import Validator
+from tests.simulator.primary import FakePrimary
+from tests.simulator.site import PLATFORM, SHOP, TTL, Site, View, create_namespaces, only
 
 pytestmark = pytest.mark.slow
 

@@ -10,7 +10,6 @@ import dns.flags
 import pytest
 
 from controllers.api.group import HOSTED_ZONES
-from tests.simulation import faults
 from tests.simulation.delegations import (
     DB,
     GRANTS,
@@ -22,9 +21,10 @@ from tests.simulation.delegations import (
     wait_for_reason,
     wait_until_gone,
 )
-from tests.simulation.paths import PATHS
-from tests.simulation.resolver import proves_zone_cut
-from tests.simulation.site import HOSTED, PLATFORM, SHOP, Change, View, only
+from tests.simulator import faults
+from tests.simulator.paths import PATHS
+from tests.simulator.resolver import proves_zone_cut
+from tests.simulator.site import HOSTED, PLATFORM, SHOP, Change, View, only
 from zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION
 
 APP = Change(SHOP, "app.child", "192.0.2.6")

@@ -13,8 +13,6 @@ from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from standalone.store.record import Event
 from tests.conformance.drivers import Route53Driver
 from tests.controllers.providers.route53 import harness as route53
-from tests.simulation import faults
-from tests.simulation.cluster import MANAGERS, Cluster
 from tests.simulation.competing_requests import refusals
 from tests.simulation.competing_requests import request as request_targets
 from tests.simulation.delegations import (
@@ -26,8 +24,11 @@ from tests.simulation.delegations import (
     wait_for_reason,
     wait_until_gone,
 )
-from tests.simulation.resolver import proves_zone_cut
-from tests.simulation.site import (
+from tests.simulation.zone_edits import INGRESS, SETTLE_S, ZONE, assert_holds, publish, run_shared_site
+from tests.simulator import faults
+from tests.simulator.cluster import MANAGERS, Cluster
+from tests.simulator.resolver import proves_zone_cut
+from tests.simulator.site import (
     ANCHOR,
     ANCHOR_ADDRESS,
     FOREIGN_ADDRESS,
@@ -44,7 +45,6 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
-from tests.simulation.zone_edits import INGRESS, SETTLE_S, ZONE, assert_holds, publish, run_shared_site
 
 WEB = f"web.{LABEL}"
 CHILD = f"{PLATFORM}/{LABEL}"

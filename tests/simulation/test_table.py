@@ -12,9 +12,9 @@ from controllers.apps.registry import SOURCES
 from controllers.registry import REGISTRATIONS
 from tests.effort import SEED
 from tests.rules.source import ROOT, sources
-from tests.simulation.paths import PATHS
-from tests.simulation.promises import PROMISES
-from tests.simulation.table import EXPECTED_FAILURES, FAST, NOT_APPLICABLE, REPEATED, WRITERS
+from tests.simulator.paths import PATHS
+from tests.simulator.promises import PROMISES
+from tests.simulator.table import EXPECTED_FAILURES, FAST, NOT_APPLICABLE, REPEATED, WRITERS
 
 
 def cells() -> Iterator[object]:

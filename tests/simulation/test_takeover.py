@@ -19,11 +19,8 @@ from ownership.entry import build_entry, encode_marker
 from ownership.member import Member, MemberType
 from ownership.naming import MARKER_LABEL, OwnerID
 from tests.controllers.providers.route53.harness import api_record_set
-from tests.simulation.backends import CloudflareBackend, Route53Backend, add_text
-from tests.simulation.cluster import Object
 from tests.simulation.competing_requests import FOR_ALL, IPV6, listing
 from tests.simulation.orphans import PROVIDERS, SETTLE_S, publish, rebuild, run_tracked_zone
-from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, OTHER_TEAM, PLATFORM, SHOP, Site
 from tests.simulation.tracked_zones import (
     BALANCER,
     NEW,
@@ -40,6 +37,9 @@ from tests.simulation.tracked_zones import (
     run_second_site,
     wait_for_records,
 )
+from tests.simulator.backends import CloudflareBackend, Route53Backend, add_text
+from tests.simulator.cluster import Object
+from tests.simulator.site import FOREIGN, FOREIGN_ADDRESS, OTHER_TEAM, PLATFORM, SHOP, Site
 from zonemodel.name import Fqdn
 
 pytestmark = pytest.mark.slow

@@ -26,8 +26,8 @@ from operations.read.reader import Reader
 from operations.read.selection import EVERYTHING, Selection
 from server.service import NAMESPACE
 from tests.controllers.probe.fake_network import RESOLVER, FakeNetwork
-from tests.simulation.cluster import ADDRESSES, NAME_SERVERS, Cluster, Features, run_cluster
-from tests.simulation.site import (
+from tests.simulator.cluster import ADDRESSES, NAME_SERVERS, Cluster, Features, run_cluster
+from tests.simulator.site import (
     ANCHOR,
     ANCHOR_ADDRESS,
     FOREIGN,

@@ -15,8 +15,6 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from ownership.naming import OwnerID, owner_hash
 from tests.controllers.providers.route53.harness import api_record_set
 from tests.effort import effort
-from tests.simulation import provider_errors
-from tests.simulation.cluster import API, Cluster
 from tests.simulation.orphans import (
     SETTLE_S,
     findings,
@@ -25,7 +23,6 @@ from tests.simulation.orphans import (
     status_of,
     wait_for_orphans,
 )
-from tests.simulation.site import OTHER_TEAM, PLATFORM, SHOP, Change, Site, wait_until_programmed
 from tests.simulation.tracked_zones import (
     BALANCER,
     NEW,
@@ -43,6 +40,9 @@ from tests.simulation.tracked_zones import (
     set_owner,
     wait_for_records,
 )
+from tests.simulator import provider_errors
+from tests.simulator.cluster import API, Cluster
+from tests.simulator.site import OTHER_TEAM, PLATFORM, SHOP, Change, Site, wait_until_programmed
 
 pytestmark = pytest.mark.slow
 

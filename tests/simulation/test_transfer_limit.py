@@ -9,9 +9,9 @@ import pytest
 from controllers.audit.records import record_set_warnings
 from controllers.providers.hosted.alias.lookup import Lookup, combine_families
 from tests.product.harness import condition
-from tests.simulation.cluster import Features
-from tests.simulation.site import PLATFORM, SHOP, Change, only, wait_until_programmed
 from tests.simulation.site_setups import run_reverse_site
+from tests.simulator.cluster import Features
+from tests.simulator.site import PLATFORM, SHOP, Change, only, wait_until_programmed
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.records import RecordType
 

@@ -10,10 +10,10 @@ import pytest
 from controllers.api.group import RECORD_SETS
 from kube.errors import KubeError
 from tests.product.harness import condition, is_programmed
-from tests.simulation import faults
-from tests.simulation.cluster import Features, run_cluster
-from tests.simulation.paths import PATHS
-from tests.simulation.site import HOSTED, PLATFORM, SHOP, Site, create_namespaces
+from tests.simulator import faults
+from tests.simulator.cluster import Features, run_cluster
+from tests.simulator.paths import PATHS
+from tests.simulator.site import HOSTED, PLATFORM, SHOP, Site, create_namespaces
 
 pytestmark = pytest.mark.slow
 

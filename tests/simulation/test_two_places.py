@@ -9,9 +9,9 @@ import pytest
 from controllers.api.group import HOSTED_ZONES
 from controllers.providers.hosted.catalog import member_id
 from controllers.runtime.metrics import UNHEALTHY_RECORD_SETS
-from tests.simulation.cluster import INTERNAL_GROUP, PRIMARY_PORT
 from tests.simulation.moving_zones import MovingZone, publish, run_moving_site, wait_for_problem
-from tests.simulation.site import (
+from tests.simulator.cluster import INTERNAL_GROUP, PRIMARY_PORT
+from tests.simulator.site import (
     ANCHOR,
     ANCHOR_ADDRESS,
     HOSTED,
@@ -23,7 +23,7 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
-from tests.simulation.web_servers import BACKUP, BLUE, CHECK, NOTICED_S, start_web_server
+from tests.simulator.web_servers import BACKUP, BLUE, CHECK, NOTICED_S, start_web_server
 
 pytestmark = pytest.mark.slow
 

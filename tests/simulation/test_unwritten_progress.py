@@ -11,12 +11,12 @@ from controllers.api.condition import ORDINARY_CHANGE_S
 from controllers.api.group import RECONCILE_REQUEST, RECORD_SETS, ZONE_UNITS
 from controllers.core.zoneunit.bursts import LONE_SOURCES, MAX_GATHER_S, PAUSE_S
 from tests.product.harness import condition
-from tests.simulation.backends import Route53Backend
 from tests.simulation.fleet import Cost
 from tests.simulation.hostnames import events, findings, gauge, states
 from tests.simulation.orphans import run_tracked_zone
-from tests.simulation.site import FOREIGN, OTHER_TEAM, SHOP, Site
 from tests.simulation.tracked_zones import NEW, OLD, THIRD, expose
+from tests.simulator.backends import Route53Backend
+from tests.simulator.site import FOREIGN, OTHER_TEAM, SHOP, Site
 
 pytestmark = pytest.mark.slow
 

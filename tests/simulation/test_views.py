@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from tests.simulation.cluster import Features, Object, run_cluster
-from tests.simulation.paths import PATHS
-from tests.simulation.site import PLATFORM, Answers, Change, Site, create_namespaces, only
+from tests.simulator.cluster import Features, Object, run_cluster
+from tests.simulator.paths import PATHS
+from tests.simulator.site import PLATFORM, Answers, Change, Site, create_namespaces, only
 
 pytestmark = pytest.mark.slow
 PROMPT_S = 5.0

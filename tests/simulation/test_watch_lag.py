@@ -9,12 +9,12 @@ import pytest
 
 from kube.client import Client
 from kube.errors import KubeError
-from tests.simulation import faults
-from tests.simulation.cluster import MANAGERS, Cluster, Features, run_cluster
 from tests.simulation.hostnames import states
 from tests.simulation.orphans import run_tracked_zone
-from tests.simulation.site import FOREIGN, PLATFORM, SHOP, Site, create_namespaces
 from tests.simulation.tracked_zones import NEW, OLD, expose, ingress
+from tests.simulator import faults
+from tests.simulator.cluster import MANAGERS, Cluster, Features, run_cluster
+from tests.simulator.site import FOREIGN, PLATFORM, SHOP, Site, create_namespaces
 
 pytestmark = pytest.mark.slow
 

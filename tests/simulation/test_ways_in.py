@@ -17,9 +17,9 @@ from cli.connection import Connection
 from cli.console.cluster import Cluster as ConsoleReader
 from cli.console.command import VIEWS
 from cli.console.server import Console, Page, Request
-from tests.simulation.backends import BACKENDS
-from tests.simulation.cluster import Cluster, Features, run_cluster
-from tests.simulation.site import HOSTED, PLATFORM, View, create_namespaces, manifest, wait_until_programmed
+from tests.simulator.backends import BACKENDS
+from tests.simulator.cluster import Cluster, Features, run_cluster
+from tests.simulator.site import HOSTED, PLATFORM, View, create_namespaces, manifest, wait_until_programmed
 
 pytestmark = pytest.mark.slow
 

@@ -15,10 +15,11 @@ from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES, ENDPO
 from controllers.api.group import RECORD_SETS
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS
 from kube.errors import Invalid
-from tests.simulation.cluster import Cluster, Object
 from tests.simulation.hostnames import states
 from tests.simulation.orphans import PROVIDERS, SETTLE_S, run_tracked_zone
-from tests.simulation.site import (
+from tests.simulation.tracked_zones import NEW, OLD, THIRD, expose, ingress, records_at, wait_for_records
+from tests.simulator.cluster import Cluster, Object
+from tests.simulator.site import (
     OTHER_TEAM,
     PLATFORM,
     POINTER_GRANT,
@@ -29,7 +30,6 @@ from tests.simulation.site import (
     provider_ref,
     wait_until_programmed,
 )
-from tests.simulation.tracked_zones import NEW, OLD, THIRD, expose, ingress, records_at, wait_for_records
 
 pytestmark = pytest.mark.slow
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from tests.simulation.cluster import run_cluster
-from tests.simulation.hostile import forged_metadata, with_metadata
-from tests.simulation.paths import PATHS
-from tests.simulation.site import OUTSIDER, PLATFORM, SHOP, Site, create_namespaces
+from tests.simulator.cluster import run_cluster
+from tests.simulator.hostile import forged_metadata, with_metadata
+from tests.simulator.paths import PATHS
+from tests.simulator.site import OUTSIDER, PLATFORM, SHOP, Site, create_namespaces
 
 pytestmark = pytest.mark.slow
 

@@ -15,10 +15,11 @@ from operations.zones import deletion, undelete
 from tests.cli.command import printed_restore
 from tests.conformance.drivers import CloudDriver
 from tests.product.harness import condition
-from tests.simulation.cluster import Features, run_cluster
 from tests.simulation.delegations import LABEL, child_of, run_parent_site, wait_for_reason, wait_until_gone
-from tests.simulation.paths import PATHS
-from tests.simulation.site import (
+from tests.simulation.zone_edits import INGRESS, SETTLE_S, ZONE, assert_holds, delete_zone, publish, run_shared_site
+from tests.simulator.cluster import Features, run_cluster
+from tests.simulator.paths import PATHS
+from tests.simulator.site import (
     ANCHOR,
     ANCHOR_ADDRESS,
     FOREIGN,
@@ -35,7 +36,6 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
-from tests.simulation.zone_edits import INGRESS, SETTLE_S, ZONE, assert_holds, delete_zone, publish, run_shared_site
 from tests.support.objects import new_namespace
 
 pytestmark = pytest.mark.slow

@@ -16,9 +16,9 @@ from controllers.apps.source.writer import NO_TARGETS_GRACE_S
 from controllers.runtime.recorder import EVENTS
 from kube.objects import MAX_METADATA_ENTRIES
 from kube.timestamp import format_now
-from tests.simulation.cluster import INTERNAL_GROUP, Features, Object, run_cluster
 from tests.simulation.hostnames import ANNOTATION, GATEWAY_API, SETTLE_S, apply, states
-from tests.simulation.site import OTHER_TEAM, PLATFORM, SHOP, Change, Site, View, create_namespaces, manifest, only
+from tests.simulator.cluster import INTERNAL_GROUP, Features, Object, run_cluster
+from tests.simulator.site import OTHER_TEAM, PLATFORM, SHOP, Change, Site, View, create_namespaces, manifest, only
 from tests.support.gateway_move import without
 
 pytestmark = pytest.mark.slow

@@ -13,10 +13,10 @@ from controllers.api.group import RECONCILE_REQUEST
 from controllers.apps.source.ingress import INGRESSES
 from ownership.state import read_state
 from tests.ownership.fake_zone import FakeBackend
-from tests.simulation.cluster import Cluster, Object
-from tests.simulation.neighbor import run_neighbor
 from tests.simulation.orphans import SETTLE_S
-from tests.simulation.site import SHOP, Site, create_namespaces, wait_until_programmed
+from tests.simulator.cluster import Cluster, Object
+from tests.simulator.neighbor import run_neighbor
+from tests.simulator.site import SHOP, Site, create_namespaces, wait_until_programmed
 from zonemodel.name import Fqdn
 
 OLD, NEW, THIRD = "192.0.2.11", "192.0.2.12", "203.0.113.66"

@@ -8,9 +8,9 @@ from typing import Final
 
 from controllers.api.group import CONFIRM_CHANGE
 from tests.cli.command import printed_restore
-from tests.simulation.cluster import Features, Object, run_cluster
-from tests.simulation.paths import PATHS
-from tests.simulation.site import HOSTED, PLATFORM, Change, Site, create_namespaces, only
+from tests.simulator.cluster import Features, Object, run_cluster
+from tests.simulator.paths import PATHS
+from tests.simulator.site import HOSTED, PLATFORM, Change, Site, create_namespaces, only
 
 SETTLE_S: Final = 30.0
 ZONE = f"{PLATFORM}/example"

@@ -16,8 +16,11 @@ import pytest
 
 from standalone.apiserver.server import ApiServer
 from tests.standalone.insecure import InsecureApiServer
+from tests.standalone.kubectl.fixtures import bin_dir, cluster, helm, home, kubeconfig, kubectl
 from tests.standalone.rest_client import Response, RestClient
 from tests.standalone.widget import CRDS, NAMESPACES, Widgets
+
+__all__ = ["bin_dir", "cluster", "helm", "home", "kubeconfig", "kubectl"]
 
 REAL_URL = os.environ.get("DNS_API_KUBE_URL", "")
 REAL_TOKEN = os.environ.get("DNS_API_KUBE_TOKEN", "")

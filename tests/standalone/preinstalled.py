@@ -13,7 +13,7 @@ from kube.client import Client
 from kube.transport import ClientConfig
 from standalone.apiserver.server import ApiServer
 from standalone.up.install import install
-from tests.simulation.world import active_world, simulate
+from tests.simulator.world import active_world, simulate
 from tests.standalone.insecure import InsecureApiServer
 
 TEMPLATE_SEED = -1

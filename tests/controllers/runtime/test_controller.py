@@ -22,7 +22,7 @@ from kube.errors import (
 )
 from tests.controllers.runtime.harness import running
 from tests.kube.virtual_loop import eventually
-from tests.simulation.world import STEP_S
+from tests.simulator.world import STEP_S
 
 
 class FakeReconciler:

@@ -23,7 +23,7 @@ from tests.product.contract.driver import Driver
 from tests.product.contract.in_process import InProcessProduct
 from tests.product.contract.model import ONE, TWO
 from tests.product.contract.observer import KEYS, LABELS
-from tests.simulation.world import simulate
+from tests.simulator.world import simulate
 
 T = TypeVar("T")
 seeds = st.integers(0, 2**24)

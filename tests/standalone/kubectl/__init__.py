@@ -1,1 +1,1 @@
-"""Real kubectl and real helm against a running embedded API server."""
+"""Support for running real kubectl and real Helm against an API server."""

@@ -28,7 +28,7 @@ from kube.informer import Informer
 from kube.objects import ObjectMeta, ResourceRef
 from kube.transport import ClientConfig
 from tests.controllers.core.build import TYPES, condition, schema
-from tests.controllers.core.providercontract.conversion.fake_webhook import (
+from tests.controllers.core.providercontract.fake_webhook import (
     ConversionServer,
     LocalResolver,
     failure,

@@ -39,7 +39,7 @@ from kube.errors import KubeError
 from kube.informer import Informer
 from kube.objects import ObjectKey
 from kube.timestamp import utc_now
-from tests.controllers.core.providercontract.conversion.fake_webhook import LocalResolver
+from tests.controllers.core.providercontract.fake_webhook import LocalResolver
 from tests.controllers.providers.hosted.fake_name_server import FakeNameServer, publish_endpoints
 from tests.support import objects
 from tests.support.installation import ApiHarness

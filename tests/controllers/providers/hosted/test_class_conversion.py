@@ -13,7 +13,7 @@ from controllers.api.group import PROVIDERS
 from controllers.providers.hosted.contract import provider_manifest
 from kube.objects import ObjectKey
 from tests.controllers.core.build import schema
-from tests.controllers.core.providercontract.conversion.fake_webhook import ConversionServer, failure, uid_of
+from tests.controllers.core.providercontract.fake_webhook import ConversionServer, failure, uid_of
 from tests.controllers.providers.hosted.harness import TEAM, Harness, item
 from tools.certificates import CertificateAuthority
 

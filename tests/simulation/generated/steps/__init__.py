@@ -1,5 +1,0 @@
-"""The steps of generated runs. Importing this package registers them all."""
-
-from tests.simulation.generated.steps import derived, disruptions, edits, moves, operations, signing, tenants, zones
-
-__all__ = ["derived", "disruptions", "edits", "moves", "operations", "signing", "tenants", "zones"]

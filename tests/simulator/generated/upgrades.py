@@ -1,0 +1,329 @@
+"""A step that upgrades a release with edited `zones` values, and then rolls it back. Helm renders the real chart."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass
+from typing import Final
+
+import yaml
+
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from controllers.api.group import ZONES
+from kube.errors import Forbidden, Invalid, KubeError
+from tests.simulator import faults
+from tests.simulator.backends import CloudflareBackend, Route53Backend
+from tests.simulator.cluster import INTERNAL_GROUP, NAME_SERVERS, Cluster, Features, Object
+from tests.simulator.generated import values
+from tests.simulator.generated.dice import Dice, NoCandidateError
+from tests.simulator.generated.values import CHILD, DOMAIN, INTERNAL_CLASS, LABEL, PUBLIC_CLASS
+from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, create_namespaces, manifest
+from tools.chart import CHART, helm
+
+PROVIDERS: Final = ("route53", HOSTED, "cloudflare", HOSTED)
+MAX_ATTEMPTS: Final = 20
+"""How many edits are drawn to find one that the chart accepts."""
+FOLLOW_S: Final = 700.0
+"""It exceeds the backoff after the errors that wrong values have caused."""
+_WAITS_S: Final = {0.5: 1.0, 45.0: 4.0, 400.0: 1.0}
+"""The times until the next upgrade, with their weights. The longest exceeds the expiry of an address."""
+_PROVIDER: Final = "the provider"
+_ADDRESS_TYPES: Final = ("A", "AAAA")
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """An Ingress, or without a class a Service. Each of `prefixes` becomes an address."""
+
+    label: str
+    namespace: str
+    ingress_class: str | None
+    prefixes: tuple[str, ...]
+    tier: str = "web"
+    is_tls_only: bool = False
+
+    @property
+    def hostname(self) -> str:
+        return f"{self.label}.{DOMAIN}"
+
+    def addresses(self, generation: int) -> set[str]:
+        return {f"{prefix}{10 * generation + SOURCES.index(self)}" for prefix in self.prefixes}
+
+    def apply(self, cluster: Cluster, generation: int) -> None:
+        name, metadata = self.label.replace(".", "-"), {LABEL: self.tier}
+        if self.ingress_class is None:
+            obj = manifest("Service", self.namespace, name, {"type": "LoadBalancer", "ports": [{"port": 80}]}, "v1")
+            annotations = metadata | {"external-dns.kubernetes.io/hostname": self.hostname}
+        else:
+            hosts = {"tls": [{"hosts": [self.hostname]}]} if self.is_tls_only else {"rules": [{"host": self.hostname}]}
+            spec = {"ingressClassName": self.ingress_class, **hosts}
+            obj, annotations = manifest("Ingress", self.namespace, name, spec, "networking.k8s.io/v1"), metadata
+        obj["metadata"] |= {"labels": metadata, "annotations": annotations}
+        cluster.apply(obj)
+        status = {"loadBalancer": {"ingress": [{"ip": each} for each in sorted(self.addresses(generation))]}}
+        cluster.apply(obj | {"status": status}, subresource="status")
+
+
+_V4, _V6, _PRIVATE = "203.0.113.", "2001:db8::", "10.0.0."
+SOURCES: Final = (
+    Source("www", SHOP, PUBLIC_CLASS, (_V4, _V6)),
+    Source("six", OTHER_TEAM, PUBLIC_CLASS, (_V6,), tier="data", is_tls_only=True),
+    Source("app.dev", SHOP, PUBLIC_CLASS, (_V4,)),
+    Source("api", OTHER_TEAM, None, (_V4,)),
+    Source("vault", SHOP, INTERNAL_CLASS, (_PRIVATE,), tier="data"),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Installation:
+    provider: str
+    has_admission: bool
+    has_selector: bool
+    has_lan: bool
+    has_guard: bool
+
+    @property
+    def features(self) -> Features:
+        providers = () if self.provider == HOSTED else (self.provider,)
+        sources = frozenset({"ingress", "service"})
+        return Features(providers, sources, conversion_apis=False, admission=self.has_admission)
+
+
+def draw_installation(dice: Dice, turn: int) -> Installation:
+    provider = PROVIDERS[turn % len(PROVIDERS)]
+    has_selector = dice.chance("selector", 0.75)
+    has_admission = provider == HOSTED or dice.chance("admission", 0.6)  # The hosted provider needs it.
+    return Installation(
+        provider,
+        has_admission=has_admission,
+        has_selector=has_selector,
+        has_lan=has_selector and has_admission and dice.chance("lan", 0.4),
+        has_guard=dice.chance("guard", 0.3),
+    )
+
+
+class Release:
+    """A release of the chart, and the names that have resolved at each of its servers."""
+
+    def __init__(self, cluster: Cluster, installation: Installation) -> None:
+        self.cluster = cluster
+        self.installation = installation
+        self.findings: list[str] = []
+        self.transcript: list[str] = []
+        self._backend = cluster.backends.get(installation.provider)
+        self._resolved: set[tuple[str, str]] = set()
+        self.confirmed: set[str] = set()
+        """The hostnames whose removal a user has seen and confirmed."""
+
+    def note(self, text: str) -> None:
+        self.transcript.append(f"{self.cluster.world.now:.3f} {text}")
+
+    def report(self, promise: str, message: str) -> None:
+        self.note(f"VIOLATION of {promise}: {message}")
+        self.findings.append(f"{promise}: {message}")
+
+    # Helm
+
+    def build_first_values(self) -> list[Object]:
+        """Return entries like those of the guides, for a zone that exists at the provider."""
+        installation = self.installation
+        domain = {"name": DOMAIN}
+        entry: Object = {"provider": installation.provider, "allowedRecordSets": [{"namespaces": {"from": "All"}}]}
+        if self._backend is None:
+            entry["parameters"] = {"nameServers": [{"name": "ns.example.net"}]}
+        else:
+            assert isinstance(self._backend, Route53Backend | CloudflareBackend)
+            (domain["zoneID"],) = self._backend.create_zone(DOMAIN).values()
+            identity = next(each for each in self._backend.credentials() if each["kind"].endswith("Identity"))
+            entry |= {"ownerID": "prod", "identity": identity["spec"]}
+        if installation.has_selector:
+            entry["sources"] = {"select": [{"ingressClasses": [PUBLIC_CLASS]}, {"kinds": ["Service"]}]}
+        if installation.has_guard:
+            entry["changeGuard"] = {"maxPercent": 50, "minRecords": 4}
+        lan = [values.lan_entry("lan", {"ingressClasses": [INTERNAL_CLASS]})] * installation.has_lan
+        return [entry | {"domains": [domain]}, *lan]
+
+    def render(self, zones: list[Object]) -> list[Object] | None:
+        """Return the objects for these entries in the order in which Helm applies them, or None if it refuses."""
+        settings = {
+            "zones": zones,
+            "providers": {HOSTED: {"enabled": self.installation.has_admission}},
+            "webhook": {"service": {"enabled": self.installation.has_admission}},
+        }
+        (file := self.cluster.folder / "values.json").write_text(json.dumps(settings))
+        preset = CHART / f"values-{self.installation.provider}.yaml"
+        done = helm("template", "dns-api", str(CHART), "-n", PLATFORM, "-f", str(preset), "-f", str(file))
+        if done.returncode != 0:
+            self.note(f"  Helm refuses an edit: {' '.join(done.stderr.split())[-160:]}")
+            return None
+        texts = (each for each in done.stdout.split("\n---\n") if "helm.sh/resource-policy: keep" in each)
+        objects = (yaml.load(each, Loader=yaml.CSafeLoader) for each in texts)
+        return sorted((each for each in objects if "spec" in each), key=lambda each: each["kind"])
+
+    def upgrade(self, objects: list[Object]) -> None:
+        """Apply what the API server accepts. Like Helm, keep the objects that are no longer declared."""
+        for each in objects:
+            try:
+                self._apply(each)
+            except (Invalid, Forbidden) as error:
+                self.note(f"  {each['kind']} {each['metadata']['name']} is rejected: {str(error)[-200:]}")
+
+    def _apply(self, obj: Object) -> None:
+        try:
+            self.cluster.apply(obj)
+        except (Invalid, Forbidden):
+            raise
+        except KubeError:  # A restart has taken the webhook away.
+            self.cluster.world.sleep(30.0)
+            self.cluster.apply(obj)
+
+    # What a subclass does besides the upgrades
+
+    def after_install(self, zones: list[Object], dice: Dice) -> None:
+        """Called with the first values, once they are live."""
+
+    def after_upgrade(self, zones: list[Object], dice: Dice) -> None:
+        """Called with the edited values."""
+
+    # Answers
+
+    def public_servers(self) -> list[str]:
+        if self._backend is not None:
+            return [_PROVIDER]
+        return [each for each in NAME_SERVERS if NAME_SERVERS[each] != INTERNAL_GROUP]
+
+    def servers(self) -> Iterator[str]:
+        if self._backend is not None:
+            yield _PROVIDER
+        for group in sorted(set(NAME_SERVERS.values())):
+            yield from self.cluster.ready_servers(group)
+
+    def resolve(self, server: str, hostname: str) -> set[str]:
+        """Return the addresses that a resolver finds if it starts at a server of the domain."""
+        if server != _PROVIDER:
+            replies = (self.cluster.query(server, hostname, each) for each in _ADDRESS_TYPES)
+            return {str(rdata) for reply in replies for rrset in reply.answer for rdata in rrset}
+        assert self._backend is not None
+        is_delegated = hostname.endswith(f".{CHILD}") and self._backend.lookup(DOMAIN, CHILD, "NS")
+        zone = CHILD if is_delegated else DOMAIN
+        return {text for each in _ADDRESS_TYPES for _, text in self._backend.lookup(zone, hostname, each)}
+
+    def check_names(self, *_cause: object) -> None:
+        """Report a name that has resolved at a server and no longer does, unless its removal was confirmed."""
+        for server in self.servers():
+            for hostname in (each.hostname for each in SOURCES if each.hostname not in self.confirmed):
+                if self.resolve(server, hostname):
+                    self._resolved.add((server, hostname))
+                elif (server, hostname) in self._resolved:
+                    self._resolved.remove((server, hostname))
+                    self.report("edit_keeps_names", f"{hostname} has stopped resolving at {server}")
+
+    def find_behind(self, generation: int) -> Iterator[Source]:
+        """Yield the sources whose addresses are not served in the view that the first values give them."""
+        for source in SOURCES:
+            if source.ingress_class == INTERNAL_CLASS and self.installation.has_selector:
+                servers = [each for each in NAME_SERVERS if NAME_SERVERS[each] == INTERNAL_GROUP]
+                servers *= self.installation.has_lan
+            else:
+                servers = self.public_servers()
+            if any(self.resolve(each, source.hostname) != source.addresses(generation) for each in servers):
+                yield source
+
+    def publication_of(self, source: Source) -> str:
+        """Return the state and the message that the source's owner sees."""
+        endpoints = self.cluster.list(ENDPOINT_RECORD_SETS)
+        statuses = (each.get("status", {}) for each in endpoints if each["metadata"]["namespace"] == source.namespace)
+        hostnames = (each for status in statuses for each in status.get("hostnames", ()))
+        return str([each.get("publication") for each in hostnames if each["hostname"] == source.hostname])
+
+
+def edit_and_revert(release: Release, dice: Dice) -> None:
+    """Install the first values, upgrade up to three times, roll back, and move every source."""
+    cluster = release.cluster
+    create_namespaces(cluster)
+    zones = release.build_first_values()
+    first = release.render(zones)
+    assert first is not None, release.transcript[-1]
+    release.upgrade(first)
+    for source in SOURCES:
+        source.apply(cluster, 1)
+    cluster.world.poll_until(lambda: not any(release.find_behind(1)), "the first answers")
+    release.check_names()
+
+    with ExitStack() as stack:
+        cluster.zone_listeners.append(release.check_names)
+        for provider in cluster.backends:
+            stack.enter_context(faults.after_provider_write(cluster, provider, release.check_names))
+        release.after_install(zones, dice.about("install"))
+        for number in range(dice.pick("upgrades", (1, 2, 3))):
+            zones, objects = _draw_upgrade(release, zones, dice.about(number))
+            release.note(f"  upgrade to {json.dumps(zones)}")
+            _upgrade_with_restart(release, objects, dice.about(number))
+            release.after_upgrade(zones, dice.about(number))
+        release.note("  roll back")
+        _upgrade_with_restart(release, first, dice.about("rollback"))
+        _check_following(release, first)
+    errors = cluster.world.logged_errors().splitlines()
+    if not release.installation.has_admission:  # This is how the manager then reports an invalid edit.
+        errors = [each for each in errors if "cannot decode object" not in each]
+    if errors:
+        release.report("nothing_crashes", "\n".join(errors))
+
+
+def _draw_upgrade(release: Release, zones: list[Object], dice: Dice) -> tuple[list[Object], list[Object]]:
+    """Return edited entries that the chart accepts, and their objects. Without any entry, nothing is left to edit."""
+    for attempt in range(MAX_ATTEMPTS):
+        with suppress(NoCandidateError):
+            edited = values.edit(zones, dice.about(attempt))
+            if edited != zones and (objects := release.render(edited)) is not None:
+                return edited, objects
+    return zones, []
+
+
+def _upgrade_with_restart(release: Release, objects: list[Object], dice: Dice) -> None:
+    cluster = release.cluster
+    restart = dice.pick_weighted("restart", {"none": 3.0, "before": 1.0, "during": 2.0, "everything": 1.0})
+    with ExitStack() as stack:
+        if restart == "before":
+            release.note("  kill the leader")
+            cluster.processes[cluster.leader].kill()
+        elif restart == "during":
+            writes = dice.pick("writes", range(1, 12))
+            release.note(f"  kill the leader at write {writes}")
+            stack.enter_context(faults.kill_at_write(cluster, cluster.leader, writes))
+        release.upgrade(objects)
+        cluster.world.sleep(dice.pick_weighted("wait", _WAITS_S))
+    if restart == "everything":
+        release.note("  kill everything")
+        faults.kill_everything(cluster)
+    cluster.wait_until_healthy()
+    release.check_names()
+
+
+def _check_following(release: Release, declared: list[Object]) -> None:
+    """Give every source new addresses. Its name must get them, or name a Zone that Helm has kept."""
+    cluster = release.cluster
+    names = {each["metadata"]["name"] for each in declared if each["kind"] == ZONES.kind}
+    kept = [each["metadata"]["name"] for each in cluster.list(ZONES) if each["metadata"]["name"] not in names]
+
+    def find_unexplained() -> list[Source]:
+        patterns = [rf"(Zones? |{PLATFORM}/){re.escape(each)}(?![-\w])" for each in kept]
+        # A confirmation has hidden its names on purpose, for as long as a kept Zone takes their sources.
+        hidden = release.confirmed if kept else ()
+        behind = (each for each in release.find_behind(2) if each.hostname not in hidden)
+        return [each for each in behind if not any(re.search(one, release.publication_of(each)) for one in patterns)]
+
+    release.note(f"  change all addresses; Helm has kept {kept}")
+    for source in SOURCES:
+        source.apply(cluster, 2)
+        cluster.world.sleep(15.0)  # The change guard would block them together.
+    deadline = cluster.world.now + FOLLOW_S
+    while find_unexplained() and cluster.world.now < deadline:
+        cluster.world.sleep(30.0)
+    for source in find_unexplained():
+        message = f"{source.hostname} lacks its new addresses: {release.publication_of(source)}"
+        release.report("revert_restores_names", message)
+    release.check_names()
