@@ -17,7 +17,7 @@ The first row that matches decides the next state:
     any              A parent has the NS records, or will get them.          live, with the highest TTL so far
     free             Anything else.                                          free
     live             A parent has yet to publish its new NS records.         live
-    live, expiring   The child's name servers go on with another Zone.       free
+    live, expiring   The same servers will answer from another Zone.         free
     live             Anything else.                                          expiring, for one TTL
     expiring         The expiry has passed.                                  free
     expiring         Anything else.                                          expiring

@@ -130,9 +130,9 @@ class HostnameIndex:
     def is_newcomer(self, item: UnitRecordSet) -> bool:
         """Return whether a new item asks for a hostname at which other tenants have items, but its own tenant has none.
 
-        Items that are being deleted count too. The caller admits such a new item last. Suppose that `shop` replaces
-        `www CNAME` with `www A`, while `blog` has an older, rejected RecordSet for `www`. By age alone, `blog` would
-        get the hostname.
+        Items that are being deleted count too, but items that the provider has refused do not. If the result is True,
+        the caller admits the new item late. Suppose that `shop` replaces `www CNAME` with `www A`, while `blog` has an
+        older, rejected RecordSet for `www`. By age alone, `blog` would get the hostname.
         """
         # Check each hostname separately. An ACME challenge counts for both `www` and `*.www`, and a tenant that holds
         # `www` gets no precedence for `*.www`.
@@ -208,7 +208,7 @@ class HostnameIndex:
 
     def _current_holders(self, hostname: str) -> list[_HoldingItem]:
         holders = self._holders.get(hostname, [])
-        # This provider swaps old and new records in one step, so an item that is being deleted blocks no new item.
+        # If the provider swaps old and new records in one step, an item that is being deleted blocks no new item.
         if self._inputs.has_atomic_replacement:
             return [holder for holder in holders if not holder.is_terminating]
         return holders
@@ -216,8 +216,9 @@ class HostnameIndex:
     def _held_hostnames(self, item: UnitRecordSet) -> tuple[str, ...]:
         """Return the hostnames for which an item counts when their holder is decided.
 
-        An ACME challenge counts for no hostname if it comes from the Zone's namespace, or from a namespace with a grant
-        only for challenges. Otherwise, `cert-manager` could not publish `_acme-challenge.www` while `shop` holds `www`.
+        An ACME challenge does not count if it comes from the Zone's namespace, or from a namespace that has a grant for
+        the challenge but not for the hostname. Otherwise, `cert-manager` could not publish `_acme-challenge.www` while
+        `shop` holds `www`. A derived record that any other record replaces does not count either.
         """
         if gives_way(self._claim_of(item.key)):
             return ()

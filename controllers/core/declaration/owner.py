@@ -511,7 +511,7 @@ def _names_that_decide_masking(
     These are all wildcard names, and for each ancestor in `above`, one existing name below that ancestor. An ancestor
     with such a name exists already, so no wildcard matches the ancestor today.
     """
-    if above:  # A new name without ancestors, such as `www`, creates no empty non-terminal.
+    if above:  # Only an ancestor that starts to exist, such as `www` for a new `x.www`, can mask a wildcard.
         yield from (name for name in keys_at if "*" in name)
     for ancestor in above:
         yield from islice(_existing_names_below(ancestor, items, keys_at), 1)

@@ -64,8 +64,9 @@ def evaluate_record_set(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> Acc
 def _find_adoption(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> dict[str, Any] | None:
     """Return the `adoption` value for a RecordSet's item, or None if the item must not adopt existing records.
 
-    A derived record without the field gets the Zone's setting. If no grant allows the adoption, the field is dropped
-    and the RecordSet gets a warning. The RecordSet is not rejected, because the provider may have no records to adopt.
+    A derived record without `spec.adoption` adopts if the Zone has the adoption annotation. If no grant allows the
+    adoption, the item gets none, and a RecordSet that sets `spec.adoption` gets a warning. The RecordSet is not
+    rejected, because the provider may have no records to adopt.
     """
     adoption = claim.spec.adoption
     if adoption is None and derivation_of(claim) is not None:

@@ -40,8 +40,9 @@ class RefusedGeneration(IntEnum):
 class Rank(NamedTuple):
     """The sort key that decides between RecordSets that ask for the same name. The lowest value wins.
 
-    A RecordSet that the provider has never refused comes first, and then one that was edited after it was refused. The
-    next criteria are an entry in the Zone's `spec.takeovers`, the right to adopt, and age.
+    A RecordSet that the provider has never refused comes first, and then one that was edited after it was refused.
+    Ties between refused RecordSets are decided by an entry in the Zone's `spec.takeovers`, and then by the right to
+    adopt. Age decides all remaining ties.
     """
 
     refused_generation: RefusedGeneration

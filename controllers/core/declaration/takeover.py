@@ -131,7 +131,8 @@ class Handover:
 
         The result is NAMES if the child lacks names of that parent and no user has confirmed the loss. It is DELEGATION
         if that parent is signed and does not delegate to the child yet, because validating resolvers would reject the
-        child's answers. None means that the name servers may load the child.
+        child's answers. That applies only if the child requests a delegation, or the parent has names in the child's
+        domain. None means that the name servers may load the child.
         """
         neighbors = [each for each in self._parents if self._is_neighbor(each) and self._answers(each)]
         if any(map(self._would_lose_names, neighbors)):

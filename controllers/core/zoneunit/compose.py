@@ -70,7 +70,7 @@ def _compose_record_sets(draft: Draft) -> None:
     hostnames = composer.admit_record_sets()
     _apply_rules(draft, after=Step.ADMIT_RECORD_SETS)
 
-    # Put the accepted items into ZoneUnit specs. The provider then accepts or rejects each item in turn.
+    # Put the accepted items into ZoneUnit specs. The provider can still reject an item later.
     composer.finish(hostnames)
     _apply_rules(draft, after=Step.BUILD_SPECS)
 

@@ -519,7 +519,7 @@ class CoreReconciler:
         await run_concurrently(writes)
         retries_s = (due_s for object_id in written if (due_s := self._rejections.remaining_s(object_id)) is not None)
         # The RecordSets in `set_aside` were left out of this composition. Requeue for the time at which one of them
-        # must report its progress. If that time has passed or does not apply, requeue at once.
+        # must report its progress. If that time has passed or does not apply, requeue after BATCH_DELAY_S.
         overdue_in_s = (self._unreported.remaining_s(key) or BATCH_DELAY_S for key in cache.set_aside)
         return min((*delays_s, *retries_s, *quiet_s.values(), *overdue_in_s), default=0.0)
 
@@ -730,7 +730,8 @@ class CoreReconciler:
 def _may_check_later(inputs: ZoneInputs) -> bool:
     """Return whether a new leader may check a zone's finished-looking RecordSets over several reconciles.
 
-    An edit then need not wait until every RecordSet of a large zone has been checked. This requires a healthy Zone.
+    An edit then need not wait until every RecordSet of a large zone has been checked. This requires a healthy Zone
+    without a change guard.
     """
     zone = inputs.zone
     if zone is None or not is_healthy(zone) or zone.status.blocked_change is not None:

@@ -167,7 +167,7 @@ def _with_items(spec: ZoneUnitSpec, draft: Draft) -> ZoneUnitSpec:
 
 
 def report_foreign_finalizers(draft: Draft) -> None:
-    """Report on each terminating RecordSet whose item is gone that only third-party finalizers block its deletion."""
+    """Report in Accepted that only third-party finalizers still block the deletion of a RecordSet without an item."""
     for key, claim in draft.claims.items():
         if key not in draft.current.items and has_only_foreign_finalizers(claim.meta):
             message = f"Cleanup is complete; {describe_finalizers(claim.meta)}."

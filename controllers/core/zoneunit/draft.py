@@ -98,10 +98,10 @@ class Draft:
 
     @property
     def can_hold_deletions(self) -> bool:
-        """Whether rules may hold the deletion of records in this state of the Zone.
+        """Whether the change guard and the rule for a replacement Zone may hold deletions in this state of the Zone.
 
-        If the Zone is missing, nothing is held, because a user could not annotate the Zone to end the hold. In the
-        other excluded states, either the ZoneUnits are not this Zone's or no records are deleted.
+        A user ends such a hold by acting on the Zone, which is impossible if the Zone is missing. In the other excluded
+        states, either the ZoneUnits are not this Zone's or no new deletion reaches the provider.
         """
         return self.state in (ZoneState.ACCEPTED, ZoneState.REJECTED, ZoneState.TERMINATING)
 

@@ -142,8 +142,8 @@ class ItemComposer:
     def _apply_updates(self, capacity: UnitCapacity) -> None:
         """Put the edited items into the draft, oldest RecordSet first.
 
-        An edit is rejected if it makes the ZoneUnit too large, or if the Provider's CEL rules forbid the edited item
-        beside another record set at the same name.
+        An edit is rejected if the zone must fit in one ZoneUnit and no longer would, or if the Provider's CEL rules
+        forbid the edited item beside another record set at the same name.
         """
         self._reject_oversized_updates(capacity)
         if not self.updates:

@@ -243,7 +243,7 @@ def _changes_finalizer(claim: RecordSet, composition: Composition) -> bool:
 
 
 def _is_enforced_by_owner(change: _Change, inputs: ZoneInputs) -> bool:
-    """Return whether the Zone's owner caused a change, by deleting the Zone, revoking a grant or evicting records.
+    """Return whether the Zone no longer exists, or the Zone's owner caused a change by revoking a grant or evicting.
 
     Such a change is never postponed, so a tenant cannot delay it by making many other changes.
     """
@@ -283,10 +283,11 @@ def _take_share(changes: Sequence[_Change], current: MergedZoneUnit) -> list[_Ch
 
 
 def _take_dynamic_updates(changes: Sequence[_Change]) -> list[_Change]:
-    """Return all of a tenant's changes that come from dynamic updates, or none if they exceed the larger limit.
+    """Return all of a tenant's changes that come from dynamic updates, so that one reconcile writes them together.
 
     Each dynamic update must be published atomically (RFC 2136 section 3.7). The RecordSets do not show which update
-    they belong to, so the changes are all written together.
+    they belong to, so the changes cannot be divided. If they exceed MAX_DYNAMIC_CHANGES or MAX_UNIT_BYTES, the result
+    is empty, and only the tenant's usual limit applies.
     """
     updates = [change for change in changes if change.item is not None and DYNAMIC_LABEL in change.claim.meta.labels]
     fits = len(updates) <= MAX_DYNAMIC_CHANGES and sum(change.size_bytes for change in updates) <= MAX_UNIT_BYTES

@@ -128,8 +128,8 @@ class ZoneUnitWriter:
         changed = _changed_specs(inputs, composition)
         replacements = composition.current.find_started_replacements(changed)
         moved = composition.current.moved_keys(changed)
-        # The standby copy of a moving zone is one change too. The standby provider's name servers may be queried at any
-        # time, so that provider must not apply only some of the parts.
+        # Treat a write to several parts of a moving zone's standby copy as one change. The standby provider's name
+        # servers may be queried at any time, so that provider must not apply only some of the parts.
         is_copy = len(changed) > 1 and bool(changed[0].zone.standby)
         needs_mark = is_copy or bool(moved) or _spans_parts(inputs, composition, changed, replacements)
         # An interrupted reconcile can leave the write-in-progress annotation on a part. Collect those parts, so that

@@ -2,7 +2,8 @@
 
 Suppose that the Zone `internal` includes the Zone `public`, and both have `www A`. The record of `internal` is an
 *override*: it keeps the public record from being copied. When the override is deleted, this rule keeps it published
-until the copy exists, so that the provider can swap the two in one step. See docs/adr/0017-views.md.
+until the copy exists, so that the provider can swap the two in one step. This applies only if the Provider sets
+`zoneUnit.atomicReplacement`. See docs/adr/0017-views.md.
 """
 
 from __future__ import annotations

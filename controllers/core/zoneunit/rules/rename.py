@@ -101,7 +101,8 @@ def _find_successor(
     """Return the Zone for the same domain that replaces this Zone, or None.
 
     That is the Zone that the move-to annotation names. Without the annotation, it is the oldest other Zone for the
-    domain in the same namespace.
+    domain in the same namespace. The other Zone must have the same provider and servers, and must not be terminating.
+    If the annotation names no such Zone, the result has only the name.
     """
     zone = inputs.zone
     if zone is None or not _can_be_replaced(inputs):
@@ -132,7 +133,8 @@ def _read_replacement(
 def _can_be_replaced(inputs: ZoneInputs) -> bool:
     """Return whether the provider supports Zone replacement, and has reported on this Zone without a conflict.
 
-    A Zone that reports ProviderConflict is the new Zone of a replacement: another Zone still serves its domain.
+    In a replacement, the new Zone reports ProviderConflict while the old Zone still serves the domain. The new Zone
+    must not be mistaken for the Zone that is being replaced.
     """
     storage = inputs.versions.storage
     if not isinstance(storage, Contract) or not storage.version.zone_unit.zone_replacement:
@@ -177,7 +179,7 @@ def hold_for_replacement_zone(draft: Draft) -> Iterator[Hold]:
     result = condition_unknown(Reason.RECONCILING, f"The records stay until Zone {replacement.key} serves them. {fix}")
     # Hold all deletions of a terminating Zone if the new Zone's records are unknown. They are unknown if the new Zone
     # is missing. They are also unknown at first for a new Zone in another namespace, which gets no items until this
-    # Zone is deleted.
+    # Zone is terminating.
     is_unknown = replacement.declared is None or (MOVE_TO in zone.meta.annotations and not replacement.stored)
     for item in draft.new_deletions():
         if not draft.claims[item.key].deleting:

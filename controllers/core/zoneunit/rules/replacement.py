@@ -148,7 +148,7 @@ def hold_in_accepted_zone(draft: Draft) -> Iterator[Hold]:
         is_dual_stack = (claim.spec.name, _OTHER_ADDRESS_TYPE.get(claim.spec.type)) in live
         # The endpoint controller always deletes the other generated RecordSets at the name, so that hold needs no time
         # limit. A user might delete the A record and keep the AAAA record, so a hand-written RecordSet is held only for
-        # a short time after its deletion.
+        # a short time after its deletion, and only while the other address type remains.
         if is_for_source(claim):
             yield Hold(key, awaiting_replacement(candidates[key]))
         elif is_dual_stack and _was_deleted_recently(claim, draft.inputs.replacement.cutoff):
@@ -184,7 +184,8 @@ def find_reserved(draft: Draft) -> set[ObjectKey]:
 def hold_in_rejected_zone(draft: Draft) -> Iterator[Hold]:
     """While the Zone is not accepted, hold the deletion of each record that a new RecordSet is meant to replace.
 
-    No new RecordSet is admitted until the Zone is accepted again, so the deletion would take the name offline.
+    No new RecordSet is admitted until the Zone is accepted again, so the deletion would take the name offline. If the
+    Provider does not set `zoneUnit.atomicReplacement`, only the deletions of generated RecordSets are held.
     """
     if draft.state is not ZoneState.REJECTED:
         return
@@ -244,7 +245,8 @@ def _may_be_admitted_later(draft: Draft, claim: RecordSet) -> bool:
 def _match_deletions(draft: Draft, waiting: Iterable[RecordSet]) -> dict[ObjectKey, ObjectKey]:
     """Map each item whose deletion the draft requests to a `waiting` RecordSet that would replace the item.
 
-    The two must have the same DNS name, namespace and tenant, and either the same type or a CNAME on one side.
+    The two must have the same DNS name, namespace and tenant, and either the same type or a CNAME on one side. If the
+    Provider does not set `zoneUnit.atomicReplacement`, the items of hand-written RecordSets are left out.
     """
     by_requester: dict[_Requester, list[RecordSet]] = defaultdict(list)
     for claim in waiting:
