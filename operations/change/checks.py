@@ -283,9 +283,9 @@ async def sources_of_other_views(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 def _would_freeze(parent: StoredZone, child: Effect, zones: Sequence[StoredZone], evidence: Evidence) -> bool:
-    """Return whether creating the zone `child` would freeze the records that sources have in `parent` for its domain.
+    """Return whether creating the zone `child` would freeze the records in `parent` that lie in the child's domain.
 
-    That happens if the clients of `parent` can reach none of the Zones for the child's domain.
+    That happens to the records of sources if the clients of `parent` can reach none of the Zones for that domain.
     """
     domain = child.zone.domain
     existing = [each for each in zones if each.domain == domain and is_usable(each)]

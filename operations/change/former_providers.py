@@ -1,8 +1,8 @@
 """Choose the provider that an edited RecordSet should name, in a zone that has moved to a different provider.
 
 Suppose that example.com has moved from Route 53 to Cloudflare. Existing RecordSets still name Route 53 in the immutable
-`spec.provider`, and the manager translates them. An edit that Route 53 can express stays in the same RecordSet. An edit
-that only Cloudflare can express, such as turning on the proxy, needs a new RecordSet that names Cloudflare.
+`spec.provider`, and the manager translates them. An edit that both providers can express stays in the same RecordSet.
+An edit that only Cloudflare can express, such as turning on the proxy, needs a new RecordSet that names Cloudflare.
 """
 
 from __future__ import annotations

@@ -681,7 +681,8 @@ async def _delete_predecessors(
 ) -> None:
     """Make the `deletions`, after waiting until the `created` RecordSets at the same names are ready to replace them.
 
-    If such a new RecordSet is rejected or not ready in time, keep the old records and raise CommandError.
+    A new RecordSet is ready if it is accepted, or has RecordSetConflict, which the deletion is expected to end. After
+    any other rejection or a timeout, keep the old records and raise CommandError.
     """
     vacated = {each.record.fqdn for each in deletions}
     waiting = [each for each in created if each.fqdn in vacated]

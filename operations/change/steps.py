@@ -67,8 +67,8 @@ class WriteRecords(Step):
 
     async def write(self, context: WriteContext) -> Wait:
         client = context.client
-        # Write the creations first. The updates and deletions then follow each other without a pause, so that the
-        # change guard counts them as one change.
+        # Write the creations first. The updates and deletions are then close together in time, so that the change guard
+        # counts them together.
         first, late = split_phases(sorted(self.changes, key=lambda each: each.old is not None))
         written = await apply_changes(client, first, self.manager)
         if late:

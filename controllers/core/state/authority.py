@@ -1,7 +1,8 @@
 """The authority rule: which namespace may run a zone for a domain, whatever the provider or ZoneClass.
 
 Suppose that `platform` runs example.com. A Zone of `shop` for shop.example.com would take over that subtree, so `shop`
-needs the consent of `platform`. To consent, `platform` grants the type NS for `shop`, or delegates that name by hand.
+needs the consent of `platform`. To consent, `platform` grants `shop` the type NS for shop.example.com, or delegates
+that domain by hand to the name servers of the new Zone.
 
 A Zone *holds* its domain from the moment that the Zone's ZoneUnit exists. The ZoneUnit records the enclosing Zones of
 that moment in `parentRefs`, and only these Zones can revoke their consent. If `blog` later creates a Zone for `com`,
@@ -71,9 +72,10 @@ class AuthorityResult:
     relatives: Relatives | None = field(default=None, compare=False)
 
     def is_needed_in_parent(self, item: UnitRecordSet) -> bool:
-        """Return whether this zone must publish a new item, although the item's name is inside a child zone.
+        """Return whether this zone may publish a new item, although the item's name is inside a child zone.
 
-        That is so if the item's tenant holds the name in the child, and the child is terminating or not delegated.
+        That is so if the item's tenant holds the name in the child, and the child is terminating or reports that it is
+        not delegated. Resolvers may then query this zone for the name, either now or once the child is gone.
         """
         return self.relatives is not None and self.relatives.is_needed_in_parent(item)
 
@@ -257,7 +259,7 @@ class ZoneDirectory:
     def _admission_errors(self, zone: Zone, refs: Sequence[FullRef]) -> Iterator[ConditionResult]:
         """Yield the reasons why a new Zone, which has no ZoneUnit yet, cannot use its domain.
 
-        The caller reports only the first reason, so permanent reasons come before reasons that end by themselves.
+        The caller reports only the first reason. So the wait for an older Zone, which ends by itself, comes last.
         """
         domain = zone.spec.domain_name
         holders = self._holders(domain)
@@ -354,7 +356,8 @@ class ZoneDirectory:
         """Check that a parent zone consents to a child Zone.
 
         A child in the parent's namespace needs no consent. Any other child needs a grant of type NS for the child's
-        name, or a hand-written delegation in the parent that points to the child's name servers.
+        name, or a hand-written delegation in the parent that points to the child's name servers. If both zones use the
+        same provider, the delegation may also point to the parent's name servers.
         """
         namespace, name = child.meta.namespace, _relative(child.spec.domain_name, parent.spec.zone.domain_name)
         if namespace == parent.meta.namespace:
@@ -405,7 +408,7 @@ class ZoneDirectory:
         return [name for name in name_server_names(zone, zone_class) if is_at_or_below(name, cut)]
 
     def _conflicting_items(self, child: Zone, parent: ZoneUnit) -> Iterator[UnitRecordSet]:
-        """Yield the parent's items that prevent a new child Zone, because they belong to a different namespace.
+        """Yield the parent's items of other namespaces than the child's that prevent a new child Zone.
 
         These are records that the child would hide, such as the `www.eu` of `blog` for a child eu.example.com of
         `shop`. They also include NS and DNAME records above the child, which the child would bypass.

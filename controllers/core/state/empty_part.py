@@ -42,7 +42,7 @@ def build_empty_part(zone: Zone, inputs: ZoneInputs, payloads: Converted) -> Zon
 
 
 def with_main_fields(main: ZoneUnitSpec, zone: Zone, ownership: OwnershipStatus | None) -> ZoneUnitSpec:
-    """Return the spec `main` with the two fields that only part 0 of a zone has: `takeovers` and `removeOrphans`.
+    """Return `main`, the spec of a zone's part 0, with `takeovers` and `removeOrphans` set from the Zone.
 
     A user confirms the deletion of orphaned records by putting the provider's removal token into an annotation of the
     Zone. The token is passed on only if it equals the current token in `ownership`. So an outdated annotation does not

@@ -166,9 +166,9 @@ class GrantUsage:
     """A count of each namespace's record sets under each grant of a Zone, to enforce the grants' `maxRecordSets`.
 
     `items` must be a live view of the zone's items, because a namespace is counted only on first use. Call `add` for
-    each item that is admitted later. `children` maps the relative name of each child zone to the child's namespace. The
-    NS, glue and DS records for a child zone count against the grant of type NS for the child's name. That grant can be
-    in `zone`, or else in `included`, the Zone that `zone` includes.
+    each item that is admitted later. `children` maps the relative name of each child zone to the child's namespace. If
+    the NS, glue or DS records for a child zone have no grant of their own, they count against the grant of type NS for
+    the child's name. That grant can be in `zone`, or else in `included`, the Zone that `zone` includes.
     """
 
     def __init__(

@@ -190,7 +190,7 @@ class SourceInputs:
     """The inputs of the rule that freezes the records of sources which an edit of the Zone's settings leaves out.
 
     Suppose that a Zone's `spec.sources` is edited, and no longer selects the Ingress for `www`. The RecordSet for `www`
-    then stays published until a user confirms its deletion.
+    then stays published until a user confirms its deletion. If no RecordSet is frozen, only `history` is set.
 
     Attributes:
         history: The value to write to the Zone's `status.sourceHistory`.
@@ -357,7 +357,7 @@ class CoreInformers:
     """The informers that the core controller reads. The manager creates and runs them.
 
     `zone_units` has only the ZoneUnits of each Zone's active place. `all_units` also has the standby ZoneUnits of
-    moving zones, which only the provider controllers and the code for moves need.
+    moving zones, for code that must see both places, such as the provider controllers and the move controller.
     """
 
     providers: Informer[Provider]

@@ -17,8 +17,8 @@ from zonemodel.records import RecordType
 
 def name_server_names(zone: Zone, zone_class: ZoneClass | None) -> tuple[str, ...]:
     """Return the sorted relative names of the name servers inside a zone, such as `ns1` for ns1.example.com."""
-    # Every provider reports the name servers in the Zone's status. But the status of a new Zone is still empty when the
-    # first RecordSets are admitted, so also read the name servers from the ZoneClass.
+    # The Zone's status lists the name servers, whatever the provider. But the status of a new Zone is still empty when
+    # the first RecordSets are admitted, so also read the name servers from the ZoneClass.
     servers = {*zone.status.name_servers, *_declared_servers(zone_class)}
     names = (relative_to(Fqdn(server), Fqdn(zone.spec.domain_name)) for server in servers)
     return tuple(sorted(name for name in names if name is not None))

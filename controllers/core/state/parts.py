@@ -260,10 +260,9 @@ def item_matches_claim(claim: RecordSet, item: UnitRecordSet) -> bool:
 
 
 MAX_UNIT_BYTES: Final = 1024 * 1024
-"""The largest size to which a part may grow.
+"""The size of a ZoneUnit that the API server is sure to accept. A part that outgrows this size is split.
 
-etcd stores objects of up to 1.5 MiB. The difference is reserved, so that the provider can still write the part's
-status.
+etcd stores objects of up to 1.5 MiB. The margin lets the provider still write the ZoneUnit's status.
 """
 MAX_PART_BYTES: Final = 64 * 1024
 """An item with a new DNS name is added to an existing part only if the part then has at most this size."""

@@ -1,7 +1,7 @@
 """Keep a name with its holder while the name moves between a parent Zone and a child Zone.
 
 Suppose that `shop` holds `api.eu` in example.com, `blog` has a rejected RecordSet for the same name, and the owner
-creates eu.example.com. Both tenants now get a RecordSet for `api` in the child, and the RecordSet of `blog` may be
+creates eu.example.com. Both tenants now need a RecordSet for `api` in the child, and the RecordSet of `blog` may be
 first. So the parent keeps the item of `shop` until the child has admitted the new RecordSet of `shop`. The core
 controller sees that item in the parent, and rejects the RecordSet of `blog` in the child.
 
@@ -136,10 +136,10 @@ class Relatives:
         return ACCEPTED
 
     def is_needed_in_parent(self, item: UnitRecordSet) -> bool:
-        """Return whether this parent zone must publish a new item, although the item's name is inside a child zone.
+        """Return whether this parent zone may publish a new item, although the item's name is inside a child zone.
 
-        That is so if the item's tenant holds the name in the child, and the child is terminating or not delegated.
-        Resolvers then ask the parent for the name, either now or as soon as the child is gone.
+        That is so if the item's tenant holds the name in the child, and the child is terminating or reports that it is
+        not delegated. Resolvers may then query the parent for the name, either now or once the child is gone.
         """
         cut = self._find_child(item.name)
         if cut is None or item.type in (RecordType.NS, RecordType.DS, RecordType.DNAME):
@@ -160,8 +160,8 @@ class Relatives:
     def _answers_for(self, unit: ZoneUnit) -> bool:
         """Return whether this parent zone still answers for the names of the child zone that `unit` belongs to.
 
-        That is so while the child is not delegated, unless both zones are on the same name servers. Shared name servers
-        answer from the child even without a delegation.
+        That is so while the child's Delegated condition is False or Unknown, unless both zones are on the same name
+        servers. Shared name servers answer from the child even without a delegation.
         """
         child = self.zone_of(unit.spec.zone.ref.key)
         if child is None or self.servers.are_shared_with(Servers.of_unit(unit.spec)):
@@ -206,7 +206,11 @@ class Relatives:
                 yield from ((each, holder) for each in claimed_names(name, item.type))
 
     def _holders_of(self, item: UnitRecordSet, result: UnitRecordSetStatus | None, unit: ZoneUnit) -> Iterator[str]:
-        """Yield the holders of the name of an item in a parent or child zone: its tenant, SOMEONE_ELSE, or both."""
+        """Yield the holders of the name of an item in a parent or child zone.
+
+        The item's tenant is a holder unless the provider has refused the item because of a conflict. SOMEONE_ELSE is a
+        holder if a parent's provider may have unmanaged records at the name.
+        """
         if result is None or not result.is_refused:
             yield item.tenant
         # A parent's provider may have someone else's records at the name. The provider reports that as a conflict, but

@@ -1,6 +1,7 @@
 """Predict the NS and glue records that the manager will write to parent Zones after a change.
 
-The real delegation controller waits until a new child Zone is served. The prediction assumes that this will succeed.
+The delegation controller delegates to a new child Zone only once the child's provider has published the zone. The
+prediction assumes that the provider will succeed.
 """
 
 from __future__ import annotations

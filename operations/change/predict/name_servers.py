@@ -17,7 +17,8 @@ from zonemodel.name import Fqdn
 def reject_name_server_redirects(plan: DryRunPlan, state: ClusterState) -> DryRunPlan:
     """Return `plan` with a rejection for each new CNAME at one of the zone's name servers, or DNAME above one.
 
-    The hosted provider would not publish such a record. `state` is the cluster with the change applied.
+    The hosted provider would not publish such a record. `state` must have the Zones and ZoneClasses as they are after
+    the change.
     """
     return replace(plan, zones=tuple(_reject_in_zone(each, state) for each in plan.zones))
 

@@ -66,8 +66,8 @@ async def predict_source_changes(
 def _settings_for_sources(state: ClusterState) -> dict[ObjectKey, ZoneSources]:
     """Return the `spec.sources` of each Zone whose settings affect the content of EndpointRecordSets.
 
-    These are the Zones that select sources by labels or annotations, or that set default targets. If these settings do
-    not change, the prediction can use the stored EndpointRecordSets and need not list every source.
+    These are the Zones that select sources by labels or annotations, or that set default targets. If neither these
+    settings nor a source changes, the prediction can use the stored EndpointRecordSets and need not list every source.
     """
     found = {}
     for key, zone in state.zones.items():
