@@ -14,14 +14,13 @@ from controllers.api.endpoint import EndpointTarget, HostnameSpec, Origin
 from controllers.api.zone_sources import SourceKind
 
 _WITHOUT_ANNOTATION: Final = frozenset({SourceKind.DNS_ENDPOINT, SourceKind.ENDPOINT_RECORD_SET})
-"""The kinds of source that declare targets in their spec, and not in a `target` annotation.
-"""
+"""The kinds of source that declare targets in their spec, and not in a `target` annotation."""
 
 
 def own_targets(origin: Origin, targets: tuple[EndpointTarget, ...]) -> tuple[EndpointTarget, ...]:
     """Return the targets that belong to one origin of a hostname, such as one Gateway of a route.
 
-    An origin that lists no target values has all of the hostname's targets.
+    If `origin.targets` is unset, the origin has all of the hostname's targets. If it is empty, the origin has none.
     """
     if origin.targets is None:
         return targets

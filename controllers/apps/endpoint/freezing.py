@@ -122,7 +122,7 @@ def _is_removed(
     if is_deciding or not is_replaced(existing, zone, plans, inputs):
         return inputs.is_unwanted(existing)
     # A child Zone now serves the hostname. That is an ordinary move, unless the earlier settings had `coverChildZones`
-    # for that child. In that case, this Zone published the hostname because the child is in another view.
+    # for that child. In that case, the child is in another view, so this Zone's clients would lose the hostname.
     return earlier is not None and _would_decide(_with_sources(zone, earlier.sources), inputs)
 
 
@@ -133,7 +133,10 @@ def _displaces(new: RecordType, old: RecordType) -> bool:
 
 
 def _would_decide(zone: Zone, inputs: HostnameInputs) -> bool:
-    """Return whether a Zone could publish the hostname if `zone`, a copy with earlier settings, were in the cache."""
+    """Return whether a Zone would be among the Zones that may publish the hostname, if it had its earlier settings.
+
+    `zone` is a copy of the cached Zone with those settings, such as a `coverChildZones` that is now turned off.
+    """
 
     def zones_for_domain(domain: str) -> list[Zone]:
         return [zone if each.key == zone.key else each for each in inputs.zones_for_domain(domain)]

@@ -51,7 +51,10 @@ DENIED_RETRY_S: Final = 60.0
 FAILED_RETRY_S: Final = 600.0
 REJECTED_RETRY_S: Final = 60.0
 REJECTION_REASONS: Final = frozenset({EndpointReason.RECORD_SET_REJECTED, EndpointReason.RECORD_SET_NOT_OWNED})
-"""The failures that can end without a watch event for the hostname, so that the hostname is requeued on a timer."""
+"""The reasons for which a hostname is requeued after REJECTED_RETRY_S, because a write of a RecordSet is not possible.
+
+Such a failure can end without a watch event for the hostname.
+"""
 
 
 class HostnameController:
@@ -103,8 +106,8 @@ class HostnameController:
         self._watches.watch(context.namespaces, affected.by_namespace, self.controller)
         self._watches.watch(context.withdrawals, retirement.observe_withdrawal, self.controller)
         for key in affected.at_start():
-            # Reconcile the hostnames that changed while no controller ran before the initial pass checks all the
-            # others.
+            # These hostnames changed while no controller was running. Put them ahead of the initial pass, which checks
+            # all hostnames.
             self.controller.queue.add(key)
 
     def close(self) -> None:
@@ -149,7 +152,7 @@ class HostnameController:
         return fits
 
     def _awaits_other_sources(self, inputs: HostnameInputs) -> bool:
-        """Return whether a new hostname must wait until all sources of its namespace have been read.
+        """Return whether a new hostname must wait, because an unread source in its namespace may request it too.
 
         This applies in a zone that imports records from external-dns. Suppose that external-dns published the addresses
         of two Services for `www`, and that only one Service has been read so far. A RecordSet written now would take
@@ -189,8 +192,7 @@ class HostnameController:
     async def _validate_in_turn(self, ref: ResourceRef, manifest: Mapping[str, Any]) -> None:
         """Run the admission checks for a RecordSet, once the scheduler gives the source's namespace a turn on the CPU.
 
-        Without the scheduler, all concurrent writes would be validated in one iteration of the event loop, and block
-        it.
+        Without the scheduler, all concurrent writes would be validated back to back, which would block the event loop.
         """
         labels = manifest["metadata"]["labels"]
         async with self._context.scheduler.turn(group=labels[OWNER_NAMESPACE_LABEL], member=labels[OWNER_NAME_LABEL]):

@@ -438,7 +438,8 @@ def has_conflict(record_set: RecordSet) -> bool:
 def _requested_hostnames(endpoint: EndpointRecordSet) -> list[str]:
     """Return the hostnames in an EndpointRecordSet's spec, and the hostnames that its source controller has skipped.
 
-    A skipped hostname has a state in the status only while some Zone contains it, so it must be indexed by domain too.
+    The status of a skipped hostname depends on the Zones that contain it. So skipped hostnames are indexed by domain
+    too, and a change to such a Zone updates the status.
     """
     return [*endpoint.spec.hostnames, *(each.hostname for each in read_skipped_hostnames(endpoint))]
 

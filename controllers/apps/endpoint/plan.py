@@ -669,7 +669,7 @@ def _link_to(child: Zone, parent: Zone, inputs: HostnameInputs) -> Link:
 
 
 def _lacks_delegation(new: Zone, old: Zone, inputs: HostnameInputs) -> bool:
-    """Return whether resolvers need NS records to get from the parent `old` to its child `new`, and lack them."""
+    """Return whether the parent Zone `old` is expected to get NS records for its child `new`, and has none yet."""
     if is_condition_true(new.status.conditions, AdvisoryType.DELEGATED):
         return False
     if new.spec.delegation is not None:

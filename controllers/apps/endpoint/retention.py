@@ -191,7 +191,8 @@ def failed_plan(existing: RecordSet, decision: Decision) -> Keep | None:
 def awaits_successor(existing: RecordSet, decision: Decision) -> Keep | None:
     """Keep the old RecordSet of a hostname that moves to another Zone, until the new Zone serves the hostname.
 
-    The new RecordSets must be Programmed and, if the new Zone is a child of the old Zone, the child must be delegated.
+    The new RecordSets must be Programmed. If the new Zone is a child of the old Zone, resolvers must also get from the
+    parent to the child, which normally takes a delegation.
     """
     return Keep("No other Zone has taken its place yet.") if _lacks_successor(existing, decision) else None
 

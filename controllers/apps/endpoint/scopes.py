@@ -49,8 +49,8 @@ def without_tunnel_sets(spec: HostnameSpec, zone: Zone) -> HostnameSpec:
 def without_foreign_routing(spec: HostnameSpec, zone: Zone) -> HostnameSpec:
     """Drop the routing settings that the Zone's provider does not support, as external-dns does.
 
-    A provider that supports weights keeps weighted sets, without their Route 53 health check IDs. Otherwise, the sets
-    become plain records.
+    A provider with all routing policies, such as Route 53, keeps everything. A provider that supports only weights
+    keeps weighted sets, without their Route 53 health check IDs. In all other cases, the sets become plain records.
     """
     routing, scopes = spec.options.routing, _scopes_of(zone)
     if routing is None or not routing.sets or SettingScope.ROUTING_POLICIES in scopes:

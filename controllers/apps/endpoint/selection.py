@@ -59,6 +59,8 @@ from kube.text import format_list
 
 MAX_ZONES_PER_DOMAIN: Final = 8
 """The most Zones that are evaluated for one hostname. Each Zone adds work, and an entry to the status.
+
+If one domain has more Zones than this, its hostnames report AmbiguousZone.
 """
 MAX_LISTED: Final = 3
 _OWNER_KINDS: Final = set(SourceKind) - {SourceKind.ENDPOINT_RECORD_SET}
@@ -106,8 +108,9 @@ def deciding_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zon
     """Return the Zones that may publish a hostname, nearest first.
 
     Normally these are the usable Zones of the longest matching domain. A Zone further up is added if it has
-    `spec.sources.coverChildZones` and covers all the Zones found so far. For example, a public example.com can go on
-    publishing `app.lab.example.com` although an internal Zone lab.example.com exists.
+    `spec.sources.coverChildZones`, and if all Zones found so far are in the same namespace and have another ZoneClass.
+    For example, a public example.com can go on publishing `app.lab.example.com` although an internal Zone
+    lab.example.com exists.
     """
     found = usable_zones(hostname, zones_for_domain)
     if not found:
@@ -636,7 +639,8 @@ def _apply_precedence(
     by_endpoint = {request.endpoint: spec for request, spec in zip(requests, specs, strict=True)}
     precedence = _Precedence(requests, by_endpoint, verdicts)
     precedence.override_loops()
-    # Find the fallbacks now, because the next step replaces the reason Fallback of a source that is also a standby.
+    # Note which sources match only the Zone's fallback before the next step. If such a source is also a standby, that
+    # step can change its reason from Fallback to Overridden.
     fallbacks = {each.endpoint for each in requests if verdicts[each.endpoint].reason is PlacementReason.FALLBACK}
     precedence.override_standbys()
     precedence.override_fallbacks(fallbacks)

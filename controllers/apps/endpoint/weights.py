@@ -222,8 +222,8 @@ def _choose(shares: Sequence[_Share], published: _Form, own: str) -> list[_Share
     """Choose the namespaces whose weighted members are combined in this namespace's RecordSets.
 
     Members must agree on being a CNAME, on the health check and on the backup. Choose the namespaces that agree with
-    the `published` records or, if there are none, with the namespace `own`. Skip a namespace that would exceed the
-    limits on members and targets.
+    the `published` records. If no namespace does, choose the namespaces that agree with the namespace `own`. Skip a
+    namespace that would exceed the limits on members and targets.
     """
     candidates = [each for each in shares if each.form == published]
     if not candidates:

@@ -1,6 +1,6 @@
 """The controller that writes the status of each EndpointRecordSet.
 
-Hostnames are reconciled one by one, but an EndpointRecordSet can list hundreds. The hostname controller therefore
+Each hostname has its own reconcile, but an EndpointRecordSet can list hundreds. The hostname controller therefore
 stores a report for each hostname here, and this controller joins the reports into one status.
 """
 
@@ -124,8 +124,9 @@ class StatusController:
             if quiet_s := self._unreported.remaining_s(key):
                 self._count_hostnames(key, status)
                 return Requeue(quiet_s)
-            # The status was withheld while the change looked ordinary. Date the status back to the start of the change,
-            # because Events and alerts compute from the status how long a hostname has been waiting.
+            # A status that only reports progress was not written at first, because most changes finish quickly. This
+            # change is overdue. Date the status back to the start of the change, because Events and alerts compute from
+            # the status how long a hostname has been waiting.
             status = build_status(endpoint, reports, context, format_time(self._unreported.began(key)))
         patch = {"metadata": {"uid": endpoint.meta.uid}, "status": status.dump()}
         with suppress(NotFound):
@@ -150,7 +151,10 @@ class StatusController:
         return True
 
     async def _remove_go_finalizer(self, key: ObjectKey) -> None:
-        """Remove the Go implementation's finalizer from a terminating EndpointRecordSet that has no RecordSets."""
+        """Remove the finalizer of the Go implementation of dns-api from a terminating EndpointRecordSet.
+
+        An object can still have that finalizer after a migration. It is removed once the object has no RecordSets.
+        """
         endpoint = self._endpoints.get(key)
         if endpoint is None or not endpoint.deleting or GO_ENDPOINT_FINALIZER not in endpoint.meta.finalizers:
             return
@@ -206,7 +210,8 @@ class StatusController:
     def _map_record_set(self, change: Change[RecordSet]) -> Iterator[ObjectKey]:
         """Yield the owner of a changed RecordSet, if that EndpointRecordSet is terminating.
 
-        The finalizer of the EndpointRecordSet can be removed once the last of its RecordSets is gone.
+        The EndpointRecordSet may have a finalizer from the Go implementation of dns-api. This controller removes that
+        finalizer once the last RecordSet is gone.
         """
         owner = owner_key(change.old) if change.old is not None else None
         if owner is not None and (endpoint := self._endpoints.get(owner)) and endpoint.deleting:

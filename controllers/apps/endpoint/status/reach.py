@@ -56,8 +56,8 @@ def _may_lead_to(parent: Zone, child: Zone, inputs: HostnameInputs) -> bool:
     """Return whether resolvers may get from a parent to a child whose Delegated condition is not True."""
     if _may_share_servers(child, parent, inputs):
         return True
-    # If the provider has refused the NS RecordSet for the child, the parent has NS records that someone else maintains.
-    # Assume that those records lead to the child.
+    # If the NS RecordSet for the child reports ProviderConflict, someone else maintains the delegation at the parent's
+    # provider. Assume that this delegation leads to the child.
     cut = child.spec.domain_name.removesuffix(f".{parent.spec.domain_name}")
     at_cut = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, (parent.key, cut))
     return any(each.spec.type is RecordType.NS and find_provider_conflict(each.status.conditions) for each in at_cut)

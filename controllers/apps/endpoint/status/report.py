@@ -227,9 +227,9 @@ def _list_hostnames(
 
 
 def adds_only_progress(stored: EndpointRecordSetStatus, status: EndpointRecordSetStatus) -> bool:
-    """Return whether the only news in `status`, compared with `stored`, is that some hostnames are being published.
+    """Return whether `status` reports no change from `stored`, except that some hostnames are being published.
 
-    The controller can delay such a status, and so usually saves a write.
+    The controller can delay such a status. If the hostnames become live in the meantime, that saves a write.
     """
     if not set(find_private_addresses(status)) <= set(find_private_addresses(stored)):
         return False

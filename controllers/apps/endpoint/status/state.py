@@ -129,8 +129,7 @@ _SHARED_FIX: Final = (
 _OWN_RECORD_REASONS: Final = frozenset(
     {Reason.NOT_ALLOWED_BY_ZONE, Reason.INVALID_PROVIDER_PAYLOAD, Reason.TUNNEL_NOT_PROXIED}
 )
-"""The condition reasons whose message is safe to show to a source's team, as it names no other tenant's objects.
-"""
+"""The condition reasons whose message is safe to show to a source's team, as it names no other tenant's objects."""
 _NOT_PUBLISHED: Final = "The Zone has not published the current records."
 _WORST_FIRST: Final = (HostnameState.REFUSED, HostnameState.FROZEN, HostnameState.WAITING, HostnameState.LIVE)
 
@@ -203,7 +202,8 @@ def with_frozen_records(state: Publication | None, zone: ObjectKey, cause: Verdi
     message = f"Zone {zone} now leaves out records, which stay as they were. {cause.message}"
     frozen = explain(HostnameState.FROZEN, EndpointReason.REMOVAL_NOT_CONFIRMED, message)
     if cause.is_in_child_zone:
-        # How to keep the name depends on who owns the child Zone, so only `advise_on_children` gives that advice.
+        # How to keep the name depends on whether the child Zone is in the parent's namespace. The core controller puts
+        # that advice into the parent Zone's status (see `advise_on_children`), so only refer to that status here.
         fix = (
             f"Ask the owner of Zone {zone} to keep the name, as that Zone's status describes, "
             "or to delete its records with `dns-api zone confirm`."
@@ -219,8 +219,8 @@ def with_frozen_records(state: Publication | None, zone: ObjectKey, cause: Verdi
 def without_source(state: Publication | None) -> Publication | None:
     """Adjust the state of a hostname whose EndpointRecordSet gets no updates, because its source is disabled.
 
-    A published hostname becomes Frozen, and any other becomes Refused. A hostname that is outside all Zones, or left
-    out on purpose, keeps its state.
+    Live and Frozen become Frozen. Waiting and Refused become Refused. A hostname that is outside all Zones, or left out
+    on purpose, keeps its state.
     """
     if state is None or _is_left_out(state):
         return state
