@@ -125,7 +125,10 @@ class AllowedRecordSets(Model):
 
     @property
     def granted(self) -> tuple[RecordGrant, ...]:
-        """The names and types that this grant allows: `records`, or the default `HOSTNAMES` if `from` is All."""
+        """The names and types that this grant allows.
+
+        If `records` is omitted, a grant for all namespaces allows `HOSTNAMES`, and any other grant allows nothing.
+        """
         if self.records is None:
             return (HOSTNAMES,) if self.namespaces.from_ is GrantFrom.ALL else ()
         # Admission rejects NS, DS and DNAME in an open grant. Remove them here too, because admission may be disabled.
@@ -490,7 +493,7 @@ class ZoneStatus(Model):
     ] = None
     source_history: Annotated[
         SourceHistory | None,
-        Field(description="Earlier source settings, used to freeze the names that an edit of spec.sources leaves out."),
+        Field(description="Current and earlier source settings, used to freeze the names that an edit leaves out."),
     ] = None
     served_by: Annotated[ServedBy | None, Field(description="Where the zone is published.")] = None
     removals: Annotated[
@@ -563,6 +566,7 @@ def has_duplicate_owner(zone: Zone | None) -> bool:
     """Return whether a Zone's status reports that a second cluster uses the same owner ID in the zone.
 
     Deleting a RecordSet then leaves its records at the provider, because the second cluster may still need them.
+    Evictions, disabled RecordSets and replacements by other records at the same name still take effect.
     """
     ownership = zone.status.ownership if zone is not None else None
     return ownership is not None and ownership.has_duplicate_owner

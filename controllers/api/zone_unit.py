@@ -210,7 +210,10 @@ class Declared(Model):
     ] = None
     disabled: Annotated[
         bool | None,
-        Field(description="Whether the RecordSet is disabled. Its deletion is incomplete while records are retained."),
+        Field(
+            description="Whether the records are being deleted because the RecordSet is disabled. "
+            "Such a deletion does not complete while the provider retains the records."
+        ),
     ] = None
     released: Annotated[
         bool | None,

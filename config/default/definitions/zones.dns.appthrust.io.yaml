@@ -748,7 +748,7 @@ spec:
                     description: What is blocked, and why.
               sourceHistory:
                 type: object
-                description: Earlier source settings, used to freeze the names that an edit of spec.sources leaves out.
+                description: Current and earlier source settings, used to freeze the names that an edit leaves out.
                 properties:
                   settings:
                     type: array

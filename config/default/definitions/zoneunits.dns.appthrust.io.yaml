@@ -720,7 +720,8 @@ spec:
                           maximum: 2147483647
                         disabled:
                           type: boolean
-                          description: Whether the RecordSet is disabled. Its deletion is incomplete while records are retained.
+                          description: Whether the records are being deleted because the RecordSet is disabled. Such a deletion
+                            does not complete while the provider retains the records.
                         released:
                           type: boolean
                           description: Whether the source gave up the name, so that any tenant may take over retained records.
