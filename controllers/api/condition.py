@@ -67,7 +67,10 @@ class Cause(StrEnum):
     SUBMITTED = "Submitted"
     """The provider has stored the change. ProviderChangePending without this cause does not guarantee that."""
     TRACKING_BLOCKED = "TrackingBlocked"
-    """The change is blocked by a problem with the zone's ownership entries, not by the RecordSet. Any reason fits."""
+    """The change is blocked by a problem with the zone's ownership entries, not by the RecordSet.
+
+    Unlike the other causes, this cause can accompany any condition reason.
+    """
     SHARED = "Shared"
     """The RecordSet's records are live, but a second owner ID lists them too. The reason is ProviderConflict."""
 

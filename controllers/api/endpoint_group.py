@@ -24,7 +24,7 @@ OWNER_NAME_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-name"
 HOSTNAME_ANNOTATION: Final = f"{ENDPOINT_GROUP}/hostname"
 """The annotation of a generated RecordSet with the hostname that the RecordSet was generated for."""
 SELECTED_ANNOTATION: Final = f"{ENDPOINT_GROUP}/selected"
-"""The annotation of a generated RecordSet that names the EndpointRecordSet whose targets the RecordSet publishes.
+"""The annotation of a generated RecordSet that names an EndpointRecordSet whose targets the RecordSet publishes.
 
 If several sources request a hostname, one EndpointRecordSet owns the hostname's RecordSets in all views. The annotation
 is set if a view publishes only other sources. It shows users which object to edit, and affects no decision.
@@ -37,7 +37,8 @@ See `controllers.api.source_history`.
 FROZEN_BY_ANNOTATION: Final = f"{ENDPOINT_GROUP}/frozen-by"
 """The annotation of a generated RecordSet that is frozen, because an edit of a Zone has left out its source.
 
-The value is the digest of the new source settings. The RecordSet stays until the Zone's owner confirms the deletion.
+The value is the digest of the new source settings. The records stay, unchanged, until the Zone's owner confirms their
+deletion or the source is selected again.
 """
 LEAVING_ANNOTATION: Final = f"{ENDPOINT_GROUP}/leaving"
 """The annotation with which the endpoint controller announces that it is about to delete a RecordSet.
@@ -48,7 +49,8 @@ records of the first until the second is deleted too, so that the hostname is pa
 RELEASED: Final = "released"
 """The value of `LEAVING_ANNOTATION` if the source no longer requests the records.
 
-If the provider retains the records after the deletion, another namespace may then take them over.
+If the provider retains the records after the deletion, another namespace may then take them over. A provider that
+imports from external-dns can also use the value to tell when to delete the hostname's entries in the TXT registry.
 """
 ADOPTION_ANNOTATION: Final = f"{ENDPOINT_GROUP}/route53-recordset-adoption"
 """The annotation of a Zone that, if set to `enabled`, makes generated RecordSets adopt existing records."""

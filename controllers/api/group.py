@@ -68,9 +68,10 @@ UNDELETE: Final = f"{GROUP}/undelete"
 The value must be the Zone's UID.
 """
 KEEP_RECORDS: Final = f"{GROUP}/keep-records"
-"""The annotation that makes the deletion of a Zone finish at once, and leave the records at the provider.
+"""The annotation that makes the deletion of a Zone leave the records at the provider.
 
-The value must be the Zone's UID, and must be set before the Zone is deleted.
+The value must be the Zone's UID. Set the annotation before deleting the Zone, or the deletion of the records may begin.
+The Zone then disappears without waiting for hand-written RecordSets to be deleted.
 """
 DELETED_BY_ANNOTATION: Final = f"{GROUP}/deleted-by"
 """The annotation in which a client names itself just before it deletes a RecordSet.

@@ -14,7 +14,10 @@ _PLACEHOLDERS: Final = frozenset({"192.0.2.0", "192.0.2.1"})
 
 
 def has_no_proxy(provider: str) -> bool:
-    """Return whether a provider is known to have no proxy. A third-party provider may have one, so it returns False."""
+    """Return whether a provider is known to have no proxy.
+
+    The result is false for a third-party provider, because its DNS service may be Cloudflare.
+    """
     return traits_of(provider).has_proxy is False
 
 

@@ -1,8 +1,8 @@
 """Record the source settings that selected each generated RecordSet, to protect names from edits of a Zone.
 
 Suppose that example.com selects the Ingress class `public`, and then stops selecting the Ingress for `www`. If the
-Ingress has switched to another class, `www` must be deleted at once. If the Zone was edited to select the misspelled
-class `pulbic`, `www` must stay frozen until the Zone's owner confirms the deletion.
+Ingress has switched to another class, `www` is deleted without a confirmation. If the Zone was edited to select the
+misspelled class `pulbic`, `www` stays frozen until the Zone's owner corrects the edit or confirms the deletion.
 
 To distinguish the two cases, each generated RecordSet has the digest of the settings that last selected its source, and
 the Zone's `status.sourceHistory` stores those settings. If the stored settings still select the Ingress, the edit of

@@ -29,7 +29,10 @@ def minimum_ttl_s(zone_class: ZoneClass | None) -> int:
 
 
 def default_ttl_s(zone_class: ZoneClass | None) -> int:
-    """Return the TTL for a record that sets none: the ZoneClass's default or 300 s, but at least its minimum."""
+    """Return the TTL that a source or a command gives a new record if the user has named no TTL.
+
+    That is the ZoneClass's default or 300 s, but at least the ZoneClass's minimum.
+    """
     if zone_class is None or zone_class.spec.ttl is None:
         return DEFAULT_TTL_S
     return max(zone_class.spec.ttl.default or DEFAULT_TTL_S, minimum_ttl_s(zone_class))

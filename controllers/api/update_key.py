@@ -41,7 +41,7 @@ UNDO_ANNOTATION: Final = f"{GROUP}/update-undo"
 """The annotation of a RecordSet that stores how to roll back a dynamic update that is not completely written.
 
 While the annotation exists, the core controller publishes no changes to the RecordSets that the update gateway manages
-for that namespace and zone.
+for that namespace and zone. That does not delay a revoked grant, or the deletion of the Zone or the namespace.
 """
 
 

@@ -108,7 +108,7 @@ class Link(Enum):
     DELEGABLE = auto()
     """The parent answers for the child's names until the parent has NS records for the child."""
     NONE = auto()
-    """The child is in another view, or its server group is unknown, so the parent does not delegate to the child."""
+    """The parent does not delegate: the child is in another view or may be, or the parent is a private cloud zone."""
 
 
 def find_link(parent: Servers, child: Servers, child_view: str | None = None) -> Link:
@@ -150,7 +150,8 @@ def may_refer_to(
 
     Args:
         parent_group: The server group of the parent Zone.
-        views: The server group of each Zone for the child's domain.
+        views: The server group of each Zone for the child's domain. For an automatic delegation, a Zone's
+            `spec.delegation.serverGroup` counts as its group, here and in `view`.
         parent_groups: The server group of each of the child's parent Zones.
     """
     if parent_group == view:
@@ -206,8 +207,8 @@ def select_delegating(
 ) -> list[T]:
     """Return the `parents` that would get NS records for a child Zone if the child sets `spec.delegation`.
 
-    `views` has the server group of each Zone for the child's domain. If there are several, a parent may have to refer
-    to one of the other Zones instead. See `may_refer_to`.
+    `views` has the result of `Servers.view` for each Zone of the child's domain. If there are several Zones, a parent
+    may have to refer to one of the other Zones instead. See `may_refer_to`.
     """
     groups = {servers_of(each).group for each in parents}
     in_view = (each for each in parents if can_delegate(servers_of(each), child))
