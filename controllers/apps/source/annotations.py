@@ -182,7 +182,10 @@ def _keep_weighted_members(desired: DesiredEndpoint, published: Published) -> De
 
 
 def _find_weight_problems(options: EndpointOptions) -> list[str]:
-    """Return the messages of the unusable settings, except for Cloudflare and webhooks, which have no weights."""
+    """Return the messages of the invalid or unsupported settings that can freeze a weighted record.
+
+    Settings that affect only Cloudflare or webhook providers are left out, because those providers have no weights.
+    """
     without_weights = (SettingScope.CLOUDFLARE, SettingScope.WEBHOOK)
     return [each.message for each in options.unusable or () if each.scope not in without_weights]
 
@@ -362,9 +365,9 @@ def _store(values: dict[str, Any], name: str, text: str) -> str | None:
         return str(error)
     if values.setdefault(field, value) == value:
         return None
-    # The setting appears under two prefixes with different values, so the caller freezes the records. Neither value may
-    # win here, because it could drop hostnames or assign the object to another controller. So combine the lists of
-    # hostnames, and reset the two settings that can exclude hostnames to their defaults.
+    # The setting appears under two prefixes with different values. Unless the setting is `ttl`, the caller then freezes
+    # the records. Letting one value win could drop hostnames, or assign the object to another controller. So combine
+    # the lists of hostnames, and reset the two settings that can exclude hostnames to their defaults.
     if field == "hostnames":
         values[field] += value
     elif field in {"controller", "hostname_source"}:

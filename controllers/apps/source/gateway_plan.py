@@ -679,7 +679,7 @@ class _RoutePlan:
         }
 
     def build(self, matched: Set[str]) -> DesiredEndpoint:
-        """Plan the hostnames in `matched`, which match a listener, and the published hostnames still requested.
+        """Plan the hostnames that match a listener (`matched`), and the published hostnames that the route still has.
 
         A published hostname that no longer matches a listener must be planned too, to keep its addresses for a grace
         period.
@@ -732,7 +732,7 @@ class _RoutePlan:
     def _explain_unserved(self, name: str) -> SkippedHostname:
         """Explain why no parent serves a hostname.
 
-        Of several parents, describe the one that is closest to accepting.
+        If the route has several parents, describe the parent that is closest to accepting the route.
         """
         evaluations = [each.hostnames[name] for each in self._parents.values() if name in each.hostnames]
         if all(each.acceptance is RouteAcceptance.REJECTED for each in evaluations):

@@ -96,8 +96,8 @@ class GracePeriods:
             # The hostname may be moving to this object from another object in the namespace. This entry makes the
             # endpoint controller keep the existing records while this object waits for an address.
             self.awaiting_targets[name] = self.now + remaining_s
-        # List the hostname without targets, so that a Zone can apply its default targets. A hostname that had an
-        # address gets here only after the grace period, so a restarting load balancer moves no traffic.
+        # List the hostname without targets, so that a Zone can apply its default targets. A hostname that is still in
+        # its grace period has returned above, so a restarting load balancer moves no traffic to the default targets.
         return spec if desired.lacks_only_address and self.zones.may_have_default_targets(name) else None
 
     def _keep_lost(self, spec: HostnameSpec, desired: DesiredHostname, published: HostnameSpec) -> HostnameSpec | None:

@@ -221,7 +221,8 @@ async def find_balancer_namespaces(client: Client) -> frozenset[str]:
     """Return the namespaces that `--istio-namespace` must list for the existing Gateways to get their addresses.
 
     The trial of a migration from external-dns uses this. A namespace is returned if all Services that match some
-    Gateway are in that namespace, and the Gateway itself is in a different namespace. Raises KubeError.
+    Gateway are in that namespace, and the Gateway itself is in a different namespace. A Gateway with a `target` or
+    `ingress` annotation is skipped. Raises KubeError.
     """
     gateways = Informer(client, ISTIO_GATEWAYS, parse_istio_gateway, other_versions=_OLDER_VERSIONS)
     balancers = _create_balancer_informer(client)

@@ -38,7 +38,7 @@ MAX_QUOTED_CHARS = 80
 
 @dataclass(frozen=True, slots=True)
 class Targets:
-    """The result of parsing targets: the valid targets, sorted and unique, and a message for each dropped value."""
+    """The result of parsing targets: the valid targets, sorted and unique, and messages about unusable values."""
 
     valid: tuple[EndpointTarget, ...] = ()
     errors: tuple[str, ...] = ()
@@ -117,7 +117,7 @@ Selectable = Mapping[str, Mapping[str, str] | None]
 """The labels and annotations that a Zone's selectors can match for one source object.
 
 The keys are `LABELS` and `ANNOTATIONS` for the object's own metadata, and `namespace/name` for the labels of each
-Gateway of a route. A value is None if the object has too many labels or annotations to keep in memory.
+Gateway of a route. The value for `ANNOTATIONS` is None if the object has too many annotations to keep in memory.
 """
 
 

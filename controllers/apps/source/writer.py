@@ -56,7 +56,10 @@ M = TypeVar("M", bound=Model)
 ISTIO_GROUP: Final = "networking.istio.io"
 NO_TARGETS_GRACE_S: Final = 300.0
 MAX_WARNING_EVENTS: Final = 10
-"""The limit on Warning Events that one reconcile records on one object."""
+"""The limit on Events that one reconcile records on one object about problems such as unusable annotations or targets.
+
+The Events about the states of hostnames have a separate limit, in `events.py`.
+"""
 REJECTED_RETRY_S: Final = 60.0
 """The delay before retrying an EndpointRecordSet that the API server rejected, or whose name has another owner.
 

@@ -38,7 +38,7 @@ def earlier_settings(zone: Zone) -> list[SourceSettings]:
 
 
 class SourceZones:
-    """The questions that a source controller has about Zones. All are answered from the informer's cache."""
+    """Lookups of the Zone settings that apply to a source object's hostnames. They read only the informer's cache."""
 
     def __init__(self, context: AppContext) -> None:
         self._context = context

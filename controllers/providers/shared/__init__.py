@@ -10,5 +10,5 @@ The core controller writes `ZoneUnit.spec` and the provider writes `ZoneUnit.sta
 - A result applies to the `observedGeneration` of its item or zone. A provider confirms that it has deleted an item's
   records by setting `deletionCompleted` in the item's status entry. An item with `allowed: false` must not be changed.
 - The provider adds its finalizer before it creates anything, and removes the finalizer after cleanup.
-- The provider's own status writes trigger reconciles, so the reconciler must limit its requests to the DNS service.
+- The provider's own status writes can trigger reconciles, so a reconciler must limit its requests to the DNS service.
 """

@@ -44,7 +44,7 @@ READY: Final = "Ready"
 
 
 class IdentityStatus(Model):
-    """Observed state of a provider identity."""
+    """The status fields that all kinds of identity share: the conditions, and the times of the credential checks."""
 
     observed_generation: Annotated[
         int | None, Field(ge=0, description="Generation most recently observed by the controller.")
@@ -79,14 +79,14 @@ def current_condition(identity: ApiObject[SpecT, IdentityStatusT], condition_typ
 
 
 class CreationPolicy(StrEnum):
-    """Whether zones may be created at the provider."""
+    """Whether a provider may create a zone at its DNS service for a Zone. With Deny, it uses only existing zones."""
 
     CREATE = "Create"
     DENY = "Deny"
 
 
 class DeletionPolicy(StrEnum):
-    """Whether a zone or records at the provider are deleted or retained when their resource is deleted."""
+    """Whether deleting a Zone or RecordSet also deletes the zone or records at the DNS service, or retains them."""
 
     DELETE = "Delete"
     RETAIN = "Retain"
@@ -113,7 +113,7 @@ def is_ready(identity: ApiObject[SpecT, IdentityStatusT]) -> bool:
 
 
 class Payload(Model):
-    """Base model that rejects unknown fields."""
+    """The base of the models for provider-specific fields, such as `spec.parameters`. Unknown fields are rejected."""
 
     model_config = ConfigDict(extra="forbid")
 
@@ -135,7 +135,12 @@ def parse_payload(model: type[P], payload: Mapping[str, Any] | None, field: str)
 
 
 class AdoptionMatch(StrEnum):
-    """The rule for comparing an existing record set with the RecordSet that adopts it."""
+    """How closely the records at a DNS service must match a RecordSet for the RecordSet to adopt them.
+
+    Exact requires identical records. Targets also adopts records that differ, for example in their TTL, as long as
+    updating them redirects no traffic. Any adopts the records whatever their values are. If the records do not exist,
+    Targets and Any create them.
+    """
 
     EXACT = "Exact"
     TARGETS = "Targets"
@@ -143,7 +148,7 @@ class AdoptionMatch(StrEnum):
 
 
 class RecordAdoption(Payload):
-    """Adoption of an existing record set."""
+    """A RecordSet's `spec.adoption`, which requests taking over records that already exist at the DNS service."""
 
     enabled: Annotated[
         bool,

@@ -50,8 +50,8 @@ class KeyMapper:
     def zones_for_zone_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
         """Yield the zones to reconcile after a ZoneUnit event.
 
-        An ordinary update is ignored if another controller manages the ZoneUnit. A creation or deletion never is, and
-        with `by_domain` it also yields the other zones of the same domain.
+        An ordinary update is ignored if the ZoneUnit names another controller. A creation or deletion always yields the
+        ZoneUnit's zone and, with `by_domain`, also the other zones of the same domain.
         """
         old, new = change.old, change.new
         comes_or_goes = old is None or new is None or old.deleting != new.deleting

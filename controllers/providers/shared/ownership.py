@@ -1,4 +1,4 @@
-"""The ZoneClass parameters and conditions for ownership tracking, and the rule that a provider's zone has one Zone.
+"""The ZoneClass parameters and conditions for ownership tracking, and the rule that only one Zone manages a zone.
 
 The core controller decides which namespaces may use a domain, but does not know the IDs of zones at a provider. Suppose
 that namespace `shop` has two Zones for `example.com`, and both adopt the same Route 53 hosted zone. Both would then
@@ -45,7 +45,7 @@ OWNERSHIP_RULE: Final = ValidationRule(
     " || has(self.spec.parameters.ownership.ownerID)",
     message="spec.parameters.ownership.ownerID: is required when mode is Snapshot",
 )
-"""The admission rule for providers that have an `ownership` parameter."""
+"""The admission rule that rejects a ZoneClass that has `ownership.mode: Snapshot` but no `ownership.ownerID`."""
 
 
 RESERVED_NAME: Final = condition_false(
@@ -55,14 +55,17 @@ RESERVED_NAME: Final = condition_false(
 
 
 class OwnershipMode(StrEnum):
-    """Whether record ownership is tracked in the zone."""
+    """Whether a provider stores in TXT records which of a zone's records it owns (Snapshot), or not (Disabled)."""
 
     DISABLED = "Disabled"
     SNAPSHOT = "Snapshot"
 
 
 class OwnershipParameter(Payload):
-    """Record ownership tracking for zones with several writers."""
+    """The ZoneClass parameter `ownership`, which turns on ownership tracking and sets the owner ID.
+
+    Tracking is for a zone that several clusters or programs write to, so that each can tell which records it owns.
+    """
 
     mode: Annotated[
         OwnershipMode,
@@ -82,7 +85,7 @@ class OwnershipParameter(Payload):
 
     @property
     def owner(self) -> OwnerID | None:
-        """The owner ID, or None if tracking is disabled."""
+        """The owner ID, or None if ownership tracking is disabled or `ownerID` is missing."""
         if self.mode is not OwnershipMode.SNAPSHOT or not self.owner_id:
             return None
         return OwnerID(self.owner_id)

@@ -173,7 +173,10 @@ class StatusReporter:
         return Requeue(min((resync_s, *(wait_s for wait_s in waits_s if wait_s), *self._remaining_delays_s(zone))))
 
     def record_progress(self, zone: ObjectKey) -> None:
-        """Restart the delay before a zone's outage is reported, because name servers now serve a newer snapshot."""
+        """Restart the delay before a zone's outage is reported.
+
+        The hosted provider calls this whenever the name servers have moved on to a newer snapshot of the zone.
+        """
         self._get_state(zone).delayed_since.pop(StatusDelay.OUTAGE, None)
 
     def forget_zone(self, zone: ObjectKey) -> None:

@@ -161,8 +161,8 @@ class ZoneResult:
 
     Attributes:
         data: Copied to the Zone's `status.provider.data`.
-        state: Stored in `status.zone.provider` of part 0, for the provider's own use. So is `unit_state`, in
-            `status.provider`.
+        state: Stored in `status.zone.provider` of part 0, for the provider's own use.
+        unit_state: Stored in `status.provider` of part 0, also for the provider's own use.
         deferrable: Whether `data` and `state` can be computed again, so that writing them may wait while a transient
             Programmed condition is delayed. Otherwise, a change to either is written at once, with that condition.
         withdrawals: The statuses of the zone's RecordWithdrawals. They are always written at once.
@@ -300,7 +300,7 @@ class _PartStatusBuilder:
     def _store_entries(
         self, entries: Mapping[ObjectKey, UnitRecordSetStatus], existing: Mapping[ObjectKey, UnitRecordSetStatus]
     ) -> None:
-        """Store the entries in the order of the `existing` ones, followed by those that are new."""
+        """Store the part's status entries. An entry keeps its order from `existing`, and new entries go last."""
         kept = [entries[key] for key in existing if key in entries]
         added = [entry for key, entry in entries.items() if key not in existing]
         ordered = (*kept, *added)

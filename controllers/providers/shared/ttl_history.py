@@ -82,7 +82,7 @@ class TtlHistory(Model):
         """Return for how many more seconds resolvers may cache an address that the zone no longer serves.
 
         An address without an entry may have been served until the history began, at `since_s`. It is assumed to have
-        had the TTL `unknown_ttl_s`.
+        had the TTL `unknown_ttl_s`. The result never exceeds the TTL, even during the margin of ROLLOUT_MARGIN_S.
         """
         unknown = Expiry(unknown_ttl_s, self.since_s + unknown_ttl_s)
         expiries = (self.expiries.get(address, unknown), self.expiries.get(ANY_ADDRESS, Expiry()))

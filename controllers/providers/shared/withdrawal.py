@@ -60,7 +60,7 @@ MAX_SERVERS_IN_MESSAGE: Final = 5
 MAX_STORED_SERVERS: Final = 16
 """The most name servers that a withdrawal's state lists by name.
 
-More are stored as a digest, to keep the status small.
+A longer list is replaced by one digest of all the names, to keep the ZoneUnit's status small.
 """
 LONG_CHAIN_RCODE: Final = "CHAIN"
 REFERRAL_RCODE: Final = "REFERRAL"
@@ -91,7 +91,7 @@ class ServerEvidence(Model):
 
 
 class Evidence(Model):
-    """The DNS observations that support a withdrawal's status."""
+    """The response codes that a zone's name servers returned in a probe, as shown in a RecordWithdrawal's status."""
 
     servers: Annotated[
         tuple[ServerEvidence, ...],
@@ -108,7 +108,7 @@ class Evidence(Model):
 class ServerObservation:
     """What one name server returned for the name in a RecordWithdrawal.
 
-    `answered` is false if the response proves nothing, such as a timeout or a referral. `ttl_s` is set only if the
+    `answered` is false if the query proves nothing, as after a timeout or a referral. `ttl_s` is set only if the
     server still serves the address.
     """
 
@@ -510,8 +510,8 @@ def _has_address(answer: Answer, address: str) -> bool:
 def _find_failure(answers: list[Answer], apex: Answer | None) -> Answer | None:
     """Return the first of a server's answers that proves nothing about the address, or None if all are conclusive.
 
-    `apex` is the server's answer to the NS query for the zone. If that has no records, the server does not serve the
-    zone, and `apex` is returned.
+    `apex` is the server's answer to the NS query for the zone. `apex` is returned too if that query failed or found no
+    records, because the server may then not serve the zone.
     """
     for answer in answers:
         if not _is_conclusive(answer):

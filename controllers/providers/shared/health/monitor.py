@@ -107,7 +107,7 @@ class Subscription:
             self._enter(state, result)
 
     def streak_of(self, outcome: Outcome) -> Streak | None:
-        """Return the current run of consecutive checks with `outcome`, or None if the latest check had another."""
+        """Return the current run of checks with `outcome`, or None if the latest check had a different outcome."""
         if self.inconclusive or self.streak is None or self.streak.outcome is not outcome:
             return None
         return self.streak
@@ -123,7 +123,8 @@ class Subscription:
             return self.settings.failure_threshold
         if self.state in (HealthState.UNHEALTHY, HealthState.UNKNOWN):
             return self.settings.success_threshold
-        # The value counts as usable in both the old and the new state, so a single result is enough.
+        # The state changes from Pending, Healthy or NotChecked to Healthy or NotChecked. The value may be served in all
+        # of these states, so a single result is enough.
         return 1
 
 

@@ -1,7 +1,8 @@
 """Select which of a RecordSet's values to serve, allowing for failures of the manager's own network.
 
 A failed check does not prove that the server is down. So a served value is removed only if the manager could reach
-another value of the RecordSet while the served value failed.
+another value of the hostname while the served value failed. The exception is another value with the state NotChecked,
+which counts as healthy without such proof.
 
 Suppose that `www` has the primary 192.0.2.1 and the backup 192.0.2.2. If the primary times out while the backup passes
 its checks, the backup is served. If both time out, the manager's network may be at fault, and the primary stays. So
@@ -58,8 +59,8 @@ class OtherFamily:
 def select_values(policy: Policy, checks: Mapping[str, Subscription], previous: Collection[str]) -> Selection:
     """Select the values of a RecordSet to serve, given the health check of each value.
 
-    `previous` has the values served so far, and is empty if none is known. Such a value stays usable until its failure
-    is confirmed by a successful check of another value.
+    `previous` has the values served so far, and is empty if none is known. A value in `previous` that fails its checks
+    stays usable until another value passes checks during the same period, or has the state NotChecked.
     """
     usable = {value for value, check in checks.items() if check.state in _USABLE}
     still_declared = {value for value in previous if value in checks}
@@ -79,6 +80,8 @@ def omit_dead_family(checks: Mapping[str, Subscription], other: OtherFamily, *, 
 
     Suppose that the server of `www` dies, and that `www A` has a backup but `www AAAA` has none. Clients prefer IPv6,
     so they would keep trying the dead server for as long as `www AAAA` answers.
+
+    A RecordSet that `was_omitted` stays omitted until one of its own values is usable, even if the other family fails.
     """
     if any(check.state in _USABLE for check in checks.values()):
         return None
