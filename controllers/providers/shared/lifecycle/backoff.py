@@ -48,7 +48,10 @@ class _RejectionContext:
 
 @dataclass(frozen=True, slots=True)
 class _Failure:
-    """A change that failed `count` times in a row. `retry_at` is in monotonic seconds."""
+    """A change that failed `count` times in a row. `retry_at` is in monotonic seconds.
+
+    A change that the service accepted also counts as failed, with `Rejection.INEFFECTIVE`, until a listing confirms it.
+    """
 
     change: Change
     kind: Rejection

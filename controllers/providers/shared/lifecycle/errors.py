@@ -49,9 +49,10 @@ class ProviderError(Exception):
 
     @property
     def scope(self) -> Scope:
-        """How much the error affects: RECORD if the service definitely rejected the request, and otherwise ZONE.
+        """How much the error affects: RECORD or ZONE, unless a subclass knows that more is affected.
 
-        A subclass overrides this if the response proves that more is affected, such as the whole account.
+        The scope is RECORD if the service definitely rejected the request as forbidden, invalid or conflicting. A
+        subclass overrides this if, for example, the response proves that the whole account is throttled.
         """
         is_definite_rejection = self.reason in _REJECTION_REASONS and not self.outcome_unknown
         return Scope.RECORD if is_definite_rejection else Scope.ZONE
@@ -65,7 +66,8 @@ class ProviderError(Exception):
 class RequestDelayedError(ProviderError):
     """The client's own rate limiter did not send the request.
 
-    Nothing is known to be wrong with the zone, so the reconcile is requeued without reporting a failure.
+    Nothing is known to be wrong with the zone. So if the request was to read the zone or list its records, the
+    reconcile is requeued without reporting a failure. A batch of record changes that is delayed does count as failed.
     """
 
 

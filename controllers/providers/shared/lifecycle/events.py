@@ -1,7 +1,7 @@
 """Kubernetes Events about a Zone and its RecordSets.
 
-Providers read only ZoneUnits, so they refer to a Zone or RecordSet by name, and the event recorder adds the object's
-UID.
+Providers do not read Zones and RecordSets. So a provider refers to such an object by name, and the event recorder adds
+the object's UID.
 """
 
 from __future__ import annotations

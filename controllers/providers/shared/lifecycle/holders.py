@@ -1,4 +1,4 @@
-"""Decide which RecordSet gets a record that exists at the DNS service but belongs to no RecordSet. No I/O.
+"""Assign existing records that no RecordSet owns to the RecordSets that may take them over. No I/O.
 
 Such records remain after a cluster is rebuilt, after a migration from external-dns, and under
 `recordDeletionPolicy: Retain`. Suppose that the ownership snapshot says that `www A` was published for namespace

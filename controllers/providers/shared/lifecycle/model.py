@@ -114,7 +114,7 @@ class Listing:
 
     Attributes:
         listed_at: The time of the read. It is set only for a service whose requests can take effect after they time
-            out.
+            out. If the codec has `created_at`, this must be the service's time, because the two are compared.
         unverified_ids: The IDs of records that are missing from the listing, but whose deletion the backend has not
             confirmed. A RecordSet with such an ID does not finish deleting.
         unverified_sets: The names and types of record sets that are missing but not confirmed to be gone. A RecordSet

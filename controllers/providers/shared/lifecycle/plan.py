@@ -399,7 +399,11 @@ class Planner:
         return self.holders is not None and any(self.holders.select(plan, [record]) for record in others)
 
     def _plan_records(self, plan: Plan, saved: RecordSetState, listing: Listing, *, replaces_records: bool) -> Plan:
-        """Plan a valid item when every existing record of its name and type is its own, or a routing policy's peer."""
+        """Plan the creation or update of a valid item's records.
+
+        The caller has checked that no record conflicts. Each existing record of this name and type either belongs to
+        the item, or is a separate member of the same routing policy.
+        """
         item = plan.item
         # An exact `spec.adoption` requires existing records, but only from a new RecordSet. A RecordSet that has had
         # records, or that replaces other records, may create records although the field is still set.

@@ -46,14 +46,16 @@ from kube.ratelimit import Backoff, TokenBucket
 from zonemodel.name import Fqdn
 
 BULK_RECORDS: Final = 20
-"""A zone with more unfinished RecordSets than this is doing bulk work, and sends only one batch per poll interval.
+"""A zone with more unfinished RecordSets than this is doing bulk work, and sends changes only once per poll interval.
 
-The number is high enough that a few hostnames which change together are not slowed down.
+This applies only to a service whose changes have to propagate, such as Route 53. The number is high enough that a few
+hostnames which change together are not slowed down.
 """
 BURST_BATCHES: Final = 6
 """How many batches a zone may send in quick succession. After that, the zone sends one batch per poll interval.
 
-A write of ownership entries for new records counts as a batch too.
+This applies only to a service whose changes have to propagate, such as Route 53. A write of ownership entries for new
+records counts as a batch too.
 """
 RESYNC_JITTER: Final = 0.1
 """The largest random delay of a drift check, as a fraction of the resync interval.
@@ -220,7 +222,7 @@ class Lifecycle:
         return self._rest(view, access, schedule, wait_s if report.awaited is None else min(wait_s, poll_s))
 
     def _pace_batches(self, schedule: _Schedule, store: StatusStore, report: Report, started_at: float) -> None:
-        """After a sync has sent changes, set `schedule.batch_due`, the earliest time of the zone's next sync.
+        """After a sync has sent changes that must propagate, set `schedule.batch_due`, the earliest next sync.
 
         Each batch costs several requests. During bulk work or a steady stream of edits, a pause lets more changes share
         the next batch.
@@ -287,7 +289,7 @@ class Lifecycle:
             counting = observe_provider_calls(pacer.give_way)
         with counting:
             # `fenced` cancels the steps if this manager loses the Lease. Providers are called from within these steps,
-            # so they need not check the Lease themselves.
+            # so a provider must check the Lease itself only if it writes from another task or thread.
             return await fenced(steps.finalize() if steps.main.deleting else steps.sync())
 
     def _plan_next_run(self, key: ObjectKey, report: Report, schedule: _Schedule, pacer: DriftPacer | None) -> float:

@@ -103,8 +103,8 @@ async def plan_and_review(
     codec = planner.provider.codec
     writable = await time_slice.collect(share_ttl(codec, item, listing, saved[item.key].ids) for item in holders.items)
     items = codec.abilities.resolve_targets(writable, planner.zone.id, listing)
-    # Plan once without ownership data, to find out which ownership entries to read. Plan again only if those entries
-    # can change the result.
+    # The first plans ignore ownership entries, and show which entries the tracker has to read. The items are planned
+    # again if the entries might assign existing records to an item, or if a deletion must spare shared records.
     plans = await time_slice.collect(replace(planner, holders=holders).plan(items, saved))
     if tracker is not None and (review := await tracker.read(plans, saved, holders.heirs)):
         holders = replace(holders, ownership=review.ownership)

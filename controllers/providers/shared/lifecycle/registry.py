@@ -51,7 +51,7 @@ class Heir:
     """The namespace that may take a record which was imported from external-dns, or retained after a deletion.
 
     Attributes:
-        namespace: Empty if the registry names none.
+        namespace: Empty if the registry entries name no namespace, or more than one.
         is_proven: The record is certainly this cluster's.
         is_abandoned: The record's source, such as an Ingress, no longer exists or no longer requests the hostname.
     """
@@ -134,9 +134,9 @@ class Registry:
 
     def _add(self, record: RemoteRecord, entry: RegistryEntry, affix: Affix) -> None:
         set_identifier = set_identifier_of(self.codec, record)
-        # Another instance of external-dns may name its entries without our prefix or suffix, so also read its entries
-        # that way. The imported instance reads only names with its configured affix, so only those count for its owner
-        # ID.
+        # Suppose that the imported instance of external-dns puts the prefix `txt.` before the names of its entries. An
+        # instance with another owner ID may use no prefix, so read other owners' entries both with and without `txt.`.
+        # The imported instance ignores names without the prefix, so such names do not count for the imported owner ID.
         affixes = {affix} if entry.owner == self._owner_id else {affix, Affix()}
         for name, kind in filter(None, (parse_txt_name(record.name, each) for each in affixes)):
             self._entries[name, kind, set_identifier].add(entry)

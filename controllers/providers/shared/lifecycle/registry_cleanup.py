@@ -30,10 +30,10 @@ from zonemodel.name import is_at_or_below, validate_absolute_name
 
 @dataclass(frozen=True, slots=True)
 class _Subject:
-    """A name, types and set identifier whose registry entries are deleted together, once all such records are gone.
+    """A group of records whose external-dns registry entries are deleted together, once all of the records are gone.
 
-    A, AAAA and CNAME form one subject, because a host can change from one of these types to another. Every other type
-    is a subject of its own.
+    The records have the same name and set identifier. `www A`, `www AAAA` and `www CNAME` form one group, because a
+    host can change from one of these types to another. Every other type, such as `www MX`, is a group of its own.
     """
 
     name: str

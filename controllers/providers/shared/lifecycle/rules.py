@@ -172,7 +172,7 @@ SENDING_RULES: Final[Sequence[Rule[SendingInputs]]] = (
     # This rule follows every rule that blocks plans. If the new `www CNAME` is blocked, the deletion of the `www A`
     # that it replaces must be blocked too.
     couple_replacements,
-    # This rule runs last. Under `recordDeletionPolicy: Retain`, records are deleted only if another RecordSet replaces
-    # them, and `couple_replacements` has only now marked those deletions.
+    # This rule runs last. Under `recordDeletionPolicy: Retain`, a deleted RecordSet's records are removed only if
+    # another RecordSet replaces them, and `couple_replacements` has only now marked those deletions.
     retain_records,
 )

@@ -22,9 +22,9 @@ from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
 
 FEW_NAMES: Final = 3
-"""Up to this many names are always read one by one.
+"""Up to this many names may be read one by one, even if listing the whole zone would take fewer requests.
 
-Listing a zone that fits in one page would take fewer requests, but that page can have thousands of records.
+A zone that fits in one page takes a single request to list, but that page can have thousands of records.
 """
 PLAIN_NAME: Final = re.compile(r"[a-z0-9_*.-]+")
 """The names that are safe to search for.

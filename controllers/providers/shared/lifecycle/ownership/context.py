@@ -78,8 +78,8 @@ class OwnershipContext:
     def may_be_shared(self, record: RemoteRecord) -> bool:
         """Return whether another owner has an ownership entry for one of a record's values, or might have one.
 
-        That cannot be ruled out if an entry at the name is ambiguous. Nor can it if a snapshot is unreadable and this
-        owner has no entries for the record.
+        Another owner might have such an entry if ownership of the record's name and type is ambiguous. The same is true
+        if an ownership snapshot is unreadable, and this owner has no entries for the record.
         """
         key = Fqdn(record.name), RecordType(record.type)
         if self.policy(key).owners_of(merge(self.units(key, [record]))) or self.view.find_doubt(key):

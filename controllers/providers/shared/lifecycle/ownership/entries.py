@@ -1,8 +1,8 @@
 """Compute the ownership entries that one name and type should have, from its plans and listed records. No I/O.
 
 Entries list the values that a RecordSet declares, and never a value that someone else has added. Suppose that `shop`
-declares `www A 192.0.2.1`, and someone adds 192.0.2.9 by hand. The only entry remains that for 192.0.2.1, so a rebuilt
-cluster does not mistake the other address for its own.
+declares `www A 192.0.2.1`, and someone adds 192.0.2.9 by hand. No entry is written for 192.0.2.9, so a rebuilt
+cluster does not mistake that address for its own.
 """
 
 from __future__ import annotations

@@ -94,8 +94,9 @@ def _find_undeclared(holders: Holders, key: RecordKey, plans: Sequence[Plan]) ->
     undeclared = []
     for record in holders.listing.with_key(key):
         holder = None if record.id in held_ids else holders.holder_of(record)
-        # A valid item never takes routing policy members with other set identifiers, so those count as undeclared. Skip
-        # invalid items here. They have no set identifiers, so every member would look like such a record.
+        # If an item declares the weighted record set `blue`, the planner normally leaves `green` alone, so `green`
+        # counts as undeclared. Compare only with valid items. An invalid item has no set identifiers, so every member
+        # of the routing policy would look undeclared.
         valid = (plan.item for plan in plans if not plan.item.error and not plan.item.deleting)
         is_left_alone = any(is_peer(holders.codec, item, record) for item in valid)
         if holder is not None and (is_left_alone or not holders.is_declared(key, holder)):

@@ -73,8 +73,9 @@ class Tracking:
     def needs_complete_listing(self, names: Collection[str]) -> bool:
         """Return whether ownership tracking needs a listing of the whole zone, instead of only the records at `names`.
 
-        That is so before the snapshot was first read, while missing records await a second listing, and if one of the
-        names may have orphans.
+        The whole zone is needed if the ownership snapshot has not been read yet, or if one of the names may have
+        orphans. It is also needed to confirm that the records in `memory.absent` are gone, before their ownership
+        entries are dropped.
         """
         memory = self.memory
         if memory.view is None or memory.absent or not memory.orphan_names.isdisjoint(names):
