@@ -8,8 +8,8 @@ from __future__ import annotations
 from copy import deepcopy
 from typing import Final
 
+from controllers.api.condition import INVALID_SPEC
 from controllers.api.group import ZONE_UNITS, ZONES
-from controllers.api.zone import parse_zone
 from operations.read.objects import parse_conditions
 from tests.simulator.cluster import Cluster, Object
 from tests.simulator.generated.dice import Dice
@@ -39,12 +39,8 @@ def _request(cluster: Cluster, namespace: str, hostname: str, address: str) -> N
     cluster.apply(without(obj, "spec"), subresource="status")
 
 
-def _is_decodable(zone: Object) -> bool:
-    try:
-        parse_zone(zone)
-    except ValueError:
-        return False
-    return True
+def _is_invalid(zone: Object) -> bool:
+    return any(each["reason"] == INVALID_SPEC for each in zone["status"]["conditions"])
 
 
 def _without_grant(zones: list[Object], namespace: str) -> list[Object]:
@@ -149,11 +145,11 @@ class ContestedRelease(Release):
         self.note(f"  confirm the removal of {hostnames} from {name}: exit code {done.code}")
         cluster.world.sleep(SETTLE_S)
         zone = cluster.find(ZONES, name=name, namespace=PLATFORM) or {}
-        if not _is_decodable(zone):
-            # Without admission, an edit can store a Zone that the manager cannot decode. The manager then keeps the
-            # last valid version and does not see the confirmation, so the command must not report success.
+        if _is_invalid(zone):
+            # Without admission, an edit can store an invalid Zone. The manager then keeps the last valid version
+            # and does not see the confirmation, so the command must not report success.
             if done.code == 0:
-                self.report("command_does_what_it_says", f"the manager cannot read {name}, but: {done}")
+                self.report("command_does_what_it_says", f"{name} is invalid, but: {done}")
             return
         if zone["status"].get("blockedChange", {}).get("cause") == "FrozenNames":
             self.report("command_does_what_it_says", f"{name} still has frozen names: {done}")
