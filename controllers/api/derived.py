@@ -7,7 +7,7 @@ record keeps the tenant of the original. Controllers store such RecordSets in on
   `www` in the Zone `dns/public`, and the Zone `dns/internal` includes that Zone. The copy of `www` is stored in `dns`,
   so the copy needs no grant. A label on the copy names `shop` as the tenant.
 - In the tenant's namespace, if the source Zone requests the record. Suppose that `shop` sets `spec.delegation` in its
-  Zone for lab.example.com. The NS RecordSet for example.com is stored in `shop`, so it needs a grant.
+  Zone for lab.example.com. The NS RecordSet for `lab` in example.com is stored in `shop`, so it needs a grant.
 
 A tenant can put any label on the RecordSets in its own namespace. Use the functions of this module instead of reading
 the labels directly, because the functions also check where a RecordSet is stored.

@@ -47,7 +47,7 @@ A hostname's A and AAAA RecordSets are deleted by separate requests. The announc
 records of the first until the second is deleted too, so that the hostname is passed on as a whole.
 """
 RELEASED: Final = "released"
-"""The value of `LEAVING_ANNOTATION` if the source no longer requests the records.
+"""The value of `LEAVING_ANNOTATION` if the source no longer requests the records, and the provider needs to know.
 
 If the provider retains the records after the deletion, another namespace may then take them over. A provider that
 imports from external-dns can also use the value to tell when to delete the hostname's entries in the TXT registry.

@@ -71,7 +71,8 @@ KEEP_RECORDS: Final = f"{GROUP}/keep-records"
 """The annotation that makes the deletion of a Zone leave the records at the provider.
 
 The value must be the Zone's UID. Set the annotation before deleting the Zone, or the deletion of the records may begin.
-The Zone then disappears without waiting for hand-written RecordSets to be deleted.
+The Zone then disappears without waiting for hand-written RecordSets to be deleted. A hosted zone is no longer served
+afterwards, even with this annotation.
 """
 DELETED_BY_ANNOTATION: Final = f"{GROUP}/deleted-by"
 """The annotation in which a client names itself just before it deletes a RecordSet.

@@ -1,6 +1,8 @@
 """The metadata and override rules of included records.
 
-A Zone with `spec.include` gets a copy of each record set of the included Zone, unless it overrides that record set.
+A Zone with `spec.include` gets copies of the included Zone's record sets. It gets no copy of a derived record, of a
+record set that its provider cannot express, or of a record set that it overrides.
+
 Suppose that an internal view of example.com includes the public Zone, which has A and AAAA records at `www`. If the
 view declares its own A record at `www`, neither public record set is copied.
 """

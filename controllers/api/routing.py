@@ -181,7 +181,8 @@ class WeightedRouting(Routing):
 class HealthState(StrEnum):
     """The result of the health check of one address or CNAME target.
 
-    An Unhealthy value is left out of DNS answers. A value that becomes Unknown stays served, or left out, as before.
+    An Unhealthy value is left out of DNS answers if the RecordSet has another value that works. A value that becomes
+    Unknown stays served, or left out, as before.
     """
 
     HEALTHY = "Healthy"

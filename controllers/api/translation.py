@@ -89,7 +89,8 @@ def depends_on_provider(options: Mapping[str, Any] | None) -> bool:
 def _supports_routing(provider: ProviderRef, routing: Mapping[str, Any]) -> bool:
     """Return whether an `options.routing` that was written for another provider means the same at `provider`.
 
-    Health checks and backups always do. Weights do only if the provider has the trait `accepts_translated_weights`.
+    Health checks and backups count as portable, without a check that the provider has routing at all. Weights count
+    only if the provider has the trait `accepts_translated_weights`.
     """
     try:
         parse_routing(WeightedRouting if traits_of(provider.name).accepts_translated_weights else Routing, routing)
