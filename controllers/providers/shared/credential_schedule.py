@@ -37,8 +37,8 @@ class CredentialCheck(Generic[R]):
 class CredentialSchedule(Generic[R]):
     """The last credential check of each identity, so that a reconcile need not call the DNS service every time.
 
-    The methods take `inputs`, a value that changes whenever the identity or its credential does. A stored check applies
-    only to the same `inputs`.
+    The methods take `inputs`, a value that identifies what was checked, such as the identity's UID and generation. A
+    stored check applies only to the same `inputs`.
     """
 
     def __init__(self, context: ControllerContext) -> None:

@@ -5,8 +5,9 @@ name server answers without the address. The probes must be at least one TTL apa
 cached answers have expired.
 
 Suppose that `www` had 192.0.2.1 with a TTL of 300 seconds. At 12:00, a probe finds for the first time that no server
-returns the address. A second such probe at 12:05 or later sets `Withdrawn=True`. If any server returns the address in
-between, the verification starts again.
+returns the address. A second such probe can set `Withdrawn=True` at 12:05 at the earliest. If any server returns the
+address in between, the verification starts again. The interval is longer if resolvers may have cached the address with
+a longer TTL. For example, the external provider waits for at least the ZoneClass's `unknownTTL`, an hour by default.
 
 An unfinished verification also starts again after a restart, because the interval is measured on a monotonic clock. Any
 verification starts again if the RecordWithdrawal or the ZoneClass changes, or a name server is added. A probe that
@@ -125,7 +126,7 @@ class WithdrawalObservation:
 
     `started_s` and `ended_s` are readings of a monotonic clock. `clock` identifies that clock, because readings from
     different processes cannot be compared. `cached_s` is how long after the probe resolvers may still cache the
-    address, according to the zone's TTL history.
+    address. The provider estimates that time from the zone's current and earlier TTLs, and from `unknownTTL`.
     """
 
     servers: Sequence[ServerObservation]
