@@ -846,8 +846,8 @@ def _request_removals(zone: Zone, composition: Composition) -> tuple[Removal, ..
     The delegation controller and the move controller act on that field.
     """
     removals = {hold.removal for hold in composition.holds if hold.removal is not None}
-    # Once the removal of the delegation has been requested, keep requesting it. Otherwise, the parent could start to
-    # delegate to the terminating zone again.
+    # Once the removal of the delegation has been requested, keep requesting it, even if no hold asks for it any more.
+    # Without the request, the delegation controller would keep NS records that it has not deleted yet.
     if is_removal_requested(zone, Removal.DELEGATION):
         removals.add(Removal.DELEGATION)
     return tuple(sorted(removals))

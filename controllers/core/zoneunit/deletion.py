@@ -79,9 +79,9 @@ def _find_with_stored_item(draft: Draft) -> list[RecordSet]:
 def _accept_remaining(draft: Draft, remaining: Sequence[RecordSet]) -> None:
     """Decide which RecordSets of a terminating Zone stay accepted.
 
-    The endpoint controller deletes a generated RecordSet that is no longer accepted. So generated RecordSets are
-    rejected only once all other RecordSets are terminating. If the Zone's deletion is canceled before then, an Ingress
-    of `shop` still has its RecordSet for `www`.
+    In a terminating Zone, the endpoint controller may delete a generated RecordSet once that RecordSet is rejected. So
+    generated RecordSets are rejected only once all other RecordSets are terminating. If the Zone's deletion is canceled
+    before then, an Ingress of `shop` still has its RecordSet for `www`.
     """
     is_kept_by_others = any(not claim.deleting and not is_kept_by_source(draft, claim.key) for claim in remaining)
     for claim in remaining:

@@ -61,8 +61,8 @@ def _pending_reason(claim: Zone | RecordSet | None, now: float) -> tuple[str, fl
     """Return the reason and Unix start time for an unprogrammed object, or None if it is programmed or deleted."""
     if claim is None:
         return None
-    # Count a Zone with OwnershipTracked=False as not programmed too, because new records cannot be published in such a
-    # zone.
+    # Count a Zone with OwnershipTracked=False as not programmed too, because most tracking problems keep new records
+    # from being published.
     for kind in (*ConditionType, AdvisoryType.OWNERSHIP_TRACKED):
         condition = find_condition(claim.status.conditions, kind)
         if condition is None and isinstance(kind, ConditionType):

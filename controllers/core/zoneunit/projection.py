@@ -513,7 +513,8 @@ def _with_ownership_tracked(
 ) -> Sequence[Condition]:
     """Set the OwnershipTracked condition from the provider's report, or remove it if the zone has no tracking.
 
-    The condition is only advisory, because most changes can be applied without writing ownership entries.
+    The condition is separate from Programmed, because most tracking problems block only some changes, such as new
+    records.
     """
     if ownership is None:
         return _without_condition(conditions, AdvisoryType.OWNERSHIP_TRACKED)

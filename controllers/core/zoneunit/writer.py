@@ -282,7 +282,8 @@ class ZoneUnitWriter:
     async def _read(self, ref: ResourceRef, meta: ObjectMeta) -> dict[str, Any] | None:
         """Read one object from the API server, bypassing the cache. Return None if it does not exist.
 
-        This uses `list` with a field selector, because the manager's RBAC rules do not allow `get`.
+        This uses `list` with a field selector, because the manager's RBAC rules do not allow `get` on RecordSets and
+        ZoneUnits.
         """
         listing = await self._client.list(ref, namespace=meta.namespace, field_selector=f"metadata.name={meta.name}")
         return next(iter(listing.items), None)

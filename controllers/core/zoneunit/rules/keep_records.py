@@ -28,7 +28,6 @@ def hold_for_sources(draft: Draft) -> Iterator[Hold]:
     if draft.state is not ZoneState.KEEPING_RECORDS or not draft.inputs.authority.parent_refs:
         return
     if any(is_kept_by_source(draft, key) for key in draft.keys_with_item):
-        # Reject the RecordSets, because the endpoint controller deletes a generated RecordSet that is not accepted.
         draft.report_on_all(zone_deleting(draft))
         yield Hold(ZONE)
 
