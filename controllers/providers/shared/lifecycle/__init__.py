@@ -21,7 +21,7 @@ for each item, and sends the changes. One reconcile runs through these modules, 
 | `propagation` | Polls the changes that have not reached all name servers of the service. |
 | `selection` | Chooses the names to read. |
 | `record_set` | Runs the sync, with the next eight modules. |
-| `holders` | Decides which RecordSet gets a record that exists at the service but has no RecordSet. |
+| `holders` | Assigns existing records that no RecordSet owns to the RecordSets that may take them over. |
 | `plan` | Computes each RecordSet's change. |
 | `rules` | Rewrites the plans with the next three modules, in a fixed order. |
 | `ownership` | Checks the changes against the zone's ownership entries, and keeps the entries up to date. |

@@ -15,6 +15,9 @@ Each cell gives the result for a new RecordSet, by the namespace that the Record
 
 For example, the first row says that a grant that lists `www` is not enough for `blog`, which must also set
 `spec.adoption`. Records are *released* when their source, such as an Ingress, has given up the hostname. See ADR 0027.
+
+The table leaves out the exceptions for the Zone's own namespace, for routing policies and for `spec.takeovers`. See
+`Holders._takes` and `Holders._takes_over`.
 """
 
 from __future__ import annotations

@@ -451,8 +451,8 @@ class Steps:
         if settings is None or settings.parameters.record_deletion_policy is DeletionPolicy.DELETE:
             return
         # If a new RecordSet replaces a terminating RecordSet, as a CNAME replaces an A record, the old records must
-        # really be deleted. So leave those items to the planner. In a terminating zone nothing new is created, so
-        # nothing counts as replaced.
+        # really be deleted. So leave those items to the planner, provided that the new RecordSet's tenant may take over
+        # the name. In a terminating zone nothing new is created, so nothing counts as replaced.
         sources = [] if self.main.deleting else [item.source for item in self.store.items]
         replaced = find_handed_over(sources, self.main.meta.namespace, self.provider.codec.abilities.types_conflict)
         for item in self.store.items:

@@ -152,7 +152,7 @@ class StatusStore:
     def was_programmed(self, item: Item) -> bool:
         """Return whether the item's records were in sync when they were last observed."""
         condition = self.last_condition(item)
-        # Check `deleting` separately. Deleting a RecordSet does not change its item's generation, so the old
+        # Check `deleting` separately. An item normally keeps its generation when its RecordSet is deleted, so the old
         # `Programmed=True` still looks current.
         if condition is None or condition.status is not ConditionStatus.TRUE or item.deleting:
             return False

@@ -1,9 +1,9 @@
 """Create, adopt and delete a zone at the DNS service.
 
 A service can have several zones for one domain, so a Zone manages only the zone whose ID is saved in its ZoneUnit.
-Suppose that the Zone example.com is new. `ZoneManager` saves a creation token, creates the zone with that token, and
-saves the zone's ID. If the response is lost, the next reconcile finds the zone by the token, and does not create a
-second zone.
+Suppose that the Zone example.com is new. `ZoneManager` saves a creation token, creates the zone, and saves the
+zone's ID. If the response is lost, the backend recognizes the new zone with the help of the token, so the next
+reconcile does not create a second zone.
 
 Failed requests raise ProviderError, and failed status writes raise KubeError.
 """
