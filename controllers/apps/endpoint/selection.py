@@ -407,10 +407,11 @@ def _drop_replaced(
 def find_replaced_origins(
     zones: Sequence[Zone], zones_for_domain: Callable[[str], Sequence[Zone]], request: SourceRequest
 ) -> list[Origin]:
-    """Return the origins of the Gateways that a route has lost, and that no Zone needs any more.
+    """Return the origins of the Gateways that a route has lost, and that its other Gateways have replaced.
 
     A lost Gateway's addresses normally stay for a grace period. The source controller drops them early if, in every
-    Zone that may select that Gateway, other Gateways of the route have replaced them.
+    Zone that may select that Gateway, other Gateways of the route have replaced them. A Gateway that no Zone selects is
+    not returned.
     """
     replaced: set[Origin] = set()
     needed: set[Origin] = set()
@@ -444,9 +445,9 @@ def _apply_unusable(
             blocked_by = verdicts[request.endpoint] = Verdict(PlacementReason.UNSUPPORTED_ANNOTATION, problem)
         else:
             usable.append(without_unusable(spec))
-    # If another source has a valid weighted member, leave out only the source with the invalid annotation, and go on
-    # updating the hostname. Other namespaces may be publishing the valid member too, and one source's mistake must not
-    # freeze their RecordSets.
+    # If another source in the same namespace has a valid weighted member, leave out only the source with the invalid
+    # annotation, and go on updating the hostname. Other namespaces may be publishing the valid member too, and blocking
+    # this namespace would stop the updates of their RecordSets as well.
     has_other_members = any(each.targets and each.options.is_weighted for each in usable)
     return usable, None if has_other_members else blocked_by
 

@@ -83,9 +83,9 @@ async def add_other_members(
     specs = {}
     for namespace, placement in _find_other_placements(request, inputs).items():
         if placement.blocked_by is not None:
-            # It is unknown whether the Zone selects the other namespace's source, as happens briefly after each edit of
-            # a selector. Fail instead of leaving that source's members out, which would shift their traffic to the
-            # rest.
+            # The other namespace's members cannot be determined. For example, just after an edit of a label selector,
+            # it is unknown whether the Zone selects that namespace's source. Fail instead of leaving those members out,
+            # which would shift their traffic to the remaining members.
             message = "A weighted source in another namespace has not been compared with the Zone's selectors."
             return HostnamePlan(request.zone).with_failure(EndpointReason.SOURCE_UNKNOWN, message)
         if placement.spec is not None and placement.spec.options.is_weighted:

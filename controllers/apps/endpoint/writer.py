@@ -72,8 +72,9 @@ class RecordSetWriter:
         """Delete the RecordSets that have one name in one Zone, or first announce their deletion with an annotation.
 
         Each RecordSet is deleted by a separate API request. Suppose that `shop` gives up the A and AAAA records of
-        `www`, while `blog` waits for the name. The leaving annotation on both RecordSets lets the core controller hand
-        over both types together. The same is done if a second cluster with the same owner ID may still need the name.
+        `www`, while `blog` waits for the name. If the provider has `atomicReplacement`, the leaving annotation on both
+        RecordSets lets the core controller hand over both types together. The deletions are also announced if a second
+        cluster with the same owner ID may still need the name.
 
         The annotation has the value `released` if the provider needs to know that the sources have given up the
         records. Writing the annotation causes another reconcile, which deletes the RecordSets.
