@@ -4,8 +4,8 @@ Suppose that part 0 of example.com has 24 items, including `www A`. The part is 
 new `www AAAA` still goes to part 0, because items with the same name are kept together.
 
 An item stays in its part unless an edit makes the part too large to store. The edited item then moves to a part with a
-higher number. Parts are written from the highest to the lowest, and if two parts have the item, the higher part counts.
-So the item is not lost if the manager stops between the two writes.
+higher number. The parts of an existing zone are written from the highest to the lowest, and if two parts have the item,
+the higher part counts. So the item is not lost if the manager stops between the two writes.
 """
 
 from __future__ import annotations
