@@ -217,7 +217,7 @@ class SourceController(Generic[T]):
     def _plan(self, obj: T, existing: EndpointRecordSet | None) -> EndpointDraft:
         try:
             return self._writer.draft(obj.meta, self._source.plan_object(obj, existing), existing)
-        except Exception:
+        except Exception:  # Whatever the planner raises, the other sources must go on.
             # The endpoint controller delays some changes in a namespace while the backlog lists an unread source there.
             # Take this object off the backlog, so that a planner that keeps failing does not delay the other sources.
             self._backlog.remove(obj.meta.key)
