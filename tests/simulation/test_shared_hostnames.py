@@ -346,6 +346,23 @@ def test_member_stays_while_it_cannot_be_compared_with_a_selector(site: Site) ->
     assert weights(site) == {SHOP: (50, BLUE), OTHER_TEAM: (50, GREEN)}
 
 
+def test_new_member_with_an_invalid_annotation_does_not_freeze_the_others(site: Site) -> None:
+    grant(site, SHOP, OTHER_TEAM)
+    member(site, SHOP, BLUE)
+    member(site, OTHER_TEAM, GREEN, alias="junk")
+    member(site, SHOP, RED, 7)
+    assert weights(site) == {SHOP: (7, RED)}
+    assert (states(site, SHOP), states(site, OTHER_TEAM)) == ([LIVE], ["Refused/UnsupportedAnnotation"])
+
+    member(site, OTHER_TEAM, GREEN)
+    assert weights(site) == {SHOP: (7, RED), OTHER_TEAM: (50, GREEN)}
+
+    # A member that is already published keeps its last valid settings.
+    member(site, OTHER_TEAM, GREEN, 9, alias="junk")
+    member(site, SHOP, BLUE)
+    assert weights(site) == {SHOP: (50, BLUE), OTHER_TEAM: (50, GREEN)}
+
+
 def test_hosted_zone_has_the_members_of_both_namespaces() -> None:
     with run_shared_site(HOSTED) as site:
         grant(site, OTHER_TEAM)

@@ -38,7 +38,7 @@ from controllers.apps.endpoint.inputs import HostnameInputs, record_key
 from controllers.apps.endpoint.plan import EndpointConversionRequest, HostnamePlan, build_request, relative_name
 from controllers.apps.endpoint.portable import Converter
 from controllers.apps.endpoint.routing import has_own_options
-from controllers.apps.endpoint.selection import Placement
+from controllers.apps.endpoint.selection import UNDECIDED, Placement
 from kube.objects import ObjectKey
 from zonemodel.records import RecordType
 
@@ -82,12 +82,13 @@ async def add_other_members(
     own = inputs.key.namespace
     specs = {}
     for namespace, placement in _find_other_placements(request, inputs).items():
-        if placement.blocked_by is not None:
+        if placement.blocked_by is not None and placement.blocked_by.reason in UNDECIDED:
             # The other namespace's members cannot be determined. For example, just after an edit of a label selector,
             # it is unknown whether the Zone selects that namespace's source. Fail instead of leaving those members out,
             # which would shift their traffic to the remaining members.
             message = "A weighted source in another namespace has not been compared with the Zone's selectors."
             return HostnamePlan(request.zone).with_failure(EndpointReason.SOURCE_UNKNOWN, message)
+        # A placement that an invalid annotation blocks has no spec, so only that namespace's members are left out.
         if placement.spec is not None and placement.spec.options.is_weighted:
             specs[namespace] = placement.spec
     if not specs:
