@@ -38,7 +38,7 @@ from zonemodel.records import RecordType
 MAX_CNAME_CHAIN: Final = 16
 WILDCARD_PROBE_LABEL: Final = "nonexistent-wildcard-probe"
 
-Standby = Mapping[tuple[str, RecordType], Sequence[str]]
+UnservedValues = Mapping[tuple[str, RecordType], Sequence[str]]
 """Unhealthy and backup values, by name and type. They return without an edit, so they do not count as withdrawn."""
 
 
@@ -52,7 +52,7 @@ class PublishedZone:
     tree: NameTree
     hint_ttls_s: Mapping[tuple[str | None, str], int]
     """TTLs by name and address. A hint applies to its target, and to its owner with or without a service prefix."""
-    standby: Standby = field(default_factory=dict)
+    unserved_values: UnservedValues = field(default_factory=dict)
 
     @classmethod
     def build(cls, domain: Fqdn, entries: SnapshotEntries, servers: tuple[NameServer, ...]) -> PublishedZone:
@@ -102,7 +102,10 @@ class PublishedZone:
         if source is None:
             return None
         record = self._get_record(source, record_type)
-        if record is not None and address in (*record_addresses(record), *self.standby.get((source, record_type), ())):
+        if record is not None and address in (
+            *record_addresses(record),
+            *self.unserved_values.get((source, record_type), ()),
+        ):
             return record.ttl
         return 0 if address in self.hosts.get(OwnerName(source), ()) else None
 
@@ -113,7 +116,7 @@ class PublishedZone:
         if alias is None or alias.cname is None:
             return
         weighted = (variant.values[0] for variant in alias.variants or ())
-        for each in (alias.cname.target, *weighted, *self.standby.get((alias.name, RecordType.CNAME), ())):
+        for each in (alias.cname.target, *weighted, *self.unserved_values.get((alias.name, RecordType.CNAME), ())):
             if (target := relative_to(Fqdn(each), self.domain)) is not None:
                 yield target, alias.ttl
 
@@ -136,7 +139,7 @@ class PublishedState:
     rollout: RolloutStatus
     manifest: ManifestObject | None
     unknown_ttl_s: int
-    get_standby: Callable[[], Standby] = dict
+    get_unserved_values: Callable[[], UnservedValues] = dict
 
 
 @dataclass(frozen=True, slots=True)
@@ -250,7 +253,7 @@ class WithdrawalObserver:
         if cached is None or cached.zone.entries is not entries or cached.header != header:
             zone = PublishedZone.build(domain, entries, header.name_servers)
             cached = self._zones[key] = _IndexedSnapshot(header, zone)
-        return replace(cached.zone, standby=published.get_standby())
+        return replace(cached.zone, unserved_values=published.get_unserved_values())
 
     def _removed_claims(
         self, zone: ObjectKey, ttls_s: Mapping[str, int | None], rollout: RolloutStatus, *, snapshot_known: bool

@@ -110,8 +110,8 @@ def test_an_address_that_can_return_is_not_withdrawn() -> None:
     entries = {each.key: each for source in items if (each := build_desired(source, DOMAIN).entry)}
     zone = PublishedZone.build(DOMAIN, entries, ())
     assert [zone.address_ttl("www", RecordType.A, each) for each in (ONE, TWO, THREE, BACKUP)] == [60, 60, None, None]
-    standby = {("www", RecordType.CNAME): ["c.z.test"], ("a", RecordType.A): [BACKUP]}
-    zone = PublishedZone(zone.domain, zone.entries, zone.hosts, zone.tree, zone.hint_ttls_s, standby)
+    unserved = {("www", RecordType.CNAME): ["c.z.test"], ("a", RecordType.A): [BACKUP]}
+    zone = PublishedZone(zone.domain, zone.entries, zone.hosts, zone.tree, zone.hint_ttls_s, unserved)
     assert [zone.address_ttl("www", RecordType.A, each) for each in (THREE, BACKUP)] == [60, 60]
 
 
