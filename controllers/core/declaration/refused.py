@@ -82,7 +82,7 @@ class RefusedItems:
             return False
         return copied is None or not copied.has_records
 
-    def holds_nothing(self, key: ObjectKey) -> bool:
+    def is_rejected_without_records(self, key: ObjectKey) -> bool:
         """Return whether the provider has rejected an item, and deleting the item is certain to delete no records."""
         active = self.active
         result, copied = active.results.get(key), self.standby.results.get(key)

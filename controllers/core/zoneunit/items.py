@@ -131,7 +131,8 @@ class ItemComposer:
                 # An item that has lost its grant normally stays, to keep its records. Delete the item if the provider
                 # reports a conflict and has no records for it. If the provider has rejected the item for another
                 # reason, it reports a conflict once it sees that the grant is gone.
-                if self.draft.refused_items.is_refused(claim.key) and self.draft.refused_items.holds_nothing(claim.key):
+                refused_items = self.draft.refused_items
+                if refused_items.is_refused(claim.key) and refused_items.is_rejected_without_records(claim.key):
                     item = self.draft.refused_items.give_way(item)
             self.draft.items[claim.key] = with_adoption_right(item, claim, self.zone, self.draft.inputs)
             return

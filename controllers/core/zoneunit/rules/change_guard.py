@@ -62,7 +62,7 @@ def _find_unconfirmed(draft: Draft) -> GuardedChangeSet | None:
         return None
     refused_items = draft.refused_items
     requested = find_changes(draft.stored, draft.items, draft.claims)
-    changes = frozenset(each for each in requested if not refused_items.holds_nothing(each.key))
+    changes = frozenset(each for each in requested if not refused_items.is_rejected_without_records(each.key))
     progress.confirmed &= changes
     change_set = evaluate_changes(inputs, draft.stored, changes - progress.confirmed)
     if change_set is not None and (confirmed := change_set.confirmed_by(annotation)):
