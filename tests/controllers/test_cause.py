@@ -82,7 +82,7 @@ def decide(programmed: ConditionResult) -> set[str]:
     backlog.update(zone(), place_of(record_set("www")), MergedZoneUnit.empty())
     backlog.update(zone(), place_of(CLAIM), place)
 
-    rival = record_set("rival", namespace="blog")
+    competitor = record_set("rival", namespace="blog")
     refused_items = RefusedItems(ZONE.namespace, place, MergedZoneUnit.empty(), lambda _: claim, ())
 
     desired: Any = SimpleNamespace(spec=claim.spec, existing=claim, up_to_date=True, programmed=False)
@@ -96,7 +96,7 @@ def decide(programmed: ConditionResult) -> set[str]:
         "name is contested": is_in_conflict(place, ITEM),
         "move awaits tracking": is_blocked_by_tracking(place, ITEM),
         "delegation fails": bool(_find_failure(claim)),
-        "gives way": bool(refused_items.select_outranked(rival, build_item(rival), [ITEM.key])),
+        "gives way": bool(refused_items.select_outranked(competitor, build_item(competitor), [ITEM.key])),
         "request is refused": Plan(cast("Any", None), NO_RECORDS, blocked=programmed).is_refused,
         "hostname is frozen": hostname.state is HostnameState.FROZEN,
         "hostname names tracking": hostname.message == f"{TRACKING_BLOCKED}.",

@@ -1,6 +1,6 @@
 """A validating Unbound follows generated delegations from a private root through Knot, the hosted provider and BIND.
 
-Nobody writes an NS, glue or DS record. The servers need port 53, so the module runs itself in a network namespace.
+No user writes an NS, glue or DS record. The servers need port 53, so the module runs itself in a network namespace.
 """
 
 from __future__ import annotations

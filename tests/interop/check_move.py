@@ -308,7 +308,7 @@ class TestInNamespace:
             Expected(INSIDE, f"www.{DOMAIN}", "10.0.0.1"),
             Expected(INSIDE, f"admin.{DOMAIN}", "10.0.0.2"),
             Expected(INSIDE, f"*.wild.{DOMAIN}", "192.0.2.2"),
-            # No cache may hide a leak, or a rival's record.
+            # No cache may hide a leak, or a competitor's record.
             *(Expected(server, f"admin.{DOMAIN}", "NXDOMAIN|REFUSED") for server in (RESOLVER, OURS, BIND)),
             *(Expected(server, f"www.{DOMAIN}", "192.0.2.1|NXDOMAIN|REFUSED") for server in (OURS, BIND)),
         )

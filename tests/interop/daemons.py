@@ -59,7 +59,7 @@ def _is_listening(server: DnsClient) -> bool:
 
 @contextmanager
 def unbound(folder: Path, server: DnsClient, ds: str) -> Iterator[DnsClient]:
-    """Run a resolver that trusts a DS record and caches nothing, so that every answer is validated anew."""
+    """Run a resolver that trusts a DS record and caches nothing, so that every answer is validated again."""
     resolver = DnsClient("127.0.0.1", free_port())
     (config := folder / "unbound.conf").write_text(
         f'server:\n interface: 127.0.0.1@{resolver.port}\n username: ""\n chroot: ""\n pidfile: ""\n use-syslog: no\n'

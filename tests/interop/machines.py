@@ -1,4 +1,4 @@
-"""Two connected network namespaces that stand in for two machines."""
+"""Two connected network namespaces that simulate two machines."""
 
 from __future__ import annotations
 

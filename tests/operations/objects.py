@@ -127,7 +127,7 @@ def secret(name: str = "z-tsig", meta: Manifest | None = None) -> Manifest:
 
 
 def up_endpoint(group_suffix: str = "") -> Manifest:
-    """Return the EndpointSlice that tells `dns-api up` from a cluster."""
+    """Return the EndpointSlice that distinguishes `dns-api up` from a cluster."""
     endpoint = {"addresses": ["192.0.2.7"], "targetRef": {"name": f"dns-api-up{group_suffix}"}}
     fields = {"addressType": "IPv4", "endpoints": [endpoint], "ports": [{"name": "dns", "port": 53, "protocol": "UDP"}]}
     return build("EndpointSlice", "dns-api-system/up", {}) | fields

@@ -119,7 +119,7 @@ def test_one_ingress_is_published_to_a_hosted_zone_route53_and_bind(up: Installa
 def test_zone_is_migrated_imported_and_edited(up: Installation, kind: str) -> None:
     domain, server = f"{kind}.test", f"{HOST}:{up.bind.port}"
     backend = up.bind if kind == "rfc2136" else up.webhook
-    holders = {backend, up.bind}  # BIND also stands in for the name servers behind the webhook.
+    holders = {backend, up.bind}  # BIND also acts as the name servers behind the webhook.
     for each in holders:
         each.add_zone(domain)
     for owner, rdtype, text in (

@@ -56,7 +56,7 @@ class Fleet:
             cluster.apply(zone_class, zone)
 
     def expose(self, numbers: Iterable[int], address: str, interval_s: float = 0.0) -> None:
-        """Create or change Ingresses. Computing takes no virtual time, so `interval_s` stands in for a real machine."""
+        """Create or change Ingresses. Computing takes no virtual time, so `interval_s` simulates a real machine."""
         for number in numbers:
             self._addresses[number] = address
             expose(self._site(number), f"app-{number}", address, f"team{number // 20 % TEAMS}")

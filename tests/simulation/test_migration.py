@@ -562,7 +562,7 @@ def test_unsupported_flag_withholds_the_values_until_it_is_waived() -> None:
 
 
 def deploy(monkeypatch: pytest.MonkeyPatch, version: str, **arguments: list[str]) -> None:
-    """Stand in for Deployments, which the simulated cluster does not have."""
+    """Simulate Deployments, which the simulated cluster does not have."""
     image = f"external-dns:{version}"
     found: list[object] = [
         (ObjectKey("dns", name), {}, {"image": image, "args": args}) for name, args in arguments.items()

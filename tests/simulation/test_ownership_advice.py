@@ -1,4 +1,4 @@
-"""What tenants, operators and moves are told when ownership is why a provider does not publish a change."""
+"""The messages for tenants, operators and moves when ownership is why a provider does not publish a change."""
 
 from __future__ import annotations
 

@@ -139,8 +139,8 @@ def test_deletion_of_a_pending_record_keeps_its_entry_until_insync(zone: SlowZon
     zone.cluster.delete(zone.manifest(new))
     zone.world.sleep(PROMPT_S)
     assert zone.site.public.answers("new") == only()
-    rival = zone.site.change(OTHER_TEAM, "new", "AAAA")
-    zone.cluster.apply(zone.manifest(rival))
+    competitor = zone.site.change(OTHER_TEAM, "new", "AAAA")
+    zone.cluster.apply(zone.manifest(competitor))
     if restarts:
         zone.restart()
     check_drift(zone.site)
@@ -152,7 +152,7 @@ def test_deletion_of_a_pending_record_keeps_its_entry_until_insync(zone: SlowZon
     zone.finish_changes()
     assert zone.cluster.get(zone.manifest(new)) is None
     assert f"new {new.value}" not in list_entries(zone.site)
-    assert zone.is_programmed(rival)
+    assert zone.is_programmed(competitor)
 
 
 def test_recovered_record_awaits_the_change_of_its_predecessor(zone: SlowZone) -> None:

@@ -1,4 +1,4 @@
-"""Unexpected exceptions in a zone that nobody edits. The table has the same for each provider during an edit."""
+"""Unexpected exceptions in a zone that is not edited. The table has the same for each provider during an edit."""
 
 from __future__ import annotations
 

@@ -442,7 +442,7 @@ def test_invalid_member_does_not_freeze_the_others(site: Site, set_id: str | Non
     assert (weights(site), states(site, SHOP)) == ({SHOP: (50, BLUE)}, [LIVE])
 
 
-def test_holder_changes_its_type_through_a_webhook_while_a_rival_waits() -> None:
+def test_holder_changes_its_type_through_a_webhook_while_a_competitor_waits() -> None:
     with run_shared_site("webhook", tracking=True) as site:
         request(site, SHOP, BLUE)
         request(site, OTHER_TEAM, RED)

@@ -73,10 +73,10 @@ def delegate_at_route53(site: Site) -> None:
     backend._zone(site.domain).apply([("CREATE", delegation)])
 
 
-def publish_contested_name(site: Site, rival: str = OTHER_TEAM) -> Change:
-    """Give WEB to the shop. The rival is refused, but its namespace sorts first among requests of the same second."""
+def publish_contested_name(site: Site, competitor: str = OTHER_TEAM) -> Change:
+    """Give WEB to the shop. The competitor is refused, although it sorts first among requests of the same second."""
     web = publish(site, "ingress", site.change(SHOP, WEB))
-    INGRESS.publish(site, site.change(rival, WEB))
+    INGRESS.publish(site, site.change(competitor, WEB))
     site.cluster.world.sleep(SETTLE_S)
     return web
 
@@ -146,7 +146,7 @@ def state_of(site: Site, change: Change) -> tuple[str, str]:
 
 
 @pytest.mark.parametrize(
-    ("provider", "delegates", "rival", "options"),
+    ("provider", "delegates", "competitor", "options"),
     [
         (HOSTED, True, OTHER_TEAM, ()),
         (HOSTED, False, PLATFORM, ()),
@@ -159,11 +159,11 @@ def state_of(site: Site, change: Change) -> tuple[str, str]:
     ],
 )
 def test_holder_keeps_its_name_in_a_new_child_and_after_its_deletion(
-    provider: str, delegates: bool, rival: str, options: tuple[str, ...] | None
+    provider: str, delegates: bool, competitor: str, options: tuple[str, ...] | None
 ) -> None:
     with run_tracked_site(provider) as site:
         cluster = site.cluster
-        web = publish_contested_name(site, rival)
+        web = publish_contested_name(site, competitor)
         with always_answering(site, web):
             child = add_child(site, delegates=delegates)
             child.wait_for("web", web.value)
@@ -196,7 +196,7 @@ def test_holder_survives_a_restart_after_every_step(provider: str) -> None:
         assert_holds(site, "ingress", web)
 
 
-def test_rival_gets_the_name_in_the_child_once_the_parent_has_no_holder() -> None:
+def test_competitor_gets_the_name_in_the_child_once_the_parent_has_no_holder() -> None:
     with run_shared_site() as site:
         record_set = site.public.record_set(publish(site, "recordset", site.change(PLATFORM, WEB)))
         INGRESS.publish(site, request := site.change(OTHER_TEAM, WEB))

@@ -52,7 +52,7 @@ pytestmark = pytest.mark.slow
         ("webhook", ("--keep-records",), False),
     ],
 )
-def test_names_return_to_their_tenants_although_rivals_are_older(
+def test_names_return_to_their_tenants_although_competitors_are_older(
     provider: str, options: tuple[str, ...], tracking: bool
 ) -> None:
     with run_shared_site(provider, tracking=tracking) as site:
@@ -134,7 +134,7 @@ def test_adopted_records_that_were_erased_are_created_again(provider: str, polic
 
 
 @pytest.mark.parametrize(("provider", "rdtype"), [(HOSTED, "A"), (HOSTED, "AAAA"), ("webhook", "AAAA")])
-def test_name_returns_after_the_zone_was_created_again_and_a_rival_was_first(provider: str, rdtype: str) -> None:
+def test_name_returns_after_the_zone_was_created_again_and_a_competitor_was_first(provider: str, rdtype: str) -> None:
     with run_shared_site(provider) as site:
         cluster = site.cluster
         web = publish(site, "ingress", site.change(SHOP, "web"))
@@ -323,11 +323,11 @@ def test_tenant_cannot_keep_the_zone_from_being_restored(obstacle: str) -> None:
     with run_shared_site() as site:
         cluster = site.cluster
         cart = publish(site, "recordset", site.change(SHOP, "cart"))
-        rivals = site.public.record_set(publish(site, "recordset", site.change(OTHER_TEAM, "blog")))
+        competing = site.public.record_set(publish(site, "recordset", site.change(OTHER_TEAM, "blog")))
         restore = delete_zone(site)
         # The finalizer keeps the RecordSet, or else another one keeps the namespace, in the terminating state.
-        name = rivals["metadata"]["name"] if obstacle == "finalizer" else "other"
-        stuck = rivals | {"metadata": {"namespace": OTHER_TEAM, "name": name, "finalizers": ["example.com/never"]}}
+        name = competing["metadata"]["name"] if obstacle == "finalizer" else "other"
+        stuck = competing | {"metadata": {"namespace": OTHER_TEAM, "name": name, "finalizers": ["example.com/never"]}}
         cluster.apply(stuck)
         cluster.delete(stuck if obstacle == "finalizer" else new_namespace(OTHER_TEAM))
 

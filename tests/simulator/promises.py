@@ -596,7 +596,7 @@ def records_move_with_their_zone(trial: Trial) -> None:
 
 @promise()
 def deleted_zone_returns_to_its_tenants(trial: Trial) -> None:
-    """The backup of `zone delete` gives a name back to its writer, although a rival has asked for it meanwhile."""
+    """The backup of `zone delete` gives a name back to its writer, although a competitor has asked for it meanwhile."""
     cluster, site, view = trial.cluster, trial.site, trial.view
     change = trial.publish(trial.author, "www")
     cluster.world.sleep(QUIET_S)

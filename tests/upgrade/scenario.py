@@ -107,9 +107,9 @@ class Scenario:
         await self._until_all_programmed()
 
         # A second tenant waits for a name that is taken.
-        rival = claim("www", "A", "192.0.2.66", ttl=1).manifest(name="rival")
-        rival["spec"]["zoneRef"] = {"namespace": "platform", "name": "signed"}
-        await self._shop.apply(rival)
+        competitor = claim("www", "A", "192.0.2.66", ttl=1).manifest(name="rival")
+        competitor["spec"]["zoneRef"] = {"namespace": "platform", "name": "signed"}
+        await self._shop.apply(competitor)
         await self._shop.until_exists(RECORD_SETS, "rival", lambda obj: condition(obj, "Accepted") is not None)
         run("backup", str(self._folder / "backup.json"))
 

@@ -181,7 +181,7 @@ async def test_import_of_a_user_is_bounded_and_reads_no_files(site: Site, namesp
     assert (status, "What each role" in page) == (422, False)
 
 
-async def test_token_that_the_api_server_ignores_signs_nobody_in(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_token_that_the_api_server_ignores_does_not_sign_in(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sessions, "read_identity", AsyncMock(return_value=Identity("kubernetes-admin", (), {})))
     assert (await site.browse("?token=dns-api.anything.0"))[0] == 401
 

@@ -184,7 +184,7 @@ async def test_conversion_ends_if_the_primary_has_added_a_record(api: FakeApi, c
         await BecomePrimary(StoredZone.parse(COPY), has_losses=False).write(WriteContext(client, 3600))
 
 
-def test_conversion_is_judged_by_the_current_status() -> None:
+def test_conversion_is_checked_against_the_current_status() -> None:
     assert not conversion._is_converted(COPY).reached
     pending = conversion._is_converted(zone(state=status("Programmed", secondary=SECONDARY)))
     assert "not live" in pending.message

@@ -103,7 +103,7 @@ class Pointee:
 
 
 class Observer(Protocol):
-    """Tells what the product has chosen, where the documentation allows several results."""
+    """A source for what the product has chosen, where the documentation allows several results."""
 
     def is_accepted(self, zone: Zone, claim: Claim) -> bool: ...
 

@@ -28,7 +28,7 @@ _SECONDARY: Final = "secondary"
 
 
 class Registry:
-    """Each time is sometimes the longest, so that no wait of a rollover can stand in for another."""
+    """Each time is sometimes the longest, so that no wait of a rollover can substitute for another."""
 
     def __init__(
         self, cluster: Cluster, zone: Zone, seen: Observations, dice: Dice, fail: Callable[[str], None]

@@ -1,4 +1,4 @@
-"""The state of one run. A step declares something, tells the model, and calls `check`."""
+"""The state of one run. A step declares something, updates the model, and calls `check`."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """The edits of `upgrades` in a contested zone, with revoked grants and confirmations in between.
 
-A rival asks for the live hostnames. At a cloud provider, it also asks for hand-made records and those of a second owner.
+A competitor asks for the live hostnames. At a cloud provider, it also asks for hand-made records and those of a second
+owner.
 """
 
 from __future__ import annotations
@@ -19,10 +20,10 @@ from tests.simulator.neighbor import run_neighbor
 from tests.simulator.site import OTHER_TEAM, OUTSIDER, PLATFORM, SHOP, create_namespaces
 from tests.support.gateway_move import ingress, without
 
-RIVAL: Final = OUTSIDER
+COMPETITOR: Final = OUTSIDER
 SETTLE_S: Final = 150.0
 """It exceeds the time for which Route 53 keeps a change pending."""
-_RIVALS_ADDRESS, _FOREIGN_ADDRESS, _TAKERS_ADDRESS = "203.0.113.201", "203.0.113.202", "203.0.113.203"
+_COMPETITORS_ADDRESS, _FOREIGN_ADDRESS, _TAKERS_ADDRESS = "203.0.113.201", "203.0.113.202", "203.0.113.203"
 _HAND_MADE, _TAKEN, _SECOND_OWNERS = (f"{each}.{DOMAIN}" for each in ("legacy", "taken", "green"))
 
 
@@ -63,7 +64,7 @@ class ContestedRelease(Release):
             self._publish_as_second_owner(zones[0])
             self._foreign = [_HAND_MADE, _TAKEN, _SECOND_OWNERS]
         for hostname in (*self._contested, *self._foreign):
-            _request(self.cluster, RIVAL, hostname, _RIVALS_ADDRESS)
+            _request(self.cluster, COMPETITOR, hostname, _COMPETITORS_ADDRESS)
         self.cluster.world.sleep(SETTLE_S)
         if self._foreign and dice.chance("takeover", 0.5):
             self._take_over(zones)
@@ -72,7 +73,7 @@ class ContestedRelease(Release):
         """Perhaps revoke a grant until the next upgrade, leave out a name on purpose, and confirm what is frozen."""
         edited = deepcopy(zones)
         if dice.chance("revoke", 0.6):
-            namespace = dice.pick("namespace", (RIVAL, SHOP, OTHER_TEAM))
+            namespace = dice.pick("namespace", (COMPETITOR, SHOP, OTHER_TEAM))
             self.note(f"  revoke the grant of {namespace}")
             edited = _without_grant(zones, namespace)
         # Earlier confirmations may have removed all contested names.
@@ -92,8 +93,8 @@ class ContestedRelease(Release):
         super().check_names(*cause)
         for server in sorted(set(self.public_servers()).intersection(self.servers())):
             for hostname in self._contested:
-                if hostname not in self.confirmed and _RIVALS_ADDRESS in self.resolve(server, hostname):
-                    self.report("holder_decides_the_answer", f"{RIVAL} has got {hostname} at {server}")
+                if hostname not in self.confirmed and _COMPETITORS_ADDRESS in self.resolve(server, hostname):
+                    self.report("holder_decides_the_answer", f"{COMPETITOR} has got {hostname} at {server}")
             for hostname in self._foreign:
                 if self.resolve(server, hostname) != {_FOREIGN_ADDRESS}:
                     self.report("foreign_record_is_unchanged", f"{hostname} has changed")
@@ -113,9 +114,9 @@ class ContestedRelease(Release):
             assert self._wait_for_answer(_SECOND_OWNERS, _FOREIGN_ADDRESS)
 
     def _take_over(self, zones: list[Object]) -> None:
-        """Revoke the grant of the refused rival, give a hand-made record to another namespace, and roll that back."""
-        self.note(f"  revoke the grant of {RIVAL}, and let {SHOP} take over {_TAKEN}")
-        edited = _without_grant(zones, RIVAL)
+        """Revoke the refused competitor's grant, give a hand-made record to another namespace, and roll that back."""
+        self.note(f"  revoke the grant of {COMPETITOR}, and let {SHOP} take over {_TAKEN}")
+        edited = _without_grant(zones, COMPETITOR)
         edited[0]["domains"][0]["takeovers"] = [{"name": _TAKEN.removesuffix(f".{DOMAIN}"), "namespace": SHOP}]
         self._foreign.remove(_TAKEN)
         self.upgrade(self.render(edited) or [])
@@ -134,7 +135,7 @@ class ContestedRelease(Release):
         """Read which records a Zone asks to delete, and perhaps confirm that."""
         cluster, command = self.cluster, ("zone", "confirm", f"{PLATFORM}/{name}", "-n", PLATFORM)
         shown = cluster.cli.run(*command, "--dry-run").stdout
-        # Other views have no foreign records, so the rival's requests are live there.
+        # Other views have no foreign records, so the competitor's requests are live there.
         if name == DOMAIN and self._is_provider_answering() and any(each in shown for each in self._foreign):
             self.report("refused_request_holds_nothing", f"a refused request needs confirmation: {shown}")
         if not dice.about(name).chance("confirm", 0.7):
@@ -153,8 +154,8 @@ class ContestedRelease(Release):
             return
         if zone["status"].get("blockedChange", {}).get("cause") == "FrozenNames":
             self.report("command_does_what_it_says", f"{name} still has frozen names: {done}")
-        # The names are free now. The rival leaves them, so that the rollback must return them to their sources.
+        # The names are free now. The competitor leaves them, so that the rollback must return them to their sources.
         for hostname in [each for each in self._contested if each in hostnames]:
             self._contested.remove(hostname)
-            cluster.delete(_build_request(RIVAL, hostname, _RIVALS_ADDRESS))
+            cluster.delete(_build_request(COMPETITOR, hostname, _COMPETITORS_ADDRESS))
             cluster.world.sleep(15.0)  # The change guard would block them together.

@@ -275,7 +275,7 @@ def addresses_of(place: Place) -> list[str]:
 
 
 def _signing_parameters(zone: Zone, dice: Dice) -> Object:
-    """Return the times of a signed zone. Each TTL is sometimes the longest, so that no wait can stand in for another."""
+    """Return the times of a signed zone. Each TTL is sometimes the longest, so that no wait can replace another."""
     if not can_be_signed(zone):
         return {}
     if zone.parent is None:

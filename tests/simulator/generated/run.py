@@ -166,7 +166,7 @@ class Run:
     ) -> bool:
         """Run a command on a zone, and repeat it without faults if it fails. Return False if it cannot be finished.
 
-        `is_done` tells whether a failed attempt has got so far that the command rightly finds nothing left to do.
+        `is_done` returns whether a failed attempt has got so far that the command rightly finds nothing left to do.
         """
         result = self.zone_command(zone, command, *more, interruption=interruption)
         if result.code != 0:

@@ -33,7 +33,7 @@ _WORDS_BY_FIELD: Final = {
     # A hostname that does not exist would end a name's resolution because the user has asked for that.
     "targets": ("203.0.113.99",),
 }
-"""The strings with which a field tells the sources apart. Any other field gets one of _WORDS that fits its pattern."""
+"""The strings with which a field distinguishes the sources. Any other field gets one of _WORDS that fits its pattern."""
 _WORDS: Final = ("other", DOMAIN, CHILD, "192.0.2.53", "192.0.2.0/24", "A", "Z0", "0" * 12, "0" * 32)
 _WEIGHTS: Final = {"sources": 12.0, "domains": 4.0, "select": 3.0}
 """Every other field has the weight 1."""

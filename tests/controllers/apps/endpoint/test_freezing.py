@@ -323,7 +323,7 @@ def test_history_keeps_a_bounded_number_of_settings_that_are_in_use() -> None:
         (False, "10.0.0.8", [V4], {}, KEPT),
     ],
 )
-def test_ignoring_target_annotations_or_heeding_them_again_freezes_a_name_without_another_target(
+def test_ignoring_target_annotations_or_using_them_again_freezes_a_name_without_another_target(
     is_ignored: bool, annotated: str, discovered: list[str], published: Object, expected: str
 ) -> None:
     ignoring = {"ignoreTargetAnnotations": True}

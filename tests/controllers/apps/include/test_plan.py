@@ -137,7 +137,7 @@ def test_successor_is_copied_instead_of_its_terminating_predecessor(zones: Zones
 
 
 @pytest.mark.parametrize(
-    ("rival", "without_copy", "with_copy"),
+    ("competitor", "without_copy", "with_copy"),
     [
         ({"state": CONFLICT, **WAITING}, "", "delete copy"),
         ({"state": CONFLICT, "namespace": "shop", **WAITING}, "", "delete copy"),
@@ -158,10 +158,10 @@ def test_successor_is_copied_instead_of_its_terminating_predecessor(zones: Zones
     ],
 )
 def test_only_the_owner_and_the_same_team_can_displace_a_copy(
-    zones: Zones, rival: Any, without_copy: str, with_copy: str
+    zones: Zones, competitor: Any, without_copy: str, with_copy: str
 ) -> None:
     zones.original(namespace="shop")
-    zones.member("rival", **rival)
+    zones.member("rival", **competitor)
     assert zones.outcome() == without_copy
     zones.copy(tenant="shop")
     assert zones.outcome() == with_copy

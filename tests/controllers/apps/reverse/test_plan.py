@@ -132,7 +132,7 @@ def test_only_host_addresses_get_a_pointer(zones: Zones, spec: Any, outcome: str
 
 
 @pytest.mark.parametrize(
-    ("rival", "outcome"),
+    ("competitor", "outcome"),
     [
         ({"namespace": "rival", "choice": "prefer"}, "1=app"),
         ({"namespace": "shop"}, "1=app"),
@@ -142,10 +142,10 @@ def test_only_host_addresses_get_a_pointer(zones: Zones, spec: Any, outcome: str
         ({"choice": "Prefer"}, "1=app warn"),
     ],
 )
-def test_only_its_tenant_and_the_owner_can_redirect_a_pointer(zones: Zones, rival: Any, outcome: str) -> None:
+def test_only_its_tenant_and_the_owner_can_redirect_a_pointer(zones: Zones, competitor: Any, outcome: str) -> None:
     zones.add("app", namespace="shop")
     zones.pointer("shop")
-    zones.add("aaa", **rival)
+    zones.add("aaa", **competitor)
     assert zones.outcome() == outcome
 
 

@@ -47,7 +47,7 @@ async def test_drain_refuses_new_connections_and_waits_for_requests() -> None:
 
 
 @pytest.mark.parametrize("group", ["", "internal"])
-async def test_name_server_tells_the_gateway_its_group(group: str) -> None:
+async def test_name_server_sends_its_group_to_the_gateway(group: str) -> None:
     gateway, port = SlowGateway(), free_port()
     gateway.may_answer.set()
     async with listen(gateway, "127.0.0.1", port):

@@ -61,7 +61,7 @@ def test_copies_from_one_zone_share_a_hostname_in_any_order() -> None:
     assert zone.add("c shop HTTPS") == CONFLICT
 
 
-def test_owner_can_delegate_over_a_copy_and_a_tenant_is_told_whose_it_is() -> None:
+def test_owner_can_delegate_over_a_copy_and_a_tenant_learns_whose_it_is() -> None:
     zone = including()
     assert (zone.add("team x.corp A", **copy_of("a")), zone.add("c corp NS")) == (OK, CONFLICT)
     assert "of namespace a" in zone.result("c corp NS").message

@@ -97,13 +97,13 @@ def test_equal_request_inherits_unless_the_holder_was_evicted(atomic: bool, is_e
 
 
 @pytest.mark.parametrize("labels", [{}, GENERATED["labels"]], ids=["written", "generated"])
-@pytest.mark.parametrize("rival", ["b shop A", "b shop CNAME", "b _acme-challenge.shop TXT"])
+@pytest.mark.parametrize("competitor", ["b shop A", "b shop CNAME", "b _acme-challenge.shop TXT"])
 @pytest.mark.parametrize(("old", "new"), [(OF_A, {"a shop CNAME"}), ({"a shop CNAME"}, OF_A)])
 def test_holder_keeps_its_hostname_through_a_replacement_in_two_steps(
-    old: set[str], new: set[str], rival: str, labels: dict[str, str]
+    old: set[str], new: set[str], competitor: str, labels: dict[str, str]
 ) -> None:
     zone = SharedZone(atomic=False)
-    for each in (*sorted(old), rival, *sorted(new)):
+    for each in (*sorted(old), competitor, *sorted(new)):
         zone.add(each, labels=labels)
 
     for each in sorted(old):

@@ -25,8 +25,8 @@ def add_rule(monkeypatch: pytest.MonkeyPatch, step: Step, *holds: Hold) -> None:
 @pytest.mark.parametrize("step", [Step.ACCEPT_ZONE, Step.UPDATE_ITEMS])
 def test_held_deletion_keeps_its_name_and_lets_other_names_change(monkeypatch: pytest.MonkeyPatch, step: Step) -> None:
     add_rule(monkeypatch, step, Hold(WWW.key, WAITING, 7), Hold(ZONE, recheck_s=9), Hold(ZONE))
-    rival, mail = record_set("rival"), record_set("mail", "mail")
-    composed = compose(inputs(record_set("www", metadata=deleting()), rival, mail, units=STORED))
+    competitor, mail = record_set("rival"), record_set("mail", "mail")
+    composed = compose(inputs(record_set("www", metadata=deleting()), competitor, mail, units=STORED))
     assert composed.parts is not None
     assert {item.key for item in composed.parts[0].record_sets if not item.deletion_requested} == {WWW.key, mail.key}
     assert composed.needs_finalizer == {WWW.key, mail.key}

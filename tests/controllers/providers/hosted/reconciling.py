@@ -53,7 +53,7 @@ def decide(found: HostedView) -> PublishDecision:
 
 
 class Steps:
-    """A reconciler that publishes to an in-memory zone. `prepare` stands in for the key manager."""
+    """A reconciler that publishes to an in-memory zone. `prepare` replaces the key manager."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.zone = zone = Publishing()

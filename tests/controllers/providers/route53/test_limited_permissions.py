@@ -124,7 +124,7 @@ async def test_zone_is_found_on_a_later_page(aws: FakeAws, zone: HostedZone, uni
     assert addresses(last) == {"www": "192.0.2.1"}
 
 
-async def test_role_that_cannot_find_the_zone_is_told_what_to_add(aws: FakeAws, unit: InMemoryHarness) -> None:
+async def test_status_says_what_to_add_to_a_role_that_cannot_find_the_zone(aws: FakeAws, unit: InMemoryHarness) -> None:
     aws.allowed_actions = EXTERNAL_DNS_ACTIONS - {"ListHostedZones"}
     await unit.reconcile()
     assert zone_condition(unit)["reason"] == "ProviderAccessDenied"

@@ -143,8 +143,8 @@ def test_octodns_zone_fails_alone(tmp_path: Path) -> None:
 def test_octodns_default_ttl_is_not_guessed_silently(tmp_path: Path, name: str, path: str) -> None:
     guessed = import_files(tmp_path, {name: WWW}, "--strict", path=path)
     assert (guessed.code, "--default-ttl" in guessed.report) == (3, True)
-    told = import_files(tmp_path, {name: WWW}, "--strict", "--default-ttl=600", path=path)
-    assert told.lines == ["www.t.example 600 A 192.0.2.1"]
+    with_default = import_files(tmp_path, {name: WWW}, "--strict", "--default-ttl=600", path=path)
+    assert with_default.lines == ["www.t.example 600 A 192.0.2.1"]
 
 
 def test_octodns_route53_aliases(tmp_path: Path) -> None:

@@ -60,7 +60,7 @@ def read(root: Path, files: Mapping[str, object], path: str = "") -> FoundZones:
 
 
 def describe(found: FoundZones) -> str:
-    """Return the records of all zones, and everything that the user is told about them."""
+    """Return the records of all zones, and all messages about them."""
     lines = [*found.errors, *found.notes]
     for source in found.zones:
         lines += [f"zone {source.label}", *source.warnings, *source.assumptions]

@@ -43,7 +43,7 @@ _AUTHORS: Final = (SHOP, OTHER_TEAM, CAPPED)
 _IPV6: Final = "2001:db8::8"
 _HOSTNAME: Final = "lb.example.net"
 _TARGETS: Final = (*ADDRESSES[:3], _IPV6, _HOSTNAME)
-_RIVAL_ADDRESS: Final = ADDRESSES[-1]
+_COMPETITOR_ADDRESS: Final = ADDRESSES[-1]
 """No holder has this target, so a request for it is never an equal request."""
 _ROUTE_KINDS: Final = ("gateway", SHARED_ROUTE)
 
@@ -107,12 +107,12 @@ def _draw_other_author(dice: Dice, held: Source) -> str:
 
 
 def _check_answers(run: Run) -> None:
-    # A step can change several sources, so `HolderWatch` judges the answers in between.
+    # A step can change several sources, so `HolderWatch` checks the answers in between.
     run.check(allows_gaps=True)
 
 
 def _check(run: Run) -> None:
-    """Check the answers, and that only holders and equal requests are told that they are live."""
+    """Check the answers, and that only holders and equal requests are reported as live."""
     _check_answers(run)
     tenancy = run.main.tenancy
     for claim in (each for each in tenancy.claims if each.writer == "source"):
@@ -350,16 +350,16 @@ def _forget_turns(run: Run, names: set[str]) -> None:
 # A name passes between the sources of its holder, while another namespace waits for it
 
 
-def _hold_against_rival(run: Run, dice: Dice, kind: str, target: str) -> str:
+def _hold_against_competitor(run: Run, dice: Dice, kind: str, target: str) -> str:
     """Replace a holder's only source, and let another namespace wait for the hostname. Return the new source's name."""
     holding = _holding(run)
-    # Only one namespace has a grant for the wildcard, so nobody can wait for that name.
+    # Only one namespace has a grant for the wildcard, so no other can wait for that name.
     candidates = (name for name, each in holding.items() if _siblings(run, each) == [name] and each.name != WILDCARD)
     old = dice.pick("source", candidates)
     held = holding[old]
     new = _add(run, replace(held, kind=kind, target=target))
     remove_source(run, old)
-    _add(run, Source(_draw_other_author(dice, held), "ingress", held.name, _RIVAL_ADDRESS))
+    _add(run, Source(_draw_other_author(dice, held), "ingress", held.name, _COMPETITOR_ADDRESS))
     _check(run)
     return new
 
@@ -372,7 +372,7 @@ def _objects_of(run: Run, name: str) -> list[Object]:
 def lose_one_of_two_parents(run: Run, dice: Dice) -> None:
     """A route has the parents blue and green, and blue stops serving it. Perhaps blue comes back."""
     blue_target, green_target = _draw_blue_and_green(dice)
-    blue = _hold_against_rival(run, dice, "gateway", blue_target)
+    blue = _hold_against_competitor(run, dice, "gateway", blue_target)
     # The model has a source for each parent, because parents are merged by the same rules as sources.
     green = run.new_name()
     run.model.sources[green] = replace(run.model.sources[blue], target=green_target)
@@ -413,7 +413,7 @@ def lose_one_of_two_parents(run: Run, dice: Dice) -> None:
 def lose_one_of_two_sources(run: Run, dice: Dice) -> None:
     """The sources blue and green of one namespace have the same hostname, and blue loses its address for a while."""
     blue_target, green_target = _draw_blue_and_green(dice)
-    blue = _hold_against_rival(run, dice, dice.pick("kind of blue", SOURCE_KINDS), blue_target)
+    blue = _hold_against_competitor(run, dice, dice.pick("kind of blue", SOURCE_KINDS), blue_target)
     green_kind = dice.pick("kind of green", SOURCE_KINDS)
     green = _add(run, replace(run.model.sources[blue], kind=green_kind, target=green_target))
     _check(run)
@@ -472,7 +472,7 @@ def change_kind_during_restart(run: Run, dice: Dice) -> None:
     cluster = run.cluster
     new_kind = dice.pick_weighted("new kind", {"gateway": 4, "ingress": 1, "service": 1})
     old_kind = dice.pick("old kind", set(SOURCE_KINDS) - {new_kind})
-    old = _hold_against_rival(run, dice, old_kind, dice.pick("old target", _TARGETS))
+    old = _hold_against_competitor(run, dice, old_kind, dice.pick("old target", _TARGETS))
     new = run.new_name()
     source = replace(run.model.sources[old], kind=new_kind, target=dice.pick("new target", _TARGETS))
     objects = manifests.source_objects(cluster, run.main, new, source)
@@ -503,7 +503,7 @@ def recreate_after_type_change(run: Run, dice: Dice) -> None:
     """The holder's source is deleted and created again, before the manager has seen its new record type published."""
     address = dice.pick("address", (ADDRESSES[0], _IPV6))
     old_target, new_target = dice.pick("targets", ((_HOSTNAME, address), (address, _HOSTNAME)))
-    old = _hold_against_rival(run, dice, dice.pick("kind", SOURCE_KINDS), old_target)
+    old = _hold_against_competitor(run, dice, dice.pick("kind", SOURCE_KINDS), old_target)
     changed = replace(run.model.sources[old], target=new_target)
     new = old if dice.chance("same name", 0.5) else run.new_name()
     with faults.delayed_watch(run.cluster, run.cluster.leader, ZONE_UNITS.plural):

@@ -137,7 +137,7 @@ def override_as_tenant(run: Run, dice: Dice) -> None:
         "record", (each for each in included if each.author != OTHER_TEAM and each.name not in overridden)
     )
     claim = Claim(OTHER_TEAM, original.name, "A", records.draw_spec(dice, "A"), object_name=run.new_name())
-    run.write(view, claim, claim.spec)  # The model is not told, because nothing may change.
+    run.write(view, claim, claim.spec)  # The model is not updated, because nothing may change.
     run.check()
     run.cluster.delete(manifests.record_set(run.cluster, view, claim))
     run.check()

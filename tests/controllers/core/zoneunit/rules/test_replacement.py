@@ -48,7 +48,7 @@ def test_deletion_and_replacement_are_written_together_or_not_at_all(new: Record
         pytest.param(record_set("new"), False, id="valid"),
     ],
 )
-def test_only_a_valid_rival_keeps_an_enabled_record_set_from_its_item(other: RecordSet, is_revived: bool) -> None:
+def test_only_a_valid_competitor_keeps_an_enabled_record_set_from_its_item(other: RecordSet, is_revived: bool) -> None:
     disabled = step(step(None, OLD), record_set("old", disabled=True))
     assert deletions(step(disabled, OLD, other))["old"] is not is_revived
 

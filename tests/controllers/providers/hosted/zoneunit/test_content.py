@@ -327,8 +327,10 @@ def test_unresolved_alias_of_another_tenant_delays_a_deletion_only_with_a_right(
         answer = {"options": {"alias": {"dnsName": "old.test"}}}
     old = single_item(item("www", type=old_type, a=None, deletionRequested=True, **answer))
     spec = item("www", a=None, options={"alias": {"dnsName": target}}, recordSetNamespace="rival", mayAdopt=may_adopt)
-    rival = replace(single_item(spec), entry=None, error="unresolved", unresolved=condition_false(reason, "unresolved"))
+    competitor = replace(
+        single_item(spec), entry=None, error="unresolved", unresolved=condition_false(reason, "unresolved")
+    )
 
-    content = build_content([(old, rival)], {old.record_key: OLD}, OPEN)
+    content = build_content([(old, competitor)], {old.record_key: OLD}, OPEN)
 
     assert (bool(content.entries), bool(content.blockers)) == (is_kept, is_kept)

@@ -45,7 +45,7 @@ class Checks:
 def test_values_that_fail_together_keep_the_answer(
     failure: Result, down: tuple[str, ...], answer: tuple[str, ...]
 ) -> None:
-    # An outage shorter than one interval hits only some values, so it cannot be told from their failure.
+    # An outage shorter than one interval hits only some values, so it looks like a failure of those values.
     for order, threshold, steps in product(permutations(VALUES), (1, 3), range(3, 14)):
         checks = Checks(order, threshold)
         checks.run(15, down)

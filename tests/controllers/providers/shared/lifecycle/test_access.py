@@ -84,7 +84,7 @@ def test_restart_loses_the_credentials_of_a_deleted_identity() -> None:
     assert "Pen team/pen does not exist. Recreate it." in blocked_deletion(cluster)
 
 
-def test_last_credentials_do_not_stand_in_for_another_identity() -> None:
+def test_last_credentials_are_not_used_for_another_identity() -> None:
     cluster = published(a())
     cluster.zone_class = zone_class("other")
     assert "Pen team/other does not exist" in blocked_deletion(cluster)

@@ -54,7 +54,7 @@ LISTED: dict[str, Any] = {"may_adopt": True}
 CONFLICT, PROGRAMMED = "ProviderConflict", "Programmed"
 
 
-def rivals(**fields: Any) -> list[Item]:
+def competitors(**fields: Any) -> list[Item]:
     fields |= OTHER_TEAM
     return [a("new", OTHER_ADDRESS, name="www", **fields), aaaa(**fields), cname("new", name="www", **fields)]
 
@@ -69,7 +69,7 @@ def give_away(cluster: Cluster, *records: Record, namespace: str = "rival") -> C
 
 
 @in_both_modes
-@pytest.mark.parametrize("wanted", rivals(**LISTED))
+@pytest.mark.parametrize("wanted", competitors(**LISTED))
 def test_takeover_replaces_every_address_type_in_one_batch(mode: Mode, wanted: Item) -> None:
     hand_made = Record("v4"), Record("v6", OLD_IPV6, type="AAAA"), Record("other", name=f"other.{DOMAIN}")
     cluster = give_away(published(ownership=mode), *hand_made)
@@ -83,7 +83,7 @@ def test_takeover_of_an_equal_address_removes_the_other_family() -> None:
     assert values(cluster) == [ADDRESS, ADDRESS]
 
 
-@pytest.mark.parametrize("wanted", rivals(**LISTED))
+@pytest.mark.parametrize("wanted", competitors(**LISTED))
 def test_takeover_is_only_for_its_namespace(wanted: Item) -> None:
     cluster = give_away(published(), Record("v4"), namespace="shop")
     assert (request(cluster, wanted), values(cluster)) == (CONFLICT, [ADDRESS])
@@ -95,7 +95,7 @@ def test_takeover_leaves_other_types_alone() -> None:
     assert (request(cluster, cname(**OTHER_TEAM, **LISTED)), values(cluster)) == (CONFLICT, ["old"])
 
 
-@pytest.mark.parametrize("wanted", rivals(**LISTED))
+@pytest.mark.parametrize("wanted", competitors(**LISTED))
 @pytest.mark.parametrize("is_readable", [True, False])
 def test_takeover_leaves_what_another_owner_may_have(wanted: Item, is_readable: bool) -> None:
     cluster = give_away(tracked(), Record("theirs"))
@@ -122,7 +122,7 @@ def retained(mode: Mode, deletion: dict[str, Any]) -> Cluster:
 
 
 @in_both_modes
-@pytest.mark.parametrize("wanted", rivals())
+@pytest.mark.parametrize("wanted", competitors())
 @pytest.mark.parametrize("is_released", [True, False])
 def test_only_a_released_record_goes_to_any_tenant(mode: Mode, wanted: Item, is_released: bool) -> None:
     cluster = retained(mode, RELEASED if is_released else {"deleting": True})
@@ -132,7 +132,7 @@ def test_only_a_released_record_goes_to_any_tenant(mode: Mode, wanted: Item, is_
 
 
 @in_both_modes
-@pytest.mark.parametrize("wanted", [*rivals(), a("new", OTHER_ADDRESS, name="www")])
+@pytest.mark.parametrize("wanted", [*competitors(), a("new", OTHER_ADDRESS, name="www")])
 @pytest.mark.parametrize("deletion", [{"deleting": True}, RELEASED, {"deleting": True, "allowed": False}])
 def test_request_that_has_waited_gets_no_more_than_a_later_one(
     mode: Mode, wanted: Item, deletion: dict[str, Any]
@@ -155,7 +155,7 @@ def test_equal_request_and_own_tenant_replace_a_retained_record(mode: Mode, succ
 
 
 @in_both_modes
-@pytest.mark.parametrize("wanted", rivals())
+@pytest.mark.parametrize("wanted", competitors())
 def test_released_type_stays_with_the_rest_of_its_hostname(mode: Mode, wanted: Item) -> None:
     cluster = published(a(**SHOP), aaaa(**SHOP), ownership=mode, **RETAIN)
     cluster.apply(a(**RELEASED, **SHOP), aaaa(deletion_requested=True, **SHOP))

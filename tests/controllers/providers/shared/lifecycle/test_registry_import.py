@@ -128,13 +128,13 @@ def test_record_waits_for_its_namespace_which_then_controls_it(mode: Mode, wante
 
 
 @in_both_modes
-@pytest.mark.parametrize("rival", [OTHER_TEAM, GRANTED_OTHER_TEAM, {}])
-def test_other_namespace_gets_nothing_at_the_name(mode: Mode, rival: dict[str, Any]) -> None:
+@pytest.mark.parametrize("competitor", [OTHER_TEAM, GRANTED_OTHER_TEAM, {}])
+def test_other_namespace_gets_nothing_at_the_name(mode: Mode, competitor: dict[str, Any]) -> None:
     cluster = imported(mode)
-    beside = item("v6", name="www", type="AAAA", aaaa={"addresses": ["2001:db8::1"]}, **rival)
-    for wanted in (beside, cname("alias", name="www", **rival), a(**rival)):
+    beside = item("v6", name="www", type="AAAA", aaaa={"addresses": ["2001:db8::1"]}, **competitor)
+    for wanted in (beside, cname("alias", name="www", **competitor), a(**competitor)):
         assert request(cluster, wanted) == "ProviderConflict"
-    cluster.apply(a(deleting=True, **rival))
+    cluster.apply(a(deleting=True, **competitor))
     assert cluster.service.batches == []
     assert request(cluster, a(**SHOP)) == "Programmed"
 

@@ -111,8 +111,8 @@ def lose_pages(cluster: Cluster, owner: OwnerID) -> None:
 
 
 def add_competing_history(cluster: Cluster, owner: OwnerID) -> None:
-    rival = next_snapshot(None, owner, [entry(owner, "198.51.100.2")], 3500)
-    cluster.service.ownership.content.put(owner_state_name(DOMAIN, owner), rival.encoded.value)
+    competitor = next_snapshot(None, owner, [entry(owner, "198.51.100.2")], 3500)
+    cluster.service.ownership.content.put(owner_state_name(DOMAIN, owner), competitor.encoded.value)
 
 
 def with_twin(*items: Item, **parameters: Any) -> Cluster:

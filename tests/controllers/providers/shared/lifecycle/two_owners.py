@@ -100,7 +100,7 @@ class _Interrupt(BaseException):
 
 
 class _Replay(Backend):
-    """The surroundings of a sync. They repeat the replies that it has had so far, and then interrupt it."""
+    """The environment of a sync. It repeats the replies that the sync has had so far, and then interrupts the sync."""
 
     abilities = BackendAbilities(ownership=lambda zone: FakeBackend())
     account_id = "account"
