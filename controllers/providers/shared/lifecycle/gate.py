@@ -201,7 +201,7 @@ def _is_lost(record: RemoteRecord, cut: Item) -> bool:
     return not is_glue or is_generated_delegation(cut.source.record_set_name, None)
 
 
-def detach_refused(plans: Sequence[Plan], zone_namespace: str) -> list[Plan]:
+def detach_rejected(plans: Sequence[Plan], zone_namespace: str) -> list[Plan]:
     """Keep a rejected RecordSet from delaying the deletion of another tenant's records at the same name.
 
     Suppose that `shop` deletes `www A`, and `blog` has a `www CNAME` that the service rejects as invalid. A deletion

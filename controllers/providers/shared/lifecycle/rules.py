@@ -134,8 +134,8 @@ def defer_next_holders(plans: list[Plan], inputs: SendingInputs) -> Iterable[Pla
     return gate.defer_next_holders(plans, inputs.store.is_propagating)
 
 
-def detach_refused(plans: list[Plan], inputs: SendingInputs) -> Iterable[Plan]:
-    return gate.detach_refused(plans, inputs.zone_namespace)
+def detach_rejected(plans: list[Plan], inputs: SendingInputs) -> Iterable[Plan]:
+    return gate.detach_rejected(plans, inputs.zone_namespace)
 
 
 def couple_replacements(plans: list[Plan], inputs: SendingInputs) -> Iterable[Plan]:
@@ -168,7 +168,7 @@ SENDING_RULES: Final[Sequence[Rule[SendingInputs]]] = (
     defer_next_holders,
     # This rule acts on rejected RecordSets, so it follows every rule that can reject one. That includes `back_off`,
     # which reports the service's last rejection again.
-    detach_refused,
+    detach_rejected,
     # This rule follows every rule that blocks plans. If the new `www CNAME` is blocked, the deletion of the `www A`
     # that it replaces must be blocked too.
     couple_replacements,

@@ -9,7 +9,7 @@ import pytest
 from controllers.api.condition import Reason, condition_false
 from controllers.api.derived import DELEGATION_PREFIX
 from controllers.api.zone_unit import ERASED_STATE
-from controllers.providers.shared.lifecycle.gate import block_registry_entry, detach_refused
+from controllers.providers.shared.lifecycle.gate import block_registry_entry, detach_rejected
 from controllers.providers.shared.lifecycle.model import Item
 from ownership.errors import UnavailableError
 from ownership.external_dns import HERITAGE
@@ -185,7 +185,7 @@ def test_recovered_record_set_can_be_edited_beside_foreign_addresses() -> None:
 def test_only_a_refused_stranger_cannot_delay_a_deletion(tenant: str, reason: Reason, stands_alone: bool) -> None:
     old = plan(a(deleting=True, **SHOP), Record("1"), state=owns("1"))
     new = plan(cname("new", name="www", record_set_namespace=tenant)).block(condition_false(reason, "No."))
-    assert [each.stands_alone for each in detach_refused([old, new], "team")] == [False, stands_alone]
+    assert [each.stands_alone for each in detach_rejected([old, new], "team")] == [False, stands_alone]
 
 
 @pytest.mark.parametrize(("is_live", "reason"), [(True, Reason.PROGRAMMED), (False, Reason.PROVIDER_CONFLICT)])
