@@ -97,7 +97,7 @@ def decide(programmed: ConditionResult) -> set[str]:
         "move awaits tracking": is_blocked_by_tracking(place, ITEM),
         "delegation fails": bool(_find_failure(claim)),
         "gives way": bool(refused_items.select_outranked(competitor, build_item(competitor), [ITEM.key])),
-        "request is refused": Plan(cast("Any", None), NO_RECORDS, blocked=programmed).is_refused,
+        "request is refused": Plan(cast("Any", None), NO_RECORDS, blocked=programmed).is_rejected,
         "hostname is frozen": hostname.state is HostnameState.FROZEN,
         "hostname names tracking": hostname.message == f"{TRACKING_BLOCKED}.",
         "special advice": find_action(manifest, programmed.reason) != load_runbook()[programmed.reason][1],

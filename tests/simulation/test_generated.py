@@ -76,7 +76,7 @@ def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pyt
             "holder_decides_the_answer",
         ),
         (
-            "providers.shared.lifecycle.plan.Plan.is_refused",
+            "providers.shared.lifecycle.plan.Plan.is_rejected",
             False,
             "wait_with_unusable_request",
             "holder_decides_the_answer",

@@ -217,7 +217,7 @@ def detach_rejected(plans: Sequence[Plan], zone_namespace: str) -> list[Plan]:
     def check(plan: Plan) -> Plan:
         source, name = plan.item.source, plan.item.name
         may_delay = (source.tenant, name) in leaving or name in orphaned or source.may_adopt_in(zone_namespace)
-        return plan if may_delay or not plan.is_refused else replace(plan, stands_alone=True)
+        return plan if may_delay or not plan.is_rejected else replace(plan, stands_alone=True)
 
     return list(map(check, plans))
 

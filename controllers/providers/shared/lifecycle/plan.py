@@ -143,7 +143,7 @@ class Plan:
         return [record for record in self.owned if self.adopts or record.id in self.state.ids]
 
     @property
-    def is_refused(self) -> bool:
+    def is_rejected(self) -> bool:
         """Whether the plan is blocked because the RecordSet is invalid or conflicts with other records.
 
         A problem with ownership tracking also reports ProviderConflict. It does not count, because the RecordSet is not

@@ -259,7 +259,7 @@ class OwnershipTracker:
                 self._memory.set_entries(key, entries)
                 # The dropped entries may have reserved a hostname, and so blocked another tenant's RecordSet. Sync
                 # again soon if any plan is blocked by a conflict.
-                self._needs_listing |= any(plan.is_refused for plan in plans)
+                self._needs_listing |= any(plan.is_rejected for plan in plans)
             else:
                 absent.add(key)
         self._memory.absent = absent

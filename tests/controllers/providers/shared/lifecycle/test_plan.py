@@ -298,9 +298,9 @@ def test_omitted_record_set_is_created_before_it_holds_its_name() -> None:
     assert change_of(plan(replace(a(), is_omitted=True))).created == (ADDRESS,)
 
 
-@pytest.mark.parametrize(("cause", "is_refused"), [(None, True), (Cause.TRACKING_BLOCKED, False)])
-def test_problem_of_the_zone_is_no_refusal_of_the_request(cause: Cause | None, is_refused: bool) -> None:
-    assert plan(a()).block(condition_false(Reason.PROVIDER_CONFLICT, "No.", cause)).is_refused == is_refused
+@pytest.mark.parametrize(("cause", "is_rejected"), [(None, True), (Cause.TRACKING_BLOCKED, False)])
+def test_problem_of_the_zone_is_no_refusal_of_the_request(cause: Cause | None, is_rejected: bool) -> None:
+    assert plan(a()).block(condition_false(Reason.PROVIDER_CONFLICT, "No.", cause)).is_rejected == is_rejected
 
 
 @pytest.mark.parametrize("state", [RecordSetState(intent=Intent(("lost",))), RecordSetState(has_lost_ids=True)])
