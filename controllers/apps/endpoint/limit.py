@@ -76,7 +76,7 @@ class HostnameLimit:
         return True
 
     def pop_next(self, namespace: str) -> HostnameKey | None:
-        """Return one hostname of the namespace that was over the limit and would fit now, and forget that hostname.
+        """Return a hostname that exceeded its namespace's limit on hostnames and would fit now, and forget that hostname.
 
         Call this after each `admit`, and enqueue the result. The reconcile of that hostname then enqueues the next one.
         """

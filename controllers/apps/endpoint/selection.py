@@ -513,8 +513,8 @@ def _select(zone: Zone, zones_of_domain: Sequence[Zone], request: SourceRequest)
 def _select_by_default(zones_of_domain: Sequence[Zone], request: SourceRequest) -> Verdict:
     """Evaluate a request for a Zone without selectors. Such a Zone gets the sources that no other view selects.
 
-    A selector that matches all sources does not take a source away. If two writable Zones without selectors could both
-    publish the hostname, the verdict is Ambiguous.
+    A selector that matches all sources does not take a source away. If two Zones without selectors could both publish
+    the hostname, the verdict is Ambiguous. A rejected, terminating, secondary or catalog Zone does not count as one.
     """
     # The selectors of rejected and terminating Zones count too. Otherwise, a problem with the internal Zone would move
     # the internal sources into a public Zone that has no selector.

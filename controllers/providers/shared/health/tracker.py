@@ -350,7 +350,7 @@ def _reselect_hostname(item: _CheckedItem[ItemT]) -> list[ObjectKey]:
 
 
 def _reselect(item: _CheckedItem[ItemT]) -> bool:
-    """Update an item's selection from its subscriptions, and return whether it changed."""
+    """Choose which of an item's values to serve from their latest health checks. Return whether the choice changed."""
     if item.policy is None:
         return False
     previous = item.selection

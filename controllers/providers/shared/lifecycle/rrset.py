@@ -175,7 +175,10 @@ class RRsetCodec(Codec):
         return Item(source, name, desired, adoption)
 
     def properties(self, source: UnitRecordSet) -> tuple[tuple[str, str], ...]:
-        """Return `RRset.properties`. Raises ValueError with the path of an invalid field."""
+        """Return the DNS service's own settings for an item, such as the webhook provider's `options.providerSpecific`.
+
+        Raises ValueError with the path of an invalid field.
+        """
         return ()
 
     def diff(self, item: Item, records: Sequence[RRset]) -> Change | None:
