@@ -181,6 +181,7 @@ def test_names_stay_with_a_child_that_is_rejected_for_a_while(scene: Scene) -> N
     assert [public.answers(each) for each in ("app.lab", "db.lab", "new.lab")] == [only(PUBLIC), only(), only()]
     assert (child.answers("db"), scene.blocked()) == (only(PRIVATE), blocked)
     assert scene.publication("new.lab")["reason"] == "ZoneNotAccepted"
+    assert f"owner of Zone {PLATFORM}/lab " in scene.publication("new.lab")["fix"]
 
     cluster.patch(child.zone_class(), {"spec": {"allowedZones": {"namespaces": {"from": "All", "selector": None}}}})
     scene.settle()

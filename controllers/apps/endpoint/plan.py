@@ -171,6 +171,7 @@ class HostnamePlan:
             child Zone. Resolvers may still get those records, so they are kept up to date.
         omits_own_targets: Whether this namespace's targets could not join a weighted name, so that `desired` has only
             the weighted members of other namespaces.
+        unusable_zone: If `zone` is None because the hostname's Zone is invalid, rejected or terminating, that Zone.
     """
 
     zone: Zone | None
@@ -178,6 +179,7 @@ class HostnamePlan:
     failure: EndpointFailure | None = None
     previous: tuple[GeneratedRecordSet, ...] = ()
     omits_own_targets: bool = False
+    unusable_zone: ObjectKey | None = None
 
     @property
     def resolved(self) -> bool:
@@ -223,7 +225,7 @@ def _explain_invalid(inputs: HostnameInputs) -> HostnamePlan | None:
     if invalid := inputs.find_invalid_zone():
         # The hostname's Zone exists, but cannot be decoded. Fail here, or the hostname would move to a parent Zone as
         # if the invalid Zone had been deleted.
-        return _failed_plan(None, EndpointReason.ZONE_NOT_ACCEPTED, f"Zone {invalid} is invalid.")
+        return _plan_for_unusable(invalid, EndpointReason.ZONE_NOT_ACCEPTED, f"Zone {invalid} is invalid.")
     return None
 
 
@@ -423,10 +425,14 @@ def _explain_unusable(zones: Sequence[Zone]) -> HostnamePlan | None:
         failure = find_zone_rejection(zone)
         if failure is not None and not zone.deleting:
             message = f"Zone {zone.key} is not accepted: {failure.message or failure.reason}"
-            return _failed_plan(None, EndpointReason.ZONE_NOT_ACCEPTED, message)
+            return _plan_for_unusable(zone.key, EndpointReason.ZONE_NOT_ACCEPTED, message)
     if zones:
-        return _failed_plan(None, EndpointReason.ZONE_DELETING, f"Zone {zones[0].key} is being deleted.")
+        return _plan_for_unusable(zones[0].key, EndpointReason.ZONE_DELETING, f"Zone {zones[0].key} is being deleted.")
     return None
+
+
+def _plan_for_unusable(zone: ObjectKey, reason: EndpointReason, message: str) -> HostnamePlan:
+    return replace(_failed_plan(None, reason, message), unusable_zone=zone)
 
 
 def _explain_verdicts(placements: Sequence[Placement], endpoint: ObjectKey) -> HostnamePlan:

@@ -169,9 +169,10 @@ def _name_zone(state: Publication, plan: HostnamePlan) -> Publication:
 
     With views and child zones, the source's team cannot work out from the hostname whose owner to ask.
     """
-    if plan.zone is None or state.fix is None or state.fix == _WAIT:
+    zone = plan.zone.key if plan.zone is not None else plan.unusable_zone
+    if zone is None or state.fix is None or state.fix == _WAIT:
         return state
-    fix = state.fix.replace("Zone's owner", f"owner of Zone {plan.zone.key}")
+    fix = state.fix.replace("Zone's owner", f"owner of Zone {zone}")
     return state.model_copy(update={"fix": fix})
 
 
