@@ -334,13 +334,14 @@ def _complete_apex(apex: Apex, zone_class: ZoneClass | None) -> Apex:
 
 def _require_same_settings(zone: StoredZone, request: ZoneRequest) -> None:
     """Refuse flags that only a new Zone could follow."""
-    key, zone_class, provider = zone.key, zone.class_key, zone.spec.provider.name
+    key, provider = zone.key, zone.spec.provider.name
     if zone.deleting:
         raise CommandError(f"Zone {key} is being deleted; import again when it is gone")
     require_writable(zone)
-    if request.zone_class not in (None, zone_class.name, str(zone_class)):
+    # Read the class only if the request names one, because a tenant cannot read the class of a shared Zone.
+    if request.zone_class is not None and request.zone_class not in (zone.class_key.name, str(zone.class_key)):
         raise CommandError(
-            f"Zone {key} exists with ZoneClass {zone_class}; omit --zone-class, or choose another --name"
+            f"Zone {key} exists with ZoneClass {zone.class_key}; omit --zone-class, or choose another --name"
         )
     if request.server_group and request.server_group != server_group_of(zone):
         raise CommandError(f"Zone {key} exists in another server group; omit --server-group, or choose another --name")

@@ -15,6 +15,7 @@ from cli.console import sessions
 from cli.console.cluster import Cluster
 from cli.console.command import VIEWS
 from cli.console.server import MAX_USER_FORM_BYTES, Console
+from controllers.api.group import RECORD_SETS, ZONES
 from kube.http_transport import HttpTransport
 from operations.access.tokens import TokenRequest, create_token, revoke_token
 from operations.read.identity import Identity
@@ -191,3 +192,18 @@ async def test_confined_user_can_use_the_move_page(site: Site, namespace: str) -
     tenant = await site.with_token(TokenRequest("mover", Role.ADMIN, namespace))
     status, page = await tenant.send(f"/zones/{namespace}/zone/move", {"zone-class": "other"})
     assert (status, "ZoneClass other does not exist" in page) == (422, True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("soa", ["", "@ 60 SOA ns.example.net. admin.example.net. 4000000 1 1 1 1\n"])
+async def test_tenant_imports_into_a_zone_that_it_cannot_read(site: Site, namespace: str, soa: str) -> None:
+    team, path = f"{namespace}-team", f"/zones/{namespace}/zone"
+    shared = {"spec": {"allowedRecordSets": [{"namespaces": {"from": "All"}}]}}
+    await site.owner.patch_merge(ZONES, shared, namespace=namespace, name="zone")
+    tenant = await site.with_token(TokenRequest(team, Role.EDIT, team))
+    assert "only your own records" in (await tenant.send(f"/?zone={namespace}/zone"))[1]
+
+    await submit(tenant, f"{path}/import", {"text": f"{soa}shop 60 A 192.0.2.4"})
+
+    (stored,) = (await site.owner.list(RECORD_SETS, namespace=team)).items
+    assert (stored["spec"]["name"], stored["spec"]["zoneRef"]) == ("shop", {"name": "zone", "namespace": namespace})
