@@ -38,6 +38,8 @@ COLLECTOR: Final = "tests/standalone/apiserver/cleanup/test_garbage_collector.py
 """Takes minutes, because kube-controller-manager discovers new kinds only every 30 seconds."""
 FUZZ: Final = "tests/standalone/apiserver/test_robustness.py"
 """Sends random requests, to which kube-apiserver's responses vary."""
+LARGE_DELETION: Final = "tests/product/test_deletion.py::test_multipart_zone_shrinks_and_grows"
+"""Makes kube-apiserver store hundreds of objects of 40 KB. Beside other control planes, that outlasts the test's wait."""
 PARALLEL: Final = ("-n", "2", "--dist", "loadfile")
 SERIAL: Final = ("-p", "no:xdist")
 """For tests that share one API server. kubectl reports errors if another test deletes a CRD at the same time."""
@@ -51,6 +53,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         "tests/product",
         "--ignore=tests/product/availability",
         "--ignore=tests/product/test_restore.py",
+        f"--deselect={LARGE_DELETION}",
         "tests/controllers/providers/route53/test_kubectl.py",
         "tests/controllers/providers/cloudflare/test_kubectl.py",
         "tests/cluster/test_controller_objects.py",
@@ -126,6 +129,8 @@ def _run(programs: Path, arguments: list[str]) -> int:
                 for name, args in suites.items()
             ]
         codes = [each.result() for each in runs]
+        if not is_short:
+            codes.append(_pytest("large deletion", (*SERIAL, *LONG, LARGE_DELETION), environment, programs))
         audit_environment = environment | {"DNS_API_KUBE_AUDIT_OF_ALL": audit}
         codes.append(_pytest("RBAC", rbac, audit_environment, programs))
     return int(any(codes))  # A run that a signal killed has a negative code.
