@@ -57,7 +57,8 @@ async def test_exceeding_limit_rejects_all_withdrawals_but_keeps_their_entries(
                 )
             )
         await until({"Accepted": limit})
-        await env.wait_for_reason(RECORD_WITHDRAWALS, last, "False", "StillPublished", "Withdrawn")
+        # On a busy machine, the first probe can time out, and the provider would repeat it only much later.
+        await env.wait_for_reason(RECORD_WITHDRAWALS, last, "False", "StillPublished", "Withdrawn", reprobe=True)
         assert len(await items()) == limit
 
         await env.withdrawal("one-more", "h256", "192.0.2.1")
