@@ -647,8 +647,13 @@ def lose_kind(run: Run, dice: Dice) -> None:
     cluster = run.cluster
     frozen = [each for each in _holding(run).values() if each.kind in _ROUTE_KINDS]
     require(frozen, dice)
-    crd = _crd_of(run, HTTP_ROUTES if dice.chance("routes", 0.6) else GATEWAYS)
+    loses_routes = dice.chance("routes", 0.6)
+    crd = _crd_of(run, HTTP_ROUTES if loses_routes else GATEWAYS)
     is_deleted, restarts = dice.chance("deleted", 0.5), dice.chance("restart", 0.4)
+    if not loses_routes and _shares_hostname_with_route(run):
+        # Deleting the CRD deletes the Gateways, so the routes lose their addresses, and the other source rightly
+        # replaces them. `lose_one_of_two_sources` checks such a replacement. Here, the answers must not change.
+        is_deleted = False
     run.note(f"  lose {crd['metadata']['name']}: {is_deleted=}, {restarts=}")
     if is_deleted:
         cluster.delete(crd)
@@ -663,6 +668,13 @@ def lose_kind(run: Run, dice: Dice) -> None:
         if is_deleted and source.kind in _ROUTE_KINDS:
             apply_source(run, name, source)
     _check(run)
+
+
+def _shares_hostname_with_route(run: Run) -> bool:
+    """Return whether a namespace requests one hostname with both a route and another kind of source."""
+    sources = run.model.sources.values()
+    of_routes = {(each.author, each.name) for each in sources if each.kind in _ROUTE_KINDS}
+    return any((each.author, each.name) in of_routes for each in sources if each.kind not in _ROUTE_KINDS)
 
 
 @step(contested=1.5)
