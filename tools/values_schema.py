@@ -45,6 +45,7 @@ def _entry_schema(specs: dict[str, Schema]) -> Schema:
     domain = _closed_object(
         name=zone["domainName"],
         zoneID={"type": "string"},
+        delegate={"type": "boolean"},
         allowedRecordSets=_reference("allowedRecordSets"),
         sources=_reference("sources"),
         takeovers=zone["takeovers"] | {"maxItems": MAX_TAKEOVERS},

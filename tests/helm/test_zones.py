@@ -21,6 +21,7 @@ from tools.chart_files import NO_PRUNE_ANNOTATIONS
 DERIVED_DOMAINS = (
     "{name: catalog.a.test, catalog: true}, {name: 10.in-addr.arpa, reverse: {}}, {name: b.test, include: {name: b}}"
 )
+NESTED_DOMAINS = "domains: [{name: dev.a.test}, {name: a.test}]"
 
 
 class BuiltInProviders(NullReader):
@@ -115,18 +116,19 @@ def test_owner_id_decides_whether_ownership_is_tracked(
 
 
 @pytest.mark.parametrize(
-    ("settings", "expected"),
+    ("entry", "expected"),
     [
-        ("", {"dev.a.test"}),
-        (", parameters: {recordDeletionPolicy: Retain}", set()),
-        (", provider: webhook, identity: {}, parameters: {endpoint: pdns}", set()),
+        ("domains: [{name: dev.a.test, delegate: true}, {name: a.test}, {name: data.test}]", {"dev.a.test"}),
+        ("domains: [{name: dev.a.test, delegate: false}, {name: a.test}]", set()),
+        # Helm keeps the Zone of a parent that is removed or misspelled, so the child must stay delegated in that Zone.
+        ("domains: [{name: dev.a.test, delegate: true}]", {"dev.a.test"}),
+        ("domains: [{name: dev.a.test, delegate: true}, {name: a.tset}]", {"dev.a.test"}),
+        (f"{NESTED_DOMAINS}, parameters: {{recordDeletionPolicy: Retain}}", set()),
+        (f"{NESTED_DOMAINS}, provider: webhook, identity: {{}}, parameters: {{endpoint: pdns}}", set()),
     ],
 )
-def test_domain_below_another_is_delegated(tmp_path: Path, settings: str, expected: set[str]) -> None:
-    domains = "domains: [{name: dev.a.test}, {name: a.test}, {name: data.test}]"
-    zones = [
-        each for each in parse_manifests(template(tmp_path, "route53", domains + settings)) if each["kind"] == "Zone"
-    ]
+def test_domain_is_delegated_only_by_its_own_value(tmp_path: Path, entry: str, expected: set[str]) -> None:
+    zones = [each for each in parse_manifests(template(tmp_path, "route53", entry)) if each["kind"] == "Zone"]
     assert {each["spec"]["domainName"] for each in zones if "delegation" in each["spec"]} == expected
 
 
@@ -158,6 +160,8 @@ def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
         ("hosted", "domains: [{name: 10.in-addr.arpa}]", "zones[0].parameters.nameServers: is required"),
         ("route53", "domains: [{name: a.test, catalog: true}]", "domains[0].catalog: must not be set"),
         ("hosted", "domains: [{name: a.test}, {name: b.test, catalog: true, sources: {}}]", "[1].sources: must not"),
+        ("route53", NESTED_DOMAINS, "domains[0].delegate: is required, because dev.a.test is below a.test"),
+        ("hosted", "domains: [{name: a.test}, {name: b.test, catalog: true, delegate: true}]", "never delegated"),
         ("hosted", "domains: [{name: a.test, reverse: {}}]", "domains[0].reverse: must not be set"),
         ("hosted", "domains: [{name: a.test, include: {name: a.test}}]", "is the name of this Zone"),
         ("route53", "domains: [{name: a.test, takeovers: [{name: www.a.test, namespace: b}]}]", "must be relative"),
@@ -311,7 +315,7 @@ def test_documented_views_have_their_own_class_and_sources(tmp_path: Path) -> No
 
 @pytest.mark.slow
 def test_second_account_is_installed_before_a_manager_runs(tmp_path: Path) -> None:
-    second = "name: dev, identity: {accountID: '222222222222'}, domains: [{name: dev.example.com}]"
+    second = "name: dev, identity: {accountID: '222222222222'}, domains: [{name: dev.example.com, delegate: true}]"
     manifests = parse_manifests(template(tmp_path, "route53", "", second))
     assert find_object(manifests, "Route53Identity", "dev")["spec"]["accountID"] == "222222222222"
     assert find_object(manifests, "ZoneClass", "dev")["spec"]["identityRef"] == {"name": "dev"}
@@ -343,6 +347,7 @@ def test_internal_child_is_not_delegated_in_a_public_parent(tmp_path: Path) -> N
         ("", f"{VIEW}, {SELECTOR}", "zones[0] does not say what it publishes"),
         (SELECTOR, VIEW, "zones[1] does not say what it publishes"),
         ("", f"name: b, domains: [{{name: example.com, {SELECTOR}}}]", "zones[0] does not say"),
+        ("", "name: b, domains: [{name: dev.example.com}]", "zones[1].domains[0].delegate: is required"),
         ("", "name: b, parameters: {zoneType: Private}, domains: [{name: a.test}]", "zoneID: is required"),
     ],
 )

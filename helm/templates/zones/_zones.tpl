@@ -85,8 +85,8 @@ annotations:
 {{- if and $isCloud (ne (dig "parameters" "zoneType" "" (last .)) "Private") }}true{{ end }}
 {{- end }}
 
-{{/* "true" if a domain is to be delegated in the nearest domain above it. Takes (list $ ENTRY DOMAIN). */}}
-{{- define "dns-api.is-delegated" -}}
+{{/* The nearest domain of `zones` that can delegate a domain, or nothing. Takes (list $ ENTRY DOMAIN). */}}
+{{- define "dns-api.parent-domain" -}}
 {{- $root := first . }}
 {{- $entry := index . 1 }}
 {{- $child := (last .).name }}
@@ -110,7 +110,24 @@ annotations:
 {{- $retains := eq (dig "parameters" "recordDeletionPolicy" "" $parentEntry) "Retain" }}
 {{- /* A VPC's resolver finds the most specific private zone by itself. */}}
 {{- $isPrivate := eq (dig "parameters" "zoneType" "" $entry) "Private" }}
-{{- if and $parent (not (or $isWebhook $retains $isPrivate (last .).catalog)) }}true{{ end }}
+{{- if not (or $isWebhook $retains $isPrivate (last .).catalog) }}{{ $parent }}{{ end }}
+{{- end }}
+
+{{/*
+Check that a domain below another one says whether it is delegated. Takes (list $ PATH ENTRY DOMAIN).
+The chart does not derive the answer from the list of domains. Helm keeps the Zone of a parent that is removed from the list
+or misspelled, so such an edit would delete the NS records of a child that is in use.
+*/}}
+{{- define "dns-api.check-delegate" -}}
+{{- $path := index . 1 }}
+{{- $domain := last . }}
+{{- $parent := include "dns-api.parent-domain" (list (first .) (index . 2) $domain) }}
+{{- if and $parent (not (hasKey $domain "delegate")) }}
+{{- fail (printf "%s.delegate: is required, because %s is below %s; set it to true to have NS records written in %s, or to false" $path $domain.name $parent $parent) }}
+{{- end }}
+{{- if and $domain.delegate $domain.catalog }}
+{{- fail (printf "%s.delegate: must not be true, because a catalog zone is never delegated" $path) }}
+{{- end }}
 {{- end }}
 
 {{/* Reject the mistakes in `zones` that values.schema.json cannot find or explain. No webhook runs on a first install. */}}
@@ -152,6 +169,7 @@ annotations:
 {{- fail (printf "%s: %s is also in %s, and %s does not say what it publishes; set sources.select in both, and list only public classes or Gateways in a public view" $path $domain.name (get $views $domain.name) (get $unselective $domain.name)) }}
 {{- end }}
 {{- $_ := set $views $domain.name $entryPath }}
+{{- include "dns-api.check-delegate" (list $ $path $entry $domain) }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -61,7 +61,7 @@ spec:
   {{- end }}
   adoption: {{ dict $idField . | toJson }}
   {{- end }}
-  {{- if include "dns-api.is-delegated" (list $ $entry $domain) }}
+  {{- if $domain.delegate }}
   delegation: {}
   {{- end }}
   {{- /* An empty `reverse` selects the default forward zones. */}}

@@ -278,6 +278,8 @@ def _draw_upgrade(release: Release, zones: list[Object], dice: Dice) -> tuple[li
     for attempt in range(MAX_ATTEMPTS):
         with suppress(NoCandidateError):
             edited = values.edit(zones, dice.about(attempt))
+            if values.turns_delegation_off(zones, edited):
+                continue  # The child's names would stop resolving because the user has asked for that.
             if edited != zones and (objects := release.render(edited)) is not None:
                 return edited, objects
     return zones, []

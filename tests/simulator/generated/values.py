@@ -86,6 +86,17 @@ def edit(zones: list[Object], dice: Dice) -> list[Object]:
     return edited
 
 
+def turns_delegation_off(zones: list[Object], edited: list[Object]) -> bool:
+    """Return whether an edit keeps a delegated domain in the entries, but no longer with `delegate: true`."""
+
+    def list_domains(entries: list[Object], *, delegated: bool) -> set[tuple[str | None, str | None]]:
+        domains = ((entry, domain) for entry in entries for domain in entry.get("domains", ()))
+        matching = ((entry, domain) for entry, domain in domains if bool(domain.get("delegate")) is delegated)
+        return {(entry.get("name"), domain.get("name")) for entry, domain in matching}
+
+    return not list_domains(zones, delegated=True).isdisjoint(list_domains(edited, delegated=False))
+
+
 def _places(value: Any, path: str = "") -> Iterator[tuple[str, Any, Any]]:
     """Yield the path, the container and the key of everything inside a value."""
     if isinstance(value, dict | list):
@@ -151,7 +162,7 @@ def _add_internal_child(zones: list[Object], dice: Dice) -> None:
 
 
 def _add_domain(zones: list[Object], dice: Dice) -> None:
-    _pick_entry(zones, dice).setdefault("domains", []).append({"name": CHILD})
+    _pick_entry(zones, dice).setdefault("domains", []).append({"name": CHILD, "delegate": True})
 
 
 def _add_field(zones: list[Object], dice: Dice) -> None:
