@@ -237,7 +237,7 @@ def _evaluate(row: Row, results: Mapping[str, float]) -> Measurement | None:
 
 
 def render_comparison(table: Table) -> str:
-    """Render the Markdown table for docs/benchmarks.md."""
+    """Render the results as a Markdown table with a column for each program, and one for the targets."""
     lines = [f"| Measurement | {' | '.join(PROGRAMS)} | Target |", f"|---|{'---:|' * len(PROGRAMS)}---|"]
     for row, results in table.items():
         cells = [f"{results[each]:,.1f}".removesuffix(".0") if each in results else "" for each in PROGRAMS]
