@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -14,8 +15,8 @@ from tests.helm.chart import find_object, names, parse_manifests, template_value
 from tests.helm.documented import PRESETS, documented_values, documented_views
 from tests.helm.rbac import Permission, granted_permissions
 from tests.readme.shell import read_page
-from tests.standalone.kubectl.command import Result
-from tools.chart import CHART, NAMESPACE
+from tests.standalone.kubectl.command import Command, Result
+from tools.chart import BIN, CHART, NAMESPACE
 from tools.chart_files import NO_PRUNE_ANNOTATIONS
 
 DERIVED_DOMAINS = (
@@ -210,6 +211,21 @@ def test_invalid_values_are_rejected_by_name(tmp_path: Path, preset: str, zones:
     result = template(tmp_path, preset, zones)
     assert result.code != 0
     assert message in result.stderr
+
+
+@pytest.mark.slow
+def test_notes_say_who_delegates_each_domain(tmp_path: Path) -> None:
+    values = yaml.safe_load(documented_values("hosted"))
+    values["zones"][0]["domains"] = [
+        {"name": "a.test"},
+        {"name": "dev.a.test", "delegate": True},
+        {"name": "dev.b.test", "delegate": True},
+    ]
+    arguments = ("install", "dns-api", str(CHART), "--dry-run=client", f"--values={CHART}/values-hosted.yaml")
+    result = Command(BIN / "helm", tmp_path, NAMESPACE).run(*arguments, "--values=-", stdin=yaml.safe_dump(values))
+    notes = result.stdout.partition("\nNOTES:\n")[2]
+    assert re.findall(r"(\S+)\. NS ", notes) == ["a.test"], result.stderr
+    assert re.findall(r"delegates (\S+) only if it manages the parent", notes) == ["dev.b.test"]
 
 
 @pytest.mark.slow
