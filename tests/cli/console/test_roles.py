@@ -103,6 +103,10 @@ async def test_each_role_can_do_exactly_what_the_table_says(
             if writes:
                 changes = name
                 break
+        # An import keeps a rejected RecordSet. The stranger's would go live when a later row shares the zone,
+        # and the zone's namespace could then no longer delete the zone.
+        for each in (await site.owner.list(RECORD_SETS, namespace="elsewhere")).items:
+            await site.owner.delete(RECORD_SETS, namespace="elsewhere", name=each["metadata"]["name"])
         writes.clear()
         as_owner.clear()
         found[route] = Row(opens[0] if opens else None, changes, row.form)
