@@ -24,6 +24,7 @@ import dns.message
 import dns.rcode
 import dns.rdatatype
 import dns.rrset
+from cachetools import TTLCache
 
 from tools.conda_tools import PREFIX, download_or_exit
 from tools.control_plane import HOST, ControlPlane
@@ -43,6 +44,8 @@ STATE: Final = Path("/var/lib/node")
 STATIC_PODS: Final = STATE / "manifests"
 KUBELET_PID: Final = STATE / "kubelet.pid"
 SOCKET: Final = "/run/containerd/containerd.sock"
+_SERVICE_TTL_S: Final = 5
+_MAX_CACHED_SERVICES: Final = 256
 
 ADDRESS: Final = "10.255.255.1"
 """The node's address, which tools/with-node assigns."""
@@ -130,17 +133,23 @@ class NodeControlPlane(ControlPlane):
 
 def serve_cluster_dns(plane: ControlPlane) -> None:
     """Answer queries for SERVICE.NAMESPACE.svc.cluster.local, in place of CoreDNS."""
+    # On a busy machine, a request to kube-apiserver for each query is slower than the pods' retries. The queue of
+    # queries would then keep growing, and no name server could find the update gateway.
+    addresses = TTLCache[str, str](_MAX_CACHED_SERVICES, _SERVICE_TTL_S)
     with socket.socket(type=socket.SOCK_DGRAM) as listener:
         listener.bind((CLUSTER_DNS_ADDRESS, 53))
         while True:
             packet, client = listener.recvfrom(4096)
             response = dns.message.make_response(dns.message.from_wire(packet), recursion_available=True)
             question = response.question[0]
-            address = _cluster_ip(plane, question.name.to_text())
+            name = question.name.to_text()
+            address = addresses.get(name)
+            if address is None and (address := _cluster_ip(plane, name)):
+                addresses[name] = address
             if address is None:
                 response.set_rcode(dns.rcode.NXDOMAIN)
             elif question.rdtype == dns.rdatatype.A:
-                response.answer.append(dns.rrset.from_text(question.name, 5, "IN", "A", address))
+                response.answer.append(dns.rrset.from_text(question.name, _SERVICE_TTL_S, "IN", "A", address))
             with suppress(PermissionError):  # A test has partitioned the client's node.
                 listener.sendto(response.to_wire(), client)
 
