@@ -239,7 +239,7 @@ def parse_duration(text: str, option: str) -> float:
     return 3600 * int(hours or 0) + 60 * int(minutes or 0) + float(seconds or 0)
 
 
-_ADDRESS_SYNTAX: Final = "HOST:PORT, such as 127.0.0.1:5353 or [::1]:5353"
+_ADDRESS_SYNTAX: Final = "HOST:PORT, such as 127.0.0.1:1053 or [::1]:1053"
 
 
 def parse_address(text: str, option: str) -> tuple[str, int]:

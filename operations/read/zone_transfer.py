@@ -73,7 +73,7 @@ def _split_host_port(text: str) -> tuple[str, int]:
     else:
         host, port = text, ""
     if port and not (port.isascii() and port.isdigit() and 0 < int(port) < 65536):
-        raise TransferError(f"server must be HOST[:PORT], such as 127.0.0.1:5353 or [::1]:5353, got {text!r}")
+        raise TransferError(f"server must be HOST[:PORT], such as 127.0.0.1:1053 or [::1]:1053, got {text!r}")
     return host, int(port) if port else _DEFAULT_PORT
 
 

@@ -36,7 +36,7 @@ class UpConfig:
     health: HealthConfig
     audit: AuditConfig
     manifests: tuple[Path, ...] = ()
-    api: tuple[str, int] = ("127.0.0.1", 6443)
+    api: tuple[str, int] = ("127.0.0.1", 6553)
     web_console: tuple[str, int] | None = None
     dyndns: DyndnsConfig | None = None
     console_certificate: ConsoleCertificate | None = None

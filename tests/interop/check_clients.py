@@ -87,7 +87,7 @@ def stored_versions(shell: Shell) -> str:
 
 def run_ddclient(shell: Shell, config: str, address: str) -> str:
     """Run ddclient without a cache, so that it always sends the address."""
-    config = re.sub("use=if.*", f"use=ip, ip={address}", config).replace("5353", str(shell.dns_port))
+    config = re.sub("use=if.*", f"use=ip, ip={address}", config).replace("1053", str(shell.dns_port))
     (shell.folder / "ddclient.conf").write_text(f"ssl_ca_file=ca.pem\n{config}")
     (shell.folder / "ddclient.conf").chmod(0o600)
     return shell.ok("rm -f ddclient.cache; ddclient -foreground -daemon 0 -file ddclient.conf -cache ddclient.cache")

@@ -57,7 +57,7 @@ def create_key(shell: Shell, name: str, options: str) -> dict[str, str]:
 
 
 def dig(shell: Shell, question: str) -> list[str]:
-    return shell.ok(f"dig +short @127.0.0.1 -p 5353 {question}").splitlines()
+    return shell.ok(f"dig +short @127.0.0.1 -p 1053 {question}").splitlines()
 
 
 def stored_versions(shell: Shell) -> str:
@@ -168,7 +168,7 @@ def test_lego_gets_a_wildcard_certificate_and_a_second_run_changes_nothing(shell
     create, load, run = code_blocks(PAGE, "text")[-1].splitlines()
     shell.ok(create)
     with run_pebble(tmp_path, shell.dns_port) as url:
-        flags = f"--server={url} -a --dns.resolvers=127.0.0.1:5353 --dns.disable-cp"
+        flags = f"--server={url} -a --dns.resolvers=127.0.0.1:1053 --dns.disable-cp"
         lego = f"{load}; SSL_CERT_FILE=ca.pem {run.removesuffix('run')} {flags}"
         shell.ok(f"{lego} run")
         assert certificate_names(shell.folder / ".lego/certificates/example.org.crt") == {
@@ -191,7 +191,7 @@ def test_lego_gets_one_certificate_for_two_zones_with_one_key(
     with run_pebble(tmp_path, shell.dns_port) as url:
         shell.ok(
             f". ./two.env; SSL_CERT_FILE=ca.pem RFC2136_SEQUENCE_INTERVAL=1 lego --server={url} --path={tmp_path} "
-            f"-a -m admin@example.org --dns={plugin} --dns.resolvers=127.0.0.1:5353 --dns.disable-cp "
+            f"-a -m admin@example.org --dns={plugin} --dns.resolvers=127.0.0.1:1053 --dns.disable-cp "
             f"-d example.org -d {other} run"
         )
     assert certificate_names(tmp_path / "certificates/example.org.crt") == {"example.org", other}
@@ -205,7 +205,7 @@ def test_signed_zone_lists_its_keys(shell: Shell) -> None:
     variables = create_key(shell, "signed", "--zone signed.example")
     url = f"{variables['PDNS_API_URL']}{SERVER}/zones/signed.example./cryptokeys"
     keys = json.loads(shell.ok(f"curl -sS --cacert ca.pem -H 'X-API-Key: {variables['PDNS_API_KEY']}' {url}"))
-    served = shell.ok("dig +multi @127.0.0.1 -p 5353 signed.example DNSKEY")
+    served = shell.ok("dig +multi @127.0.0.1 -p 1053 signed.example DNSKEY")
     assert {str(each["id"]) for each in keys} == set(re.findall(r"key id = (\d+)", served))
     assert any(each["active"] and each["published"] for each in keys)
 

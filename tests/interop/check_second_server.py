@@ -24,9 +24,9 @@ def test_second_server_answers_after_a_power_cut_and_reads_no_secret(tmp_path: P
         with first.start(up):
             wait_for_up()
             first.run(f"{DNS_API} zone create example.test --dnssec")
-            assert f"--api {FIRST}:6443" in first.run(add, check=False).stderr
+            assert f"--api {FIRST}:6553" in first.run(add, check=False).stderr
 
-        with first.start(f"{up} --api 0.0.0.0:6443"):
+        with first.start(f"{up} --api 0.0.0.0:6553"):
             wait_for_up()
             printed = first.run(f"{add} --update-zones").stdout.strip()
             server = printed.replace(" dns-api ", f" {DNS_API} ")

@@ -23,7 +23,7 @@ from tools.process import ROOT
 
 def test_home_lab_gets_a_certificate_after_moving_to_a_new_installation(tmp_path: Path) -> None:
     page = read_page("docs/tutorials/home-lab.md")
-    query = "dig +short @127.0.0.1 -p 5353 home.example DNSKEY | sort"
+    query = "dig +short @127.0.0.1 -p 1053 home.example DNSKEY | sort"
     with run_up(tmp_path) as (shell, _):
         follow_home_lab(shell)
         keys = shell.ok(query)
@@ -75,8 +75,8 @@ def follow_ingress_tutorial(folder: Path) -> None:
             shell.ok(
                 f"RFC2136_TSIG_SECRET=$(kubectl -n {issuer['metadata']['namespace']} get secret {secret} | base64 -d) "
                 f"RFC2136_TSIG_KEY={solver['tsigKeyName']} RFC2136_TSIG_ALGORITHM=hmac-sha256. "
-                f"RFC2136_NAMESERVER=127.0.0.1:5353 lego --server={url} -a -m admin@example.com --dns=rfc2136 "
-                "--dns.resolvers=127.0.0.1:5353 --dns.disable-cp -d shop.apps.example.com run"
+                f"RFC2136_NAMESERVER=127.0.0.1:1053 lego --server={url} -a -m admin@example.com --dns=rfc2136 "
+                "--dns.resolvers=127.0.0.1:1053 --dns.disable-cp -d shop.apps.example.com run"
             )
     finally:
         product.stop()

@@ -16,7 +16,7 @@ CLUSTER_SERVER, CLUSTER_DNS, UPSTREAM = "10.96.0.53", "10.96.0.10", "10.96.0.99"
 
 
 def dig(shell: Shell, question: str) -> list[str]:
-    return shell.ok(f"dig +short @127.0.0.1 -p 5353 {question}").splitlines()
+    return shell.ok(f"dig +short @127.0.0.1 -p 1053 {question}").splitlines()
 
 
 def wait_until_registered(shell: Shell, leases: dict[str, str]) -> None:

@@ -49,7 +49,7 @@ def matches(expected: str, actual: str) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Shell:
-    """A reader's terminal in `folder`, where `dns_port` stands for port 5353."""
+    """A reader's terminal in `folder`, where `dns_port` stands for port 1053."""
 
     folder: Path
     kubeconfig: Path
@@ -61,7 +61,7 @@ class Shell:
                 require(program)
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         return subprocess.run(
-            ["bash", "-ec", re.sub(r"\b5353\b", str(self.dns_port), command)],
+            ["bash", "-ec", re.sub(r"\b1053\b", str(self.dns_port), command)],
             cwd=self.folder,
             env={**os.environ, "KUBECONFIG": str(self.kubeconfig), "PATH": path, "PYTHONPATH": str(ROOT)},
             input=stdin,
@@ -82,7 +82,7 @@ class Shell:
         assert steps
         for step in steps:
             command, expected = re.split(r"\n(?! {4})", step, maxsplit=1)  # Indented lines continue a command.
-            expected = re.sub(r"\b5353\b", str(self.dns_port), expected)
+            expected = re.sub(r"\b1053\b", str(self.dns_port), expected)
             deadline = time.monotonic() + (TIMEOUT_S if "# Repeat" in command else 0)
             while not matches(expected, (result := self.run(command)).stdout):
                 assert time.monotonic() < deadline, f"$ {command}\n{result.stdout}\nExpected:\n{expected}"

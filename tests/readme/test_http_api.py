@@ -23,5 +23,5 @@ def test_curl_and_python_recipes(tmp_path: Path) -> None:
         assert [each["type"] for each in zone["rrsets"]] == ["SOA", "NS", "A"]
         printed = shell.ok(f". ./lab.env; no_proxy='*' {sys.executable} -", python)
         assert printed.splitlines()[2:] == ["www.lab.example.org. CNAME ['example.net.']"]
-        assert shell.ok("dig +short @127.0.0.1 -p 5353 www.lab.example.org CNAME") == "example.net.\n"
+        assert shell.ok("dig +short @127.0.0.1 -p 1053 www.lab.example.org CNAME") == "example.net.\n"
         assert shell.ok("dns-api key show lab -o powerdns") == (tmp_path / "lab.env").read_text()

@@ -55,7 +55,7 @@ def test_ingress(tmp_path: Path) -> None:
 def test_public_and_internal(tmp_path: Path) -> None:
     port = str(free_port())
     with run_up(tmp_path, f"--server-group=internal=127.0.0.1:{port}") as (shell, _):
-        shell.follow(read_page("docs/tutorials/public-and-internal.md").replace("5354", port))
+        shell.follow(read_page("docs/tutorials/public-and-internal.md").replace("1054", port))
 
 
 @pytest.mark.slow
@@ -67,7 +67,7 @@ def test_move_from_bind(tmp_path: Path) -> None:
         before, after = page.split("## Make BIND a secondary")
         with run_bind(tmp_path / "primary", port, primary.replace("/etc/bind", f"{ROOT}/examples/zonefile")):
             shell.follow(before)
-        with run_bind(tmp_path / "secondary", port, secondary.replace("5353", str(shell.dns_port))):
+        with run_bind(tmp_path / "secondary", port, secondary.replace("1053", str(shell.dns_port))):
             shell.follow(after)
 
 

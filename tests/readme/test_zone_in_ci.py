@@ -19,7 +19,7 @@ TEST_EDITED_ZONE = "examples/ci/test-zone.sh example.org edited.zone examples/ci
 def shell(tmp_path: Path) -> Shell:
     require("dig")
     (tmp_path / "examples").symlink_to(ROOT / "examples")
-    return Shell(tmp_path, tmp_path / "no-such-kubeconfig", dns_port=5353)
+    return Shell(tmp_path, tmp_path / "no-such-kubeconfig", dns_port=1053)
 
 
 def test_page_shows_the_example_answers() -> None:

@@ -24,7 +24,7 @@ def run_up(folder: Path, *options: str) -> Iterator[tuple[Shell, str]]:
         banner = "\n".join(up.stdout.seen)
         ports = {
             re.findall(rf"{name} +\S+:(\d+)", banner)[0]: default
-            for name, default in (("DNS", "5353"), ("API", "6443"), ("console", "8053"))
+            for name, default in (("DNS", "1053"), ("API", "6553"), ("console", "8053"))
         }
         shell = Shell(folder, folder / ".dns-api/kubeconfig", int(next(iter(ports))))
         yield shell, re.sub(r"\d+", lambda number: ports.get(number[0], number[0]), banner)
@@ -46,7 +46,7 @@ def follow_with_signing(shell: Shell, page: str) -> None:
     """Follow a page that signs home.example, but keep the queries for the parent's DS records on loopback."""
     before, after = page.split("## Sign the zone")
     shell.follow(before)
-    patch = '{"spec": {"parameters": {"resolvers": ["127.0.0.1:5353"]}}}'
+    patch = '{"spec": {"parameters": {"resolvers": ["127.0.0.1:1053"]}}}'
     shell.ok(f"kubectl patch zoneclass home.example --type merge -p '{patch}'")
     shell.follow(after)
 

@@ -214,7 +214,7 @@ def test_unwritable_data_dir_is_reported(tmp_path: Path, environment: dict[str, 
     [
         (
             ["--api", "nowhere"],
-            "Invalid value for --api: must be HOST:PORT, such as 127.0.0.1:5353 or [::1]:5353, got 'nowhere'",
+            "Invalid value for --api: must be HOST:PORT, such as 127.0.0.1:1053 or [::1]:1053, got 'nowhere'",
         ),
         (["--dns", "::1:53"], "Invalid value for --dns: must be HOST:PORT"),
         (["--http", "127.0.0.1:70000"], "Invalid value for --http: must be HOST:PORT"),
@@ -268,10 +268,10 @@ def test_health_checks_pass_on_a_wildcard_address(tmp_path: Path, environment: d
 @pytest.mark.parametrize(
     ("listen", "api_url", "expected"),
     [
-        ("192.0.2.53", "https://127.0.0.1:6443", "192.0.2.53"),
-        ("0.0.0.0", "https://127.0.0.1:6443", "127.0.0.1"),
-        ("0.0.0.0", "https://[::1]:6443", "127.0.0.1"),
-        ("::", "https://127.0.0.1:6443", "::1"),
+        ("192.0.2.53", "https://127.0.0.1:6553", "192.0.2.53"),
+        ("0.0.0.0", "https://127.0.0.1:6553", "127.0.0.1"),
+        ("0.0.0.0", "https://[::1]:6553", "127.0.0.1"),
+        ("::", "https://127.0.0.1:6553", "::1"),
     ],
 )
 def test_wildcard_is_replaced_with_an_address_that_answers(listen: str, api_url: str, expected: str) -> None:
