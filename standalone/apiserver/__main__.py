@@ -55,7 +55,10 @@ def main() -> int:
     )
     try:
         asyncio.run(serve(ApiServer(arguments.data_dir, arguments.host, arguments.port), arguments.data_dir))
-    except (DataDirError, ListenError) as error:
+    except ListenError as error:
+        print(f"error: {error}; choose another one with --host or --port", file=sys.stderr)
+        return 1
+    except DataDirError as error:
         print(f"error: {error}", file=sys.stderr)
         return 1
     return 0

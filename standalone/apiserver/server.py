@@ -120,7 +120,7 @@ class ApiListener(ABC):
                 if error.errno == errno.EADDRINUSE
                 else f"cannot be used: {error.strerror}"
             )
-            raise ListenError(f"address {self._host}:{self._port} {problem}; choose another one with --api") from error
+            raise ListenError(f"address {self._host}:{self._port} {problem}") from error
         self._port = self._listener.port
 
     async def __aenter__(self) -> Self:

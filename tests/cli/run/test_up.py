@@ -186,6 +186,19 @@ def test_port_in_use_is_reported(tmp_path: Path, environment: dict[str, str], bu
     assert not (tmp_path / "d/kubeconfig").exists()
 
 
+@pytest.mark.parametrize(("option", "variable"), [("--api", "API"), ("--dns", "DNS")])
+@pytest.mark.slow
+def test_port_in_use_names_the_variable_of_make_run(
+    tmp_path: Path, environment: dict[str, str], busy_address: str, option: str, variable: str
+) -> None:
+    defaults = {"--api": "127.0.0.1:0", "--dns": "127.0.0.1:0", "--data-dir": str(tmp_path / "d")}
+    args = with_defaults([option, busy_address, "--example", str(ROOT / "examples/hosted")], defaults)
+    result = run_process("up", *args, environment=environment)
+    assert result.code == 1
+    assert f"make run {variable}=" in result.stderr
+    assert option not in result.stderr
+
+
 @pytest.mark.slow
 def test_invalid_tsig_key_file_is_reported(tmp_path: Path, environment: dict[str, str]) -> None:
     (tmp_path / "keys").write_text("nothing\n", encoding="utf-8")

@@ -252,7 +252,7 @@ async def test_startup_releases_data_dir_when_port_is_in_use(tmp_path: Path) -> 
         taken.bind(("127.0.0.1", 0))
         taken.listen()
         port = taken.getsockname()[1]
-        message = f"address 127.0.0.1:{port} is in use by another program; choose another one with --api"
+        message = f"address 127.0.0.1:{port} is in use by another program"
         with pytest.raises(ListenError, match=message):
             await InsecureApiServer(tmp_path, port=port).start()
     async with InsecureApiServer(tmp_path):
