@@ -90,12 +90,26 @@ class _StrictParser:
 
     def parse_args(self, args: list[str]) -> Any:
         given = set(args)  # The parser consumes the list.
-        values, rest, occurrences = self._parser.parse_args(args=args)
+        try:
+            values, rest, occurrences = self._parser.parse_args(args=args)
+        except typer.TyperException as error:
+            unknown_option = getattr(error, "option_name", "")  # Typer's class for an unknown option is private.
+            if (output := unknown_option.removeprefix("--")) in _list_output_formats(self._ctx):
+                self._ctx.fail(f"No such option: {unknown_option}. Use -o {output}.")
+            raise
         is_completing = self._ctx.resilient_parsing
         for option, count in Counter(occurrences).items():
             if count > 1 and not is_completing and (problem := _describe_repetition(option, given)):
                 self._ctx.fail(problem)
         return values, rest, occurrences
+
+
+def _list_output_formats(ctx: Any) -> list[str]:
+    """Return the values that the command's -o accepts, as its help shows them."""
+    for option in ctx.command.params:
+        if "-o" in option.opts:
+            return re.findall(r"[\w-]+", option.display_type(ctx))
+    return []
 
 
 def _describe_repetition(option: TyperOption, args: set[str]) -> str:

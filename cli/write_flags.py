@@ -37,10 +37,16 @@ class CommonFlags(ConnectionFlags):
     def print_list(self, objects: Sequence[Manifest], rows: Sequence[Sequence[str]], if_empty: str) -> None:
         if self.output is not OutputFormat.TABLE:
             print_objects([each for each in objects if not is_partial(each)], self.output)
-        elif len(rows) > 1:
-            typer.echo("\n".join(TableWriter().format_rows(rows)))
         else:
-            typer.echo(if_empty, err=True)
+            print_table(rows, if_empty)
+
+
+def print_table(rows: Sequence[Sequence[str]], if_empty: str) -> None:
+    """Print a table whose first row is the header, or the message `if_empty` if it has no other row."""
+    if len(rows) > 1:
+        typer.echo("\n".join(TableWriter().format_rows(rows)))
+    else:
+        typer.echo(if_empty, err=True)
 
 
 @dataclass(frozen=True, slots=True)

@@ -81,6 +81,18 @@ class RecordArguments:
     ] = None
     force: ForceOption = False
 
+    def check_type(self) -> None:
+        """Raise InputError unless TYPE is a record type. The usual cause is the argument order of another tool."""
+        if is_alias(self.kind):
+            return
+        try:
+            parse_type(self.kind)
+        except InputError as error:
+            if error.cli_fix:
+                raise
+            order = "the order is NAME TYPE VALUE, as in `dns-api record add nas.home.example A 192.0.2.5`"
+            raise InputError(error.field, error.problem, cli_fix=order) from error
+
 
 class _RecordCommand(TyperCommand):
     """A command that reads negative numbers and the `-all` of an unquoted SPF policy as values."""
@@ -250,6 +262,7 @@ class _Edit:
 
 
 async def _find_zone(reader: Reader, record: RecordArguments) -> StoredZone:
+    record.check_type()  # With swapped arguments, the search would fail first, and advise creating a zone.
     if record.zone:
         return await get_zone(reader.client, record.zone, reader.namespace, partial=True)
     return await infer_zone(reader, record.name, RecordType.parse(record.kind.upper()))

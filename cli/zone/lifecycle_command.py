@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Annotated, Final
@@ -13,8 +13,9 @@ import typer
 
 from cli.change import run_change
 from cli.connection import AllNamespacesOption, run_with_client
+from cli.flags import OutputFormat, print_data
 from cli.record.faults import warn_about_faults
-from cli.write_flags import CommonFlags, ForceOption, WriteFlags
+from cli.write_flags import CommonFlags, ForceOption, WriteFlags, print_table
 from cli.zone.arguments import WholeClassOption, ZoneArgument, parse_object_name
 from cli.zone.secondary_command import SecondaryFlags, describe_transfer
 from cli.zone.settings_command import require_allowed
@@ -53,7 +54,18 @@ from operations.zones.undelete import propose_cancellation
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import Fqdn
 
-HEADER: Final = ("DOMAIN", "NAMESPACE", "PROVIDER", "CLASS", "RECORD SETS", "DNSSEC", "STATUS")
+_COLUMNS: Final = {
+    "domain": "DOMAIN",
+    "namespace": "NAMESPACE",
+    "provider": "PROVIDER",
+    "class": "CLASS",
+    "recordSets": "RECORD SETS",
+    "dnssec": "DNSSEC",
+    "status": "STATUS",
+    "name": "ZONE",
+    "serverGroup": "SERVER GROUP",
+}
+"""The heading of each field in the table of `zone list`."""
 
 
 def create_command(
@@ -249,7 +261,10 @@ def _warn_about_tracking(zone: StoredZone) -> None:
 
 
 def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFlags) -> None:
-    """List zones with their provider and status."""
+    """List zones with their provider and status.
+
+    With -o json or -o yaml, each zone has the fields of the table. `dns-api get zones` prints the Zone objects.
+    """
     connection = flags.connect()
     namespace = connection.namespace
 
@@ -265,10 +280,11 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
         health = await read_health(reader, zones, records)
         counts = Counter(each.zone_key for each in records)
         rows = [_zone_row(each, counts[each.key], health) for each in zones]
+        if flags.output is not OutputFormat.TABLE:
+            print_data(rows, flags.output)
+            return 0
         table = _zone_table(rows, has_shared=not all(each.is_readable for each in zones))
-        flags.print_list(
-            [each.manifest for each in zones], table, "no zones found; create one with `dns-api zone create DOMAIN`"
-        )
+        print_table(table, if_empty="no zones found; create one with `dns-api zone create DOMAIN`")
         warn_about_faults(health, records)
         for zone in zones:
             _warn_about_tracking(zone)
@@ -284,31 +300,38 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
     run_with_client(connection, show)
 
 
-def _zone_row(zone: StoredZone, record_count: int, health: Health) -> tuple[str, ...]:
-    provider = zone.spec.provider.name.partition(".")[0]
-    if is_secondary_or_catalog(zone):
-        provider += f" ({_describe_kind(zone)})"
-    return (
-        zone.domain,
-        zone.key.namespace,
-        provider,
-        "-" if not zone.is_readable else zone.class_key.name,
-        str(secondary_status(zone).get("recordSets", record_count)),
-        dnssec_status(zone.manifest).get("phase", "-"),
-        health.zone_status(zone),
-        zone.key.name,
-        server_group_of(zone) or "-",
-    )
+def _zone_row(zone: StoredZone, record_count: int, health: Health) -> dict[str, object]:
+    """Return the fields of a zone for the table and for scripts. A field that does not apply is None."""
+    return {
+        "domain": zone.domain,
+        "namespace": zone.key.namespace,
+        "name": zone.key.name,
+        "provider": zone.spec.provider.name.partition(".")[0],
+        "kind": _describe_kind(zone) if is_secondary_or_catalog(zone) else None,
+        "class": zone.class_key.name if zone.is_readable else None,
+        "recordSets": secondary_status(zone).get("recordSets", record_count),
+        "dnssec": dnssec_status(zone.manifest).get("phase"),
+        "status": health.zone_status(zone),
+        "serverGroup": server_group_of(zone) or None,
+    }
 
 
-def _zone_table(rows: Sequence[tuple[str, ...]], *, has_shared: bool) -> list[tuple[str, ...]]:
-    """Add the header. The namespace and the last two columns are shown only if they tell zones apart."""
-    table = [(*HEADER, "ZONE", "SERVER GROUP"), *rows]
-    has_views = len({row[0] for row in rows}) < len(rows) or any(row[-1] != "-" for row in rows)
+def _zone_table(rows: Sequence[Mapping[str, object]], *, has_shared: bool) -> list[list[str]]:
+    """Return the header and the cells. The namespace, name and server group are shown only if they tell zones apart."""
+    columns = dict(_COLUMNS)
+    has_views = len({row["domain"] for row in rows}) < len(rows) or any(row["serverGroup"] for row in rows)
     if not has_views:
-        table = [row[: len(HEADER)] for row in table]
-    has_namespaces = has_shared or len({row[1] for row in rows}) > 1
-    return table if has_namespaces else [(row[0], *row[2:]) for row in table]
+        del columns["name"], columns["serverGroup"]
+    has_namespaces = has_shared or len({row["namespace"] for row in rows}) > 1
+    if not has_namespaces:
+        del columns["namespace"]
+    return [list(columns.values()), *([_format_cell(row, field) for field in columns] for row in rows)]
+
+
+def _format_cell(row: Mapping[str, object], field: str) -> str:
+    if field == "provider" and row["kind"]:
+        return f"{row['provider']} ({row['kind']})"
+    return "-" if row[field] is None else str(row[field])
 
 
 def delete_command(

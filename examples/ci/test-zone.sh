@@ -61,6 +61,15 @@ expected_answer() {
 }
 
 status=0
+
+# A zone is Degraded if a valid record cannot work, such as a CNAME to a missing name in the zone. The table explains those records.
+zones=$(dns-api zone list -o json)
+if ! grep -q '"status": "Live"' <<<"$zones"; then
+  dns-api zone list
+  echo "FAILED: $domain has records that do not work"
+  status=1
+fi
+
 while read -r name type; do
   expected=$(expected_answer "$name" "$type")
   actual=$(query "$name" "$type")

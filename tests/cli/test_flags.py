@@ -1,4 +1,4 @@
-"""Tests for parsing durations and addresses."""
+"""Tests for parsing durations, addresses and output formats."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import pytest
 import typer
 
 from cli.flags import parse_address, parse_duration
+from tests.cli.command import Cli
 
 
 @pytest.mark.parametrize(
@@ -34,3 +35,18 @@ def test_parse_address_rejects_invalid_input(text: str) -> None:
     with pytest.raises(typer.BadParameter, match=r"must be HOST:PORT") as caught:
         parse_address(text, "--dns")
     assert caught.value.param_hint == "--dns"
+
+
+@pytest.mark.parametrize(
+    ("command", "error"),
+    [
+        ("zone list --json", "No such option: --json. Use -o json."),
+        ("record list --yaml", "No such option: --yaml. Use -o yaml."),
+        ("get zones --json=name", "No such option: --json. Use -o json."),
+        ("doctor --json", "No such option: --json. Use -o json."),
+        ("token delete alice --json", "No such option: --json"),
+        ("zone list --xml", "No such option: --xml"),
+    ],
+)
+def test_format_as_a_flag_names_the_output_option(command: str, error: str) -> None:
+    assert Cli({}).fails(*command.split(), code=2).rstrip().endswith(error)

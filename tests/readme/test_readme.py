@@ -5,6 +5,7 @@ tests/interop/check_tutorials.py covers the steps that need a certificate author
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 
@@ -24,6 +25,9 @@ def test_getting_started(tmp_path: Path) -> None:
     with run_up(tmp_path, *EXAMPLE) as (shell, banner):
         assert matches(code_blocks(page, "text")[0], banner), banner
         follow_with_signing(shell, page)
+        shell.ok("dns-api wait zones home.example")
+        statuses = {each["domain"]: each["status"] for each in json.loads(shell.ok("dns-api zone list -o json"))}
+        assert statuses == {"example.com": "Live", "example.org": "Live", "home.example": "Live"}
 
 
 @pytest.mark.slow

@@ -45,6 +45,16 @@ def test_wrong_zone_fails_with_each_wrong_answer(shell: Shell) -> None:
 
 
 @pytest.mark.slow
+def test_dangling_targets_fail_and_are_named(shell: Shell) -> None:
+    (shell.folder / "edited.zone").write_text(ZONE + "_sip._tcp SRV 5 0 5060 sip\nwiki CNAME gone\n")
+    result = shell.run(TEST_EDITED_ZONE)
+    assert result.returncode == 1, result.stdout
+    explanation = result.stdout.partition("Degraded")[2]
+    assert "_sip._tcp.example.org SRV" in explanation
+    assert "wiki.example.org CNAME" in explanation
+
+
+@pytest.mark.slow
 def test_invalid_zone_fails(shell: Shell) -> None:
     (shell.folder / "edited.zone").write_text(ZONE + "nas A 192.0.2.300\n")
     result = shell.run(TEST_EDITED_ZONE)

@@ -224,3 +224,12 @@ def test_only_a_concurrent_spec_change_is_a_conflict(up: Up, namespace: str, ser
             assert [each.values for each in await list_records(client, [zone], namespace)] == [("192.0.2.2",)]
 
     system.run(run())
+
+
+@pytest.mark.parametrize("verb", ["add", "set", "delete"])
+@pytest.mark.parametrize(
+    "arguments",
+    ["A nas.example 192.0.2.5", "nas.example 192.0.2.5 A", "home.example nas A 192.0.2.5", "nas 300 IN A 192.0.2.5"],
+)
+def test_arguments_in_the_wrong_order_get_an_example(cli: Cli, verb: str, arguments: str) -> None:
+    assert "NAME TYPE VALUE, as in `dns-api record add" in cli.fails("record", verb, *arguments.split())

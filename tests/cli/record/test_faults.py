@@ -43,6 +43,8 @@ def test_mx_behind_a_broken_cname_is_never_deleted(cli: Cli, served_zone: str, t
     status, fix = faults(cli, served_zone)["mail"]
     assert (status, "MX" in fix) == ("Broken", False)
     assert "Degraded" in cli.ok("zone", "list")
+    rows = {each["domain"]: each for each in json.loads(cli.ok("zone", "list", "-o", "json"))}
+    assert (rows[served_zone]["status"], rows[served_zone]["recordSets"]) == ("Degraded", 4)
     assert_same_advice(cli, f"mail.{served_zone}", fix)
     cli.ok(*commands(fix.replace("ADDRESS", "10.0.0.6"))[0])
     cli.ok(*commands(faults(cli, served_zone)["mail"][1])[0])  # An MX record must not point to a CNAME at all.
