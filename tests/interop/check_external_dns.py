@@ -6,37 +6,24 @@ DNS_API_EXTERNAL_DNS_VERSION selects another release, or with `newest` the lates
 
 from __future__ import annotations
 
-import json
 import os
 import re
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
 from bench.external_dns import DEFAULT_VERSION, MODULE, find_binary
 from operations.imports.external_dns.flags import CURRENT_FLAGS
+from tests.interop.go_modules import GATEWAY_API, crd_directory, download_module
 from tools.process import ROOT
-
-
-def download_module(module: str) -> dict[str, str]:
-    # Go refuses even to download a module that needs a newer toolchain, unless it may fetch that too.
-    environment = os.environ | {"GOTOOLCHAIN": "auto"}
-    return dict(json.loads(subprocess.check_output(["go", "mod", "download", "-json", module], env=environment)))
-
 
 VERSION = os.environ.get("DNS_API_EXTERNAL_DNS_VERSION") or DEFAULT_VERSION
 if VERSION == "newest":
     VERSION = download_module(f"{MODULE}@latest")["Version"]
 EXTERNAL_DNS = f"{MODULE}@{VERSION}"
-GATEWAY_API = "sigs.k8s.io/gateway-api@v1.6.3"
 ISTIO = "istio.io/api@v1.29.1"
 TRAEFIK = "github.com/traefik/traefik/v3@v3.5.0"
-
-
-def crd_directory(module: str, path: str = "config/crd") -> Path:
-    return Path(download_module(module)["Dir"]) / path
 
 
 @pytest.mark.timeout(5400)

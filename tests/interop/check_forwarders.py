@@ -117,6 +117,16 @@ def test_only_the_chosen_group_follows_cnames_and_only_in_its_own_zones(network:
         assert network.machine.dig(HOME_SERVER, "a.out1.example") == ["host.out2.example."]
 
 
+def test_coredns_puts_each_address_first(network: Network) -> None:
+    addresses = {"10.0.0.1", "10.0.0.2", "10.0.0.3"}
+    block = documented("guides/cluster-dns.md", "apps.example.com:53")
+    with network.up(f"--dns {CLUSTER_SERVER}:53", CLUSTER_DNS), network.coredns(block):
+        network.cli("zone create apps.example.com --name-server ns.example.net")
+        network.cli(f"record add www.apps.example.com A {' '.join(addresses)}")
+        answers = network.machine.run(f"dig +short @{CLUSTER_DNS}" + " www.apps.example.com" * 90).stdout.split()
+        assert set(answers[:: len(addresses)]) == addresses
+
+
 def test_pods_resolve_child_zones_and_load_balancers_through_coredns(network: Network) -> None:
     block = documented("guides/cluster-dns.md", "apps.example.com:53")
     annotations = yaml.safe_load(documented("guides/cluster-dns.md", "metadata:"))["metadata"]["annotations"]
