@@ -329,6 +329,10 @@ spec:
                           discoveredLostAt:
                             type: string
                             description: Like lostAt, for only the discovered targets.
+                          unprogrammed:
+                            type: boolean
+                            description: Whether the Gateway, the ListenerSet or a listener for the hostname reports Programmed=False,
+                              so that these targets replace no lost ones.
               origins:
                 type: array
                 description: The object that requested the hostnames, once for each Gateway of a route. Sources set this field.
@@ -387,6 +391,10 @@ spec:
                     discoveredLostAt:
                       type: string
                       description: Like lostAt, for only the discovered targets.
+                    unprogrammed:
+                      type: boolean
+                      description: Whether the Gateway, the ListenerSet or a listener for the hostname reports Programmed=False,
+                        so that these targets replace no lost ones.
               skippedOrigins:
                 type: array
                 description: Like origins, for the hostnames that the source has skipped.
@@ -444,6 +452,10 @@ spec:
                     discoveredLostAt:
                       type: string
                       description: Like lostAt, for only the discovered targets.
+                    unprogrammed:
+                      type: boolean
+                      description: Whether the Gateway, the ListenerSet or a listener for the hostname reports Programmed=False,
+                        so that these targets replace no lost ones.
               tlsOnlyHostnames:
                 type: array
                 description: Hostnames that the Ingress lists only in spec.tls.

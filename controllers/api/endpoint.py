@@ -72,6 +72,7 @@ class EndpointReason(StrEnum):
     SOURCE_DISABLED = "SourceDisabled"
     SOURCE_UNREADABLE = "SourceUnreadable"
     TARGET_CONFLICT = "TargetConflict"
+    AWAITING_HANDOVER = "AwaitingHandover"
     AMBIGUOUS_ZONE = "AmbiguousZone"
     NOT_SELECTED = "NotSelected"
     ADDRESSES_EXCLUDED = "AddressesExcluded"
@@ -94,7 +95,12 @@ class EndpointReason(StrEnum):
 
 
 UNKNOWN_REASONS: Final = frozenset(
-    {EndpointReason.CONVERSION_UNAVAILABLE, EndpointReason.NAMESPACE_NOT_RESOLVED, EndpointReason.NO_TARGETS}
+    {
+        EndpointReason.CONVERSION_UNAVAILABLE,
+        EndpointReason.NAMESPACE_NOT_RESOLVED,
+        EndpointReason.NO_TARGETS,
+        EndpointReason.AWAITING_HANDOVER,
+    }
 )
 """The reasons for which the Resolved condition is Unknown, because they are transient. Other failures make it False."""
 LEFT_OUT_BY_CHOICE: Final = frozenset({EndpointReason.NOT_SELECTED, EndpointReason.ADDRESSES_EXCLUDED})
@@ -284,6 +290,12 @@ class EndpointOptions(CompactModel):
         sets = self.routing.sets if self.routing is not None else None
         return bool(sets) and all(each.weight is not None for each in sets or ())
 
+    @property
+    def set_identifiers(self) -> frozenset[str | None]:
+        """The identifiers of the routing sets. Empty if the hostname has no routing policy."""
+        sets = self.routing.sets if self.routing is not None else None
+        return frozenset(each.id for each in sets or ())
+
     def for_targets(self, targets: tuple[EndpointTarget, ...]) -> EndpointOptions:
         """Return a copy in which each routing set has `targets`, and the TTL and alias settings of these options.
 
@@ -432,6 +444,13 @@ class Origin(CompactModel):
     ] = None
     discovered_lost_at: Annotated[
         str | None, Field(max_length=MAX_TIME_CHARS, description="Like lostAt, for only the discovered targets.")
+    ] = None
+    unprogrammed: Annotated[
+        bool | None,
+        Field(
+            description="Whether the Gateway, the ListenerSet or a listener for the hostname reports Programmed=False, "
+            "so that these targets replace no lost ones."
+        ),
     ] = None
 
     @property

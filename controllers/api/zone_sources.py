@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Mapping
 from enum import StrEnum
 from functools import cached_property, lru_cache
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
@@ -10,8 +11,10 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from pydantic import Field, WithJsonSchema
 
+from controllers.api.endpoint_group import ENDPOINT_GROUP, MANAGED_BY_LABEL
 from controllers.api.meta import LabelSelector, NamespacedRef
 from controllers.api.traits import Aliases, traits_of
+from kube.objects import ObjectKey
 from zonemodel.model import Model, encode_canonical
 from zonemodel.records import MAX_TTL_S
 
@@ -65,6 +68,14 @@ ROUTE_KINDS: Final = (
     SourceKind.TCP_ROUTE,
     SourceKind.UDP_ROUTE,
 )
+
+
+def format_source(endpoint: ObjectKey, labels: Mapping[str, str], annotations: Mapping[str, str]) -> str:
+    """Name the source of an EndpointRecordSet with this metadata, as in `Ingress shop/web`."""
+    kind = labels.get(MANAGED_BY_LABEL, "").removeprefix("dns-api-")
+    source = annotations.get(f"{kind}.{ENDPOINT_GROUP}/{kind}")
+    title = next((each for each in SourceKind if each.lower() == kind), kind.capitalize())
+    return f"{title} {source}" if source else f"EndpointRecordSet {endpoint}"
 
 
 class ParentKind(StrEnum):

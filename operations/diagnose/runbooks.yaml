@@ -301,6 +301,9 @@ AmbiguousZone:
 NotSelected:
   meaning: No Zone of the hostname's domain selects the source.
   action: Change the class, Gateway, labels or annotations of the source, or spec.sources in a Zone.
+AwaitingHandover:
+  meaning: A route and another kind of source in one namespace request the hostname with different targets. The object that the message names was published first, and keeps all traffic.
+  action: None while you test the new source. To move the hostname, annotate the named object with `external-dns.alpha.kubernetes.io/controller=none`, and delete it once the TTL has passed. To split the traffic, give both a weight and different set identifiers.
 AddressesExcluded:
   meaning: Every address of the source is in a network that the Zone excludes.
   action: Give the source a public address or a target annotation, or publish it in an internal Zone.

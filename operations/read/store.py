@@ -13,9 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, Reason
 from controllers.api.derived import CHILD_DS, DELEGATION, INCLUDED, Derivation, find_derivation, has_endpoint_label
 from controllers.api.endpoint_group import (
-    ENDPOINT_GROUP,
     ENDPOINT_RECORD_SETS,
-    MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
     source_endpoint,
 )
@@ -24,7 +22,7 @@ from controllers.api.managed_by import find_tool
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone import BlockCause
-from controllers.api.zone_sources import SourceKind
+from controllers.api.zone_sources import format_source
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import Manifest, ObjectKey, ObjectMeta
@@ -212,10 +210,8 @@ class StoredRecordSet:
 
 def describe_source(endpoint: Manifest) -> str:
     """Name the object that an EndpointRecordSet was generated for, or else the EndpointRecordSet."""
-    kind = endpoint["metadata"].get("labels", {}).get(MANAGED_BY_LABEL, "").removeprefix("dns-api-")
-    source = endpoint["metadata"].get("annotations", {}).get(f"{kind}.{ENDPOINT_GROUP}/{kind}")
-    title = next((each for each in SourceKind if each.lower() == kind), kind.capitalize())
-    return f"{title} {source}" if source else f"EndpointRecordSet {ObjectKey.parse(endpoint)}"
+    metadata = endpoint["metadata"]
+    return format_source(ObjectKey.parse(endpoint), metadata.get("labels", {}), metadata.get("annotations", {}))
 
 
 def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None = None) -> Owner | None:

@@ -133,7 +133,7 @@ class GatewayMove:
 
         apex_route = route(_metadata(TEAM, "apex"), apex)
         self._create(apex_route, route(_metadata(TEAM, "api", "gateway"), weighted))
-        self._wait_for({apex: old | new, wildcard: old, weighted: old_member | new_member})
+        self._wait_for({apex: old, wildcard: old, weighted: old_member | new_member})
         # The wildcard moves in the other order: its Ingress is gone before the Gateway has accepted its route.
         wildcard_route = route(_metadata(TEAM, "wildcard"), wildcard)
         self._create(without(wildcard_route, "status"))

@@ -13,7 +13,7 @@ from typing import Final
 from controllers.api.endpoint import EndpointTarget, HostnameSpec, Origin
 from controllers.api.zone_sources import SourceKind
 
-_WITHOUT_ANNOTATION: Final = frozenset({SourceKind.DNS_ENDPOINT, SourceKind.ENDPOINT_RECORD_SET})
+DECLARING_KINDS: Final = frozenset({SourceKind.DNS_ENDPOINT, SourceKind.ENDPOINT_RECORD_SET})
 """The kinds of source that declare targets in their spec, and not in a `target` annotation."""
 
 
@@ -35,7 +35,7 @@ def is_discovery_unknown(spec: HostnameSpec, origins: Sequence[Origin]) -> bool:
     """
     if not origins:
         return bool(spec.targets)
-    annotated = (each for each in origins if not each.inferred and each.kind not in _WITHOUT_ANNOTATION)
+    annotated = (each for each in origins if not each.inferred and each.kind not in DECLARING_KINDS)
     return any(each.discovered is None and own_targets(each, spec.targets or ()) for each in annotated)
 
 

@@ -14,6 +14,7 @@ import structlog
 
 from controllers.api.endpoint import EndpointReason
 from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.zone_sources import SourceKind
 from controllers.apps.endpoint.conversion_client import (
     EndpointConversionClient,
     EndpointConversionResult,
@@ -157,9 +158,16 @@ class HostnameController:
         This applies in a zone that imports records from external-dns. Suppose that external-dns published the addresses
         of two Services for `www`, and that only one Service has been read so far. A RecordSet written now would take
         over the record, and remove the address of the other Service.
+
+        In any zone, a route waits for unread Ingresses. If a cluster is rebuilt in the middle of a move to a Gateway,
+        the route must not get the hostname merely because the route was read first.
         """
         if inputs.record_sets or not inputs.sources:
             return False
+        ingresses = (each for each in self._context.backlogs if each.kind == SourceKind.INGRESS)
+        has_only_routes = all(each.is_route for each in inputs.source_requests())
+        if has_only_routes and any(each.may_request(inputs.key.namespace, [inputs.hostname]) for each in ingresses):
+            return True
         zones = deciding_zones(inputs.hostname, inputs.zones_for_domain)
         if not any(inputs.parameters_of(each).get("importRegistries") for each in zones):
             return False

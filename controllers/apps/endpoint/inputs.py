@@ -32,6 +32,7 @@ from controllers.api.ttl import default_ttl_s
 from controllers.api.zone import Zone, find_zone_rejection, is_usable
 from controllers.api.zone_sources import SourceSettings
 from controllers.api.zone_tree import Servers
+from controllers.apps.endpoint.handover import ServedBy, read_served_by
 from controllers.apps.endpoint.selection import (
     Placement,
     SourceRequest,
@@ -187,9 +188,13 @@ class HostnameInputs:
                 self.placed[zone.key] = leave_to_child(zone, child, self.source_requests())
             else:
                 self.placed[zone.key] = place(
-                    zone, self.zones_for_domain(zone.spec.domain_name), self.source_requests()
+                    zone, self.zones_for_domain(zone.spec.domain_name), self.source_requests(), self.served_by(zone)
                 )
         return self.placed[zone.key]
+
+    def served_by(self, zone: Zone) -> ServedBy:
+        """Return which of this namespace's sources have had the hostname in a Zone so far."""
+        return read_served_by(self.record_sets, zone.key)
 
     def find_child_in_other_view(self, zone: Zone) -> Zone | None:
         """Return the child Zone that the hostname belongs to, if that child is in another view than `zone`.
@@ -246,7 +251,10 @@ class HostnameInputs:
         endpoints = self.informers.endpoints.by_index(HOSTNAME_INDEX, (namespace, self.hostname))
         oldest_first = sorted(endpoints, key=lambda each: (each.meta.creation_timestamp, each.key))
         requests = [SourceRequest.of(each, self.hostname) for each in oldest_first]
-        return place(zone, self.zones_for_domain(zone.spec.domain_name), requests)
+        labeled = self.context.record_sets.by_index(HOSTNAME_INDEX, (namespace, self.hostname))
+        shared_namespace = self.namespace if self.namespace != self.key.namespace else None
+        generated = (each for each in labeled if each.meta.namespace in (namespace, shared_namespace))
+        return place(zone, self.zones_for_domain(zone.spec.domain_name), requests, read_served_by(generated, zone.key))
 
     def is_unwanted(self, record_set: RecordSet) -> bool:
         """Return whether this namespace certainly needs no records for the hostname in a RecordSet's Zone.

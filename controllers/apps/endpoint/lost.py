@@ -54,7 +54,7 @@ class Replacements:
     def add(self, spec: HostnameSpec, origin: Origin, targets: Iterable[EndpointTarget], *, is_fallback: bool) -> None:
         """Record that the Zone publishes `targets` for a source or Gateway, so that they can replace lost targets."""
         for kind in set(map(_kind_of, targets)):
-            role = _Role(_set_identifiers(spec), kind, is_fallback)
+            role = _Role(spec.options.set_identifiers, kind, is_fallback)
             self._served_until[role] = max(_served_until(origin), self._served_until.get(role, -math.inf))
 
     def find_kept(self, spec: HostnameSpec, origin: Origin, *, is_fallback: bool) -> list[EndpointTarget]:
@@ -62,13 +62,30 @@ class Replacements:
 
         A target is dropped only if `origin` has lost it, and a replacement still works or was lost later.
         """
-        lost_at, set_identifiers = _served_until(origin), _set_identifiers(spec)
+        lost_at, set_identifiers = _served_until(origin), spec.options.set_identifiers
         replaced = []
         for kind in _TargetKind:
             roles = _replacing_roles(_Role(set_identifiers, kind, is_fallback))
             if any(self._served_until.get(each, -math.inf) > lost_at for each in roles):
                 replaced.append(kind)
         return [each for each in spec.targets or () if _kind_of(each) not in replaced]
+
+
+def keep_options(before: HostnameSpec, after: HostnameSpec) -> HostnameSpec:
+    """Return `after`, in which lost targets are replaced, with the settings that must last through the grace period.
+
+    `before` still has the lost targets. Suppose that two Ingresses share `www`, and that only the first asks for
+    Cloudflare's proxy. If the proxy went away with the first Ingress's address, the other address would become public.
+    """
+    old, new = set(before.targets or ()), set(after.targets or ())
+    # Routing sets list their own targets, so keeping the sets would bring back a target that was dropped.
+    only_drops_targets = new < old and not before.options.set_identifiers
+    if new == old or only_drops_targets:
+        return after.model_copy(update={"options": before.options})
+    # Settings such as an alias or a health check may not suit a target that they have never applied to.
+    if before.options.proxied:
+        return after.model_copy(update={"options": after.options.model_copy(update={"proxied": True})})
+    return after
 
 
 def _replacing_roles(lost: _Role) -> Iterator[_Role]:
@@ -92,11 +109,6 @@ def _served_until(origin: Origin) -> float:
     """Return the POSIX time at which a source or Gateway lost its targets, or infinity if it still has them."""
     lost_at = parse_time(origin.lost_at)
     return math.inf if lost_at is None else lost_at.timestamp()
-
-
-def _set_identifiers(spec: HostnameSpec) -> frozenset[str | None]:
-    routing = spec.options.routing
-    return frozenset(each.id for each in routing.sets or ()) if routing is not None else frozenset()
 
 
 def _kind_of(target: EndpointTarget) -> _TargetKind:

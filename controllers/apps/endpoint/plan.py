@@ -50,6 +50,7 @@ from controllers.api.endpoint_group import (
     RETIREMENT_ANNOTATION,
     SELECTED_ANNOTATION,
     SELECTED_BY_ANNOTATION,
+    SERVED_BY_ANNOTATION,
 )
 from controllers.api.group import RECORD_SETS
 from controllers.api.meta import ProviderRef
@@ -83,7 +84,7 @@ from zonemodel.records import RecordType
 
 ALTERNATE_NAMES: Final = 8
 COPIED_ANNOTATIONS: Final = (RETIREMENT_ANNOTATION, PTR_ANNOTATION)
-OPTIONAL_ANNOTATIONS: Final = (*COPIED_ANNOTATIONS, LEAVING_ANNOTATION, SELECTED_ANNOTATION)
+OPTIONAL_ANNOTATIONS: Final = (*COPIED_ANNOTATIONS, LEAVING_ANNOTATION, SELECTED_ANNOTATION, SERVED_BY_ANNOTATION)
 """The annotations that the controller removes from an existing RecordSet when the desired RecordSet lacks them."""
 
 
@@ -335,6 +336,8 @@ def report_unused_targets(plan: HostnamePlan, source: ObjectKey, inputs: Hostnam
     verdict = placement.verdicts[source]
     if verdict.reason is PlacementReason.UNSUPPORTED_ANNOTATION:
         return plan.with_failure(EndpointReason.UNSUPPORTED_ANNOTATION, verdict.message)
+    if verdict.awaits_handover:
+        return plan.with_failure(EndpointReason.AWAITING_HANDOVER, verdict.message)
     if placement.spec is None or set(verdict.targets).issubset(placement.spec.targets or ()):
         return plan
     other = next(key.name for key, each in placement.verdicts.items() if key != source and each.targets)
@@ -494,6 +497,7 @@ def _build_record_set(
         },
         annotations={
             HOSTNAME_ANNOTATION: inputs.hostname,
+            **inputs.placement(zone).served_by.annotations,
             **_selected_annotation(inputs.placement(zone), owner.key),
             **{each: owner.annotations[each] for each in COPIED_ANNOTATIONS if each in owner.annotations},
         },

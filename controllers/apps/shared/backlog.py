@@ -24,7 +24,8 @@ class SourceBacklog:
     object ahead of its initial pass over all objects.
     """
 
-    def __init__(self, informers: Collection[Informer[Any]], enqueue: Callable[[ObjectKey], None]) -> None:
+    def __init__(self, kind: str, informers: Collection[Informer[Any]], enqueue: Callable[[ObjectKey], None]) -> None:
+        self.kind = kind
         self._informers = informers
         self._enqueue = enqueue
         self._prioritized: set[str] = set()

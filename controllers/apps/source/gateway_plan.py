@@ -159,6 +159,7 @@ class Listener:
 
     `namespaces` and `kinds` come from `allowedRoutes`. Empty `kinds` allows every kind of route that fits the protocol.
     For a listener of a ListenerSet, `evaluation` says whether the Gateway has accepted that listener.
+    `is_unprogrammed` says whether the listener, or the object that lists it, reports Programmed=False.
     """
 
     name: str
@@ -168,6 +169,7 @@ class Listener:
     namespaces: AllowedNamespaces
     kinds: tuple[str, ...]
     evaluation: RouteEvaluation = ACCEPTED
+    is_unprogrammed: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -192,6 +194,7 @@ class Gateway:
         listener_set: The ListenerSet through which a route attaches, if any. `listeners` are then the ListenerSet's
             listeners, and a `target` annotation on the ListenerSet replaces `addresses`.
         discovered: The addresses in the Gateway's status, if a `target` annotation has replaced them in `addresses`.
+        is_unprogrammed: Whether the Gateway reports Programmed=False.
     """
 
     meta: ObjectMeta
@@ -201,6 +204,7 @@ class Gateway:
     allowed_listeners: AllowedNamespaces
     listener_set: ListenerSet | None = None
     discovered: Targets | None = None
+    is_unprogrammed: bool = False
 
     @property
     def parent(self) -> str:
@@ -265,13 +269,13 @@ class Route:
 
 def parse_gateway(obj: Mapping[str, Any]) -> Gateway:
     """Parse a Gateway. Raises ValueError or KeyError if it is malformed."""
-    spec = obj.get("spec") or {}
-    addresses = (obj.get("status") or {}).get("addresses") or ()
+    spec, status = obj.get("spec") or {}, obj.get("status") or {}
+    addresses = _parse_addresses(status.get("addresses") or ())
     meta = ObjectMeta.parse(obj)
     annotations = parse_annotations(meta.annotations, _PARENT_ANNOTATIONS)
-    listeners = tuple(_parse_listener(each, meta.namespace) for each in spec.get("listeners") or ())
+    listeners = _parse_listeners(spec.get("listeners") or (), status, meta.namespace)
     allowed = _parse_allowed(spec.get("allowedListeners") or {}, meta.namespace, default="None")
-    gateway = Gateway(meta, annotations, listeners, _parse_addresses(addresses), allowed)
+    gateway = Gateway(meta, annotations, listeners, addresses, allowed, is_unprogrammed=_is_unprogrammed(status))
     return _with_annotated(gateway, classify_targets(annotations.targets)) if annotations.targets else gateway
 
 
@@ -293,7 +297,7 @@ def parse_listener_set(obj: Mapping[str, Any]) -> ListenerSet:
         meta,
         annotations,
         parent.key,
-        tuple(_parse_listener(each, meta.namespace) for each in listeners),
+        _parse_listeners(listeners, status, meta.namespace),
         classify_targets(annotations.targets),
         _parse_accepted(status),
         {each["name"]: _parse_accepted(each) for each in status.get("listeners") or ()},
@@ -329,7 +333,21 @@ def _parse_allowed(allowed: Mapping[str, Any], own: str, *, default: str) -> All
     return AllowedNamespaces(own, namespaces.get("from") or default, parsed)
 
 
-def _parse_listener(listener: Mapping[str, Any], namespace: str) -> Listener:
+def _is_unprogrammed(status: Mapping[str, Any]) -> bool:
+    conditions = status.get("conditions") or ()
+    return any(each.get("type") == "Programmed" and each.get("status") == "False" for each in conditions)
+
+
+def _parse_listeners(
+    listeners: Sequence[Mapping[str, Any]], status: Mapping[str, Any], namespace: str
+) -> tuple[Listener, ...]:
+    """Parse the listeners of a Gateway or ListenerSet, given that object's status."""
+    failing = listeners if _is_unprogrammed(status) else filter(_is_unprogrammed, status.get("listeners") or ())
+    unprogrammed = {each.get("name") for each in failing}
+    return tuple(_parse_listener(each, namespace, is_unprogrammed=each["name"] in unprogrammed) for each in listeners)
+
+
+def _parse_listener(listener: Mapping[str, Any], namespace: str, *, is_unprogrammed: bool) -> Listener:
     allowed = listener.get("allowedRoutes") or {}
     return Listener(
         name=listener["name"],
@@ -338,6 +356,7 @@ def _parse_listener(listener: Mapping[str, Any], namespace: str) -> Listener:
         protocol=listener.get("protocol") or "",
         namespaces=_parse_allowed(allowed, namespace, default="Same"),
         kinds=tuple(each["kind"] for each in allowed.get("kinds") or ()),
+        is_unprogrammed=is_unprogrammed,
     )
 
 
@@ -483,6 +502,8 @@ class _Parent:
         evaluation: The best acceptance among the route's references to this parent.
         listeners: The hostnames of the listeners that the route references and that allow the route.
         hostnames: The route's hostnames that match those listeners, each with the best acceptance among the listeners.
+        unprogrammed: The hostnames for which one of those listeners reports Programmed=False. One is enough: a working
+            HTTP listener does not make up for an HTTPS listener without a certificate.
     """
 
     ref: ParentRef
@@ -490,6 +511,7 @@ class _Parent:
     evaluation: RouteEvaluation
     listeners: Set[str] = frozenset()
     hostnames: Mapping[str, RouteEvaluation] = field(default_factory=dict)
+    unprogrammed: Set[str] = frozenset()
 
     def serves(self, name: str, published: HostnameSpec | None) -> bool:
         """Return whether the route's hostname `name` should point to this parent's current addresses.
@@ -620,7 +642,9 @@ def _evaluate_parent(
         listeners += evaluated
         of_references.append(max((each.evaluation for each in evaluated), key=_rank, default=evaluations[ref]))
     best = max(of_references, key=_rank)
-    return _Parent(parent, gateway, best, {each.hostname for each in attached}, _match_hostnames(route, listeners))
+    hostnames = _match_hostnames(route, listeners)
+    unprogrammed = _match_hostnames(route, [each for each in listeners if each.is_unprogrammed])
+    return _Parent(parent, gateway, best, {each.hostname for each in attached}, hostnames, unprogrammed.keys())
 
 
 def _match_hostnames(route: Route, listeners: Sequence[Listener]) -> dict[str, RouteEvaluation]:
@@ -715,7 +739,7 @@ class _RoutePlan:
             return DesiredHostname(Targets(errors=(error,)))
         # Leave out only the Gateways whose addresses are all invalid. A Gateway that has no address at all keeps its
         # origin, so that a Zone can apply its default targets.
-        origins = self._select_origins([each for each in gateways if not each.addresses.unknown])
+        origins = self._select_origins(name, [each for each in gateways if not each.addresses.unknown])
         published = self._published.get(name)
         lost = tuple(self._find_lost(published)) if published is not None and published.origins else None
         undecided = self._explain_undecided(name, gateways)
@@ -806,13 +830,15 @@ class _RoutePlan:
             return LostParent(origin, skip_without_targets(name, f"{parent.ref} has no address."))
         return None
 
-    def _select_origins(self, gateways: Sequence[Gateway]) -> tuple[Origin, ...]:
-        if len(gateways) == 1:
-            return (self._origins[gateways[0].parent],)
+    def _select_origins(self, name: str, gateways: Sequence[Gateway]) -> tuple[Origin, ...]:
         origins = []
         for gateway in gateways:
-            values = tuple(each.value for each in gateway.addresses.valid)
-            origins.append(self._origins[gateway.parent].model_copy(update={"targets": values}))
+            origin = self._origins[gateway.parent]
+            if gateway.is_unprogrammed or name in self._parents[gateway.parent].unprogrammed:
+                origin = origin.model_copy(update={"unprogrammed": True})
+            if len(gateways) > 1:
+                origin = origin.model_copy(update={"targets": tuple(each.value for each in gateway.addresses.valid)})
+            origins.append(origin)
         return tuple(origins)
 
 

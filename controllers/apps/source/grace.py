@@ -120,7 +120,9 @@ class GracePeriods:
         keep_s = self._keep_time_s(desired, published)
         if not self._is_running(name, _WHOLE_SOURCE, keep_s):
             return None
-        kept = published.model_copy(update={"standby": desired.standby or None})
+        # The labels of an object that cannot be read are unknown, so a frozen standby remains a standby.
+        is_standby = desired.standby or (keep_s == math.inf and published.standby)
+        kept = published.model_copy(update={"standby": is_standby or None})
         if keep_s == math.inf:
             # The object may still have these targets, so do not set `lostAt` or warn about their removal.
             return kept

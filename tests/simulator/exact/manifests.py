@@ -147,6 +147,10 @@ def source_objects(cluster: Cluster, main: Zone, name: str, source: Source) -> l
         first["status"] = {"addresses": [{"type": "Hostname", "value": source.target}]}
     if source.ttl_s is not None:
         last["metadata"]["annotations"][TTL_ANNOTATION] = str(source.ttl_s)
+    if source.is_proxied:
+        last["metadata"]["annotations"][f"{_PREFIX}cloudflare-proxied"] = "true"
+    if source.is_solver:
+        last["metadata"]["labels"] = {"acme.cert-manager.io/http01-solver": "true"}
     if source.is_internal:
         assert first["kind"] == INGRESSES.kind
         first["spec"]["ingressClassName"] = "internal"

@@ -30,6 +30,7 @@ class Zone:
         has_held_records: Whether a source's former records stay, because their replacement is refused.
         owner_id: The ID under which its records are tracked, if they are.
         child: A zone that can be split off. That must change no answer, so this zone's model keeps its names.
+        routed: The author and name of each hostname that routes have, so that other kinds of source wait.
     """
 
     name: str
@@ -47,6 +48,7 @@ class Zone:
     has_held_records: bool = False
     owner_id: str | None = None
     child: Zone | None = None
+    routed: set[tuple[str, str]] = field(default_factory=set)
 
     def __str__(self) -> str:
         return self.name
@@ -65,6 +67,7 @@ class Source:
     Attributes:
         is_declared: Whether an annotation has the target, and not the load balancer.
         is_internal: Whether the internal view selects it.
+        is_solver: Whether it has the label of cert-manager's HTTP-01 solver.
     """
 
     author: str
@@ -75,6 +78,12 @@ class Source:
     is_declared: bool = False
     is_internal: bool = False
     weight: int | None = None
+    is_solver: bool = False
+    is_proxied: bool = False
+
+    @property
+    def is_route(self) -> bool:
+        return self.kind in ("gateway", SHARED_ROUTE)
 
     @property
     def type(self) -> str:
@@ -191,9 +200,13 @@ class Model:
     def _generate_claims(self, zone: Zone) -> None:
         wanted: dict[tuple[str, str, str], Spec] = {}
         selected = [each for each in self._sources_by_precedence() if each.is_internal == (zone is self.view)]
+        routed_before, zone.routed = zone.routed, set()
         for author, name in dict.fromkeys((each.author, each.name) for each in selected):
             sharing = [each for each in selected if (each.author, each.name) == (author, name)]
-            wanted |= {(author, name, rdtype): spec for rdtype, spec in _merge(zone, sharing).items()}
+            used = _choose_sources(zone, sharing, was_routed=(author, name) in routed_before)
+            if used and used[0].is_route:
+                zone.routed.add((author, name))
+            wanted |= {(author, name, rdtype): spec for rdtype, spec in _merge(zone, used).items()}
         claims = zone.tenancy.claims
         requested = [Claim(*key, spec) for key, spec in wanted.items()]
         zone.has_held_records = False
@@ -302,19 +315,33 @@ class Model:
         return found
 
 
-def _merge(zone: Zone, sources: list[Source]) -> dict[str, Spec]:
-    """Return the record sets for the sources of one namespace and name, by type."""
+def _choose_sources(zone: Zone, sources: list[Source], *, was_routed: bool) -> list[Source]:
+    """Return the published sources of one namespace and name, starting with the kind that has the name."""
     admitted = [each for each in sources if not _is_excluded(zone, each)]
-    sharing = [each for each in admitted if each.is_declared] or admitted
+    active = [each for each in admitted if not each.is_solver] or admitted
+    routes = _prefer_declared([each for each in active if each.is_route])
+    others = _prefer_declared([each for each in active if not each.is_route])
+    routes_have_name = not others or (was_routed and bool(routes))
+    sharing, later = (routes, others) if routes_have_name else (others, routes)
+    targets = {each.target for each in sharing if each.type != "CNAME"}
     if sharing and sharing[0].type == "CNAME":
-        used = [each for each in sharing if each.target == sharing[0].target]
-    else:
-        used = [each for each in sharing if each.type != "CNAME"]
+        targets = {sharing[0].target}
+    return [each for each in (*sharing, *later) if each.target in targets]
+
+
+def _prefer_declared(sources: list[Source]) -> list[Source]:
+    return [each for each in sources if each.is_declared] or sources
+
+
+def _merge(zone: Zone, used: list[Source]) -> dict[str, Spec]:
+    """Return the record sets for the published sources of one namespace and name, by type."""
+    is_proxied = zone.provider == "cloudflare" and any(each.is_proxied for each in used)
     ttl_s = min((each.ttl_s for each in used if each.ttl_s), default=zone.source_ttl_s or zone.default_ttl_s)
     specs = {}
     for rdtype in sorted({each.type for each in used}):
         suffix = "." if rdtype == "CNAME" else ""
-        specs[rdtype] = Spec(frozenset(each.target + suffix for each in used if each.type == rdtype), ttl_s)
+        values = frozenset(each.target + suffix for each in used if each.type == rdtype)
+        specs[rdtype] = Spec(values, ttl_s, is_proxied=is_proxied)
     return specs
 
 

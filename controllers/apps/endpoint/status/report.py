@@ -83,6 +83,7 @@ MAX_EXPLAINED_PLACEMENTS: Final = 1200
 
 With all messages, the status could exceed the size limit of an object.
 """
+_PUBLISHED_FOR_OTHERS: Final = frozenset({EndpointReason.TARGET_CONFLICT, EndpointReason.AWAITING_HANDOVER})
 _ABSENT: Final = frozenset(
     {
         PlacementReason.NOT_SELECTED,
@@ -352,7 +353,7 @@ def _find_stalled(desired: GeneratedRecordSet) -> Condition | None:
 
 def _resolved_message(plan: HostnamePlan, placements: Sequence[HostnamePlacement], *, has_record_sets: bool) -> str:
     if plan.failure is not None:
-        is_retained = has_record_sets and plan.failure.reason is not EndpointReason.TARGET_CONFLICT
+        is_retained = has_record_sets and plan.failure.reason not in _PUBLISHED_FOR_OTHERS
         return f"{plan.failure.message} {RECORDS_RETAINED_MESSAGE}" if is_retained else plan.failure.message
     if plan.previous and plan.zone is not None:
         return f"The hostname is moving to Zone {plan.zone.key}. Its old RecordSets are kept until the new ones are Programmed."

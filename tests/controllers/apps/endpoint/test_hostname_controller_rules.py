@@ -160,7 +160,7 @@ def test_deletion_delay_starts_once_the_sources_of_the_own_namespace_are_read(
     caches: Caches, namespace: str, deleted_at: int
 ) -> None:
     caches.record_set(labels=owner_labels("gone"), spec={"name": "removed"})
-    backlog, delay = SourceBacklog((), lambda key: None), DeletionDelay(5)
+    backlog, delay = SourceBacklog("Ingress", (), lambda key: None), DeletionDelay(5)
     backlog.add(ObjectKey(namespace, "route"))
     deletions = []
     for now in range(0, 60, 5):
@@ -175,7 +175,7 @@ def test_deletion_delay_starts_once_the_sources_of_the_own_namespace_are_read(
 async def test_delayed_deletion_puts_the_sources_of_its_namespace_ahead_of_the_initial_pass(caches: Caches) -> None:
     caches.record_set(labels=owner_labels("gone"), spec={"name": "removed"})
     enqueued: list[ObjectKey] = []
-    backlog = SourceBacklog((), enqueued.append)
+    backlog = SourceBacklog("Ingress", (), enqueued.append)
     for namespace in ("busy", NAMESPACE):
         backlog.add(ObjectKey(namespace, "route"))
     caches.context.backlogs.append(backlog)

@@ -8,7 +8,7 @@ import pytest
 
 from tests.controllers.apps.caches import HOSTNAME, Caches, store
 
-LOST, LOST_V6, OTHER, OTHER_V6 = "192.0.2.1", "2001:db8::1", "192.0.2.2", "2001:db8::2"
+LOST, LOST_V6, OTHER, OTHER_V6 = "192.0.2.11", "2001:db8::1", "192.0.2.12", "2001:db8::2"
 BLUE, GREEN, DEFAULT = "blue.example.net", "green.example.net", "192.0.2.99"
 EARLIER, LATER = "2027-01-01T00:00:00Z", "2027-01-01T00:01:00Z"
 BY_OLD, BY_NEW = [{"ingressClasses": ["old"]}], [{"ingressClasses": ["new"]}]
@@ -82,6 +82,7 @@ def test_declared_target_that_is_lost_gives_way_to_an_inferred_one(sources: Sour
     ("targets", "override", "settings"),
     [
         pytest.param([GREEN], {"standby": True}, {}, id="solver"),
+        pytest.param([GREEN], {"origin": {"unprogrammed": True}}, {}, id="unprogrammed"),
         pytest.param([GREEN], {"restored": True}, {}, id="restored"),
         pytest.param([GREEN], {}, {"select": BY_OLD, "fallback": BY_NEW}, id="fallback"),
         pytest.param([GREEN], {}, {"select": BY_OLD}, id="not-selected"),
@@ -174,3 +175,29 @@ def test_hostname_target_that_cannot_be_merged_replaces_nothing(sources: Sources
     sources.ingress("second", OTHER_V6)
     sources.ingress("third", GREEN)
     assert sources.published() == [LOST, OTHER_V6]
+
+
+@pytest.mark.parametrize("origin", [{}, {"lostAt": LATER}])
+@pytest.mark.parametrize(
+    ("proxied", "other", "expected"),
+    [
+        (True, LOST, (True, 30)),
+        (True, OTHER, (True, 30)),
+        (False, OTHER, (False, 30)),
+        (True, GREEN, (True, None)),
+        (None, GREEN, (None, None)),
+    ],
+)
+def test_settings_of_a_replaced_source_last_through_its_grace_period(
+    sources: Sources, origin: dict[str, Any], proxied: bool | None, other: str, expected: tuple[object, object]
+) -> None:
+    sources.lost(LOST, options={"proxied": proxied, "ttl": 30})
+    sources.ingress("new", other, origin=origin)
+    options = sources.placement({}).spec.options
+    assert (sources.published(), (options.proxied, options.ttl)) == ([other], expected)
+
+
+def test_replaced_member_leaves_no_routing_set_behind(sources: Sources) -> None:
+    sources.lost(LOST, **weighted("one"))
+    sources.ingress("new", OTHER, **weighted("one"))
+    assert LOST not in sources.placement({}).spec.model_dump_json()

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from controllers.api.endpoint import MAX_ORIGINS, EndpointRecordSet
+from controllers.apps.endpoint.handover import ServedBy
 from controllers.apps.endpoint.selection import SourceRequest, place
 from controllers.apps.shared.hostnames import read_skipped_hostnames
 from controllers.apps.source.gateway import RoutePlanner
@@ -66,7 +67,7 @@ class Scene:
         first, second = self._reconcile(), self._reconcile()
         assert first.spec.by_hostname == second.spec.by_hostname
         requests = [SourceRequest.of(second, hostname)] if hostname in second.spec.hostnames else []
-        specs = [place(each, self._zones, requests).spec for each in self._zones]
+        specs = [place(each, self._zones, requests, ServedBy.ROUTES).spec for each in self._zones]
         return tuple(" ".join(each.value for each in spec.targets or ()) if spec else "" for spec in specs)
 
     @property
@@ -256,3 +257,18 @@ def test_kept_parents_do_not_exceed_the_limit_on_origins() -> None:
     names = [f"g{number}" for number in range(MAX_ORIGINS)]
     scene.gateways |= {each: gateway(each) for each in names}
     assert (scene.attach(**dict.fromkeys(names, "True")), scene.after(300)) == ((A, ""), ("", ""))
+
+
+@pytest.mark.parametrize(
+    ("subject", "status", "expected"),
+    [("gateway", "False", f"{A} {B}"), ("https", "False", f"{A} {B}"), ("other", "False", B), ("gateway", "True", B)],
+)
+def test_unprogrammed_parent_ends_no_grace_period(subject: str, status: str, expected: str) -> None:
+    scene = Scene(a="True", b="True")
+    scene.gateways["b"]["spec"]["listeners"] += [
+        LISTENER | {"name": "https"},
+        LISTENER | {"name": "other", "hostname": OTHER},
+    ]
+    report = {"conditions": [{"type": "Programmed", "status": status}]}
+    scene.gateways["b"]["status"] |= report if subject == "gateway" else {"listeners": [{"name": subject, **report}]}
+    assert (scene.lose("a", "address"), scene.after(300)) == ((expected, ""), (B, ""))

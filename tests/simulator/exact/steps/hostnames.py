@@ -45,7 +45,6 @@ _HOSTNAME: Final = "lb.example.net"
 _TARGETS: Final = (*ADDRESSES[:3], _IPV6, _HOSTNAME)
 _COMPETITOR_ADDRESS: Final = ADDRESSES[-1]
 """No holder has this target, so a request for it is never an equal request."""
-_ROUTE_KINDS: Final = ("gateway", SHARED_ROUTE)
 
 
 def set_up(run: Run, dice: Dice) -> None:
@@ -464,6 +463,10 @@ def _restore_as_first(run: Run, name: str, source: Source) -> None:
     """Tell the model that a source is back with its former precedence, so the hostname gets its former answer."""
     run.model.sources[name] = source
     run.model.first_sources[source.author, source.name] = name
+    if source.is_route:
+        run.main.routed.add((source.author, source.name))
+    else:
+        run.main.routed.discard((source.author, source.name))
 
 
 @step(contested=4)
@@ -645,7 +648,7 @@ def _crd_of(run: Run, ref: ResourceRef) -> Object:
 def lose_kind(run: Run, dice: Dice) -> None:
     """Routes or Gateways cannot be listed, or go with their CRD. Later they are back."""
     cluster = run.cluster
-    frozen = [each for each in _holding(run).values() if each.kind in _ROUTE_KINDS]
+    frozen = [each for each in _holding(run).values() if each.is_route]
     require(frozen, dice)
     loses_routes = dice.chance("routes", 0.6)
     crd = _crd_of(run, HTTP_ROUTES if loses_routes else GATEWAYS)
@@ -665,7 +668,7 @@ def lose_kind(run: Run, dice: Dice) -> None:
     _outlast_expiry(run, dice, frozen)
     cluster.apply(crd)
     for name, source in run.model.sources.items():
-        if is_deleted and source.kind in _ROUTE_KINDS:
+        if is_deleted and source.is_route:
             apply_source(run, name, source)
     _check(run)
 
@@ -673,8 +676,8 @@ def lose_kind(run: Run, dice: Dice) -> None:
 def _shares_hostname_with_route(run: Run) -> bool:
     """Return whether a namespace requests one hostname with both a route and another kind of source."""
     sources = run.model.sources.values()
-    of_routes = {(each.author, each.name) for each in sources if each.kind in _ROUTE_KINDS}
-    return any((each.author, each.name) in of_routes for each in sources if each.kind not in _ROUTE_KINDS)
+    of_routes = {(each.author, each.name) for each in sources if each.is_route}
+    return any((each.author, each.name) in of_routes for each in sources if not each.is_route)
 
 
 @step(contested=1.5)
