@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
 from kube.client import Client
 from kube.errors import ResourceNotServed
-from kube.objects import ResourceRef
+from kube.objects import Manifest, ResourceRef
 
 _AGGREGATED_DISCOVERY: Final = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json"
 
@@ -54,6 +54,11 @@ class Discovery:
         hint = f"; available in {', '.join(map(repr, other_versions))}" if other_versions else ""
         raise ResourceNotServed(f"the server does not serve kind {kind!r} in {api_version!r}{hint}")
 
+    async def find_served_version(self, ref: ResourceRef) -> ResourceRef:
+        """Return `ref` in the most preferred version of its named group that serves it, or unchanged if none does."""
+        served = await self._list_versions(ref.group, ref.kind)
+        return await self.resolve_kind(served[0], ref.kind) if served else ref
+
     async def list_preferred_resources(self) -> list[ApiResource]:
         """Return every resource in its preferred version, core group first. Uses aggregated discovery if available."""
         core, named = await asyncio.gather(
@@ -85,6 +90,20 @@ class Discovery:
         return tuple(
             _parse_resource(group, version, entry) for entry in response["resources"] if "/" not in entry["name"]
         )
+
+
+async def list_in_any_version(client: Client, ref: ResourceRef) -> Sequence[Manifest]:
+    """List a kind in all namespaces, in another version if the server lacks that of `ref`.
+
+    The CRD of another project, such as TLSRoute, can be older than v1. Raises ResourceNotServed if no version is served.
+    """
+    try:
+        return (await client.list(ref)).items
+    except ResourceNotServed:
+        served = await Discovery(client).find_served_version(ref)
+        if served == ref:
+            raise
+    return (await client.list(served)).items
 
 
 def _parse_discovery(document: Mapping[str, Any]) -> Iterator[ApiResource]:

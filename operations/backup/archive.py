@@ -33,6 +33,7 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_
 from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES
 from kube.client import Client
+from kube.discovery import list_in_any_version
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.output.errors import CommandError
@@ -184,7 +185,7 @@ async def read_objects(client: Client, refs: Iterable[ResourceRef] = RESOURCES) 
     for ref in refs:
         try:
             if ref != SECRETS:
-                objects[ref] |= {ObjectKey.parse(obj): obj for obj in (await client.list(ref)).items}
+                objects[ref] |= {ObjectKey.parse(obj): obj for obj in await list_in_any_version(client, ref)}
         except ResourceNotServed:
             if ref.group == GROUP:
                 raise

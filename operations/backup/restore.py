@@ -31,6 +31,7 @@ from controllers.api.zone_history import ZONE_HISTORIES
 from controllers.providers.hosted.dnssec.secret import merge_keys
 from kube import system
 from kube.client import Client
+from kube.discovery import Discovery
 from kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFound, RetryableError
 from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.backup.archive import IDENTITIES, RESOURCES, SOURCES, Backup, Objects, read_objects
@@ -356,6 +357,10 @@ async def _write_with_retry(client: Client, ref: ResourceRef, saved: Manifest, u
 
 async def _write(client: Client, ref: ResourceRef, saved: Manifest, uids: dict[str, str]) -> None:
     """Restore one object, and add its old and new UID to `uids`."""
+    status = _saved_status(ref, saved)
+    if saved.get("apiVersion", ref.api_version) != ref.api_version:
+        # The source was saved from an older CRD. This cluster can have that CRD too, or a newer one.
+        ref = await Discovery(client).find_served_version(ref)
     obj, was_reset = await _create_or_reset(client, ref, saved, _build_manifest(ref, saved, uids))
     uids[saved["metadata"]["uid"]] = obj["metadata"]["uid"]
     if not was_reset:
@@ -363,7 +368,7 @@ async def _write(client: Client, ref: ResourceRef, saved: Manifest, uids: dict[s
     key = ObjectKey.parse(saved)._asdict()
     if ref == ZONE_UNITS:
         await client.update(ref, obj | {"status": saved["status"]}, subresource="status")
-    elif status := _saved_status(ref, saved):
+    elif status:
         patch = {"status": _with_generation(status, obj["metadata"].get("generation", 0))}
         await client.patch_merge(ref, patch, **key, subresource="status")
     managers = saved["metadata"].get("managedFields", ())

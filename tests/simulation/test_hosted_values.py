@@ -13,7 +13,7 @@ import pytest
 import yaml
 from prometheus_client import REGISTRY
 
-from controllers.apps.source.gateway_plan import GRPC_ROUTES, TLS_ROUTES
+from controllers.apps.source.gateway_plan import GRPC_ROUTES, LISTENER_SETS, TLS_ROUTES
 from controllers.runtime.recorder import EVENTS
 from operations.diagnose.doctor.rbac import parse_manager_flags
 from tests.controllers.apps.gateway_api import definition, definitions
@@ -73,7 +73,7 @@ def count_watch_failures() -> float:
 def test_readme_values_wait_quietly_for_the_gateway_crds(tmp_path: Path) -> None:
     with install(tmp_path, documented_values("hosted")) as cluster:
         cluster.remove_managers()
-        cluster.delete(*definitions(), definition(GRPC_ROUTES), definition(TLS_ROUTES))
+        cluster.delete(*definitions(), *map(definition, (GRPC_ROUTES, TLS_ROUTES, LISTENER_SETS)))
         cluster.world.sleep(30)
         failures, started_s = count_watch_failures(), cluster.world.now
         cluster.restore_managers()
@@ -95,7 +95,9 @@ def test_readme_values_wait_quietly_for_the_gateway_crds(tmp_path: Path) -> None
         assert count_watch_failures() > failures, "the loss of a kind that was in use is a failure"
 
 
-@pytest.mark.parametrize(("grpc_version", "tls_version"), [("v1", "v1"), (None, None), ("v1", "v1alpha2")])
+@pytest.mark.parametrize(
+    ("grpc_version", "tls_version"), [("v1", "v1"), (None, None), ("v1", "v1alpha2"), ("v1alpha2", "v1alpha3")]
+)
 def test_readme_values_publish_the_route_kinds_that_the_cluster_has(
     tmp_path: Path, grpc_version: str | None, tls_version: str | None
 ) -> None:
@@ -120,11 +122,18 @@ def test_readme_values_publish_the_route_kinds_that_the_cluster_has(
         hostnames = [each["spec"]["hostnames"][0] for each in routes]
         assert {each: answer(cluster, each) for each in hostnames} == dict.fromkeys(hostnames, AT_GATEWAY)
         assert_no_complaints(cluster)
+        backup = str(tmp_path / "backup.json")
+        assert cluster.cli.run("backup", backup).code == 0
 
         # A deletion waits until every source has been listed, but a kind that is not installed must not delay it.
         cluster.delete(*routes)
         cluster.world.sleep(30)
         assert {each: answer(cluster, each) for each in hostnames} == dict.fromkeys(hostnames, "NXDOMAIN")
+
+        restored = cluster.cli.run("restore", backup, "--sources")
+        assert restored.code == 0, restored.stderr
+        cluster.world.sleep(120)
+        assert {each: answer(cluster, each) for each in hostnames} == dict.fromkeys(hostnames, AT_GATEWAY)
 
 
 def test_k8s_gateway_values_answer_only_for_requested_names(tmp_path: Path) -> None:

@@ -11,9 +11,12 @@ from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRe
 from controllers.apps.source.controller import MapFunc, Source, attach_sources, keep_while_unknown
 from controllers.apps.source.gateway_plan import (
     GATEWAYS,
-    HTTP_ROUTES,
+    GRPC_ROUTES,
     LISTENER_SETS,
     ROUTE_SOURCES,
+    TCP_ROUTES,
+    TLS_ROUTES,
+    UDP_ROUTES,
     Gateway,
     ListenerSet,
     ParentRef,
@@ -33,6 +36,13 @@ from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 _GATEWAY_INDEX: Final = "gateway"
 _LISTENER_SET_INDEX: Final = "listenerset"
 _NAMESPACE_INDEX: Final = "namespace"
+_OLDER_VERSIONS: Final = {
+    GRPC_ROUTES: ("v1alpha2",),
+    TLS_ROUTES: ("v1alpha3", "v1alpha2"),
+    TCP_ROUTES: ("v1alpha2",),
+    UDP_ROUTES: ("v1alpha2",),
+}
+"""The versions to try if a route's CRD does not serve v1."""
 
 P = TypeVar("P", Gateway, ListenerSet)
 
@@ -56,7 +66,7 @@ class RoutePlanner:
         """Create the source for one kind of route."""
         app = self._context.app
         parse = partial(parse_route, ref=ref)
-        routes = Informer(app.client, ref, parse, other_versions=["v1alpha2"] if ref != HTTP_ROUTES else [])
+        routes = Informer(app.client, ref, parse, other_versions=_OLDER_VERSIONS.get(ref, ()))
         routes.add_index(_GATEWAY_INDEX, lambda each: each.parent_keys(GATEWAYS))
         routes.add_index(_LISTENER_SET_INDEX, lambda each: each.parent_keys(LISTENER_SETS))
         routes.add_index(_NAMESPACE_INDEX, lambda each: [each.meta.namespace])

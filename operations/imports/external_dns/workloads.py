@@ -11,6 +11,7 @@ from controllers.apps.source.annotations import COMMON_NAMES, PREFIXES
 from controllers.apps.source.traefik import INGRESS_ROUTES
 from controllers.providers.shared.source_objects import registry_kind
 from kube.client import Client
+from kube.discovery import list_in_any_version
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey
 from kube.text import format_list
@@ -36,7 +37,7 @@ class Workloads:
             if ref.kind in _NEVER_ANNOTATED:
                 continue
             try:
-                objects = (await client.list(ref)).items
+                objects = await list_in_any_version(client, ref)
             except (Forbidden, NotFound, ResourceNotServed):
                 continue
             kind = registry_kind(ref) or ref.plural
