@@ -27,14 +27,14 @@ TIMEOUT_S = 120
 
 
 def production_values(zone_id: str) -> Object:
-    """Return the guide's values for Route 53, with its grant of the apex and a wildcard, and the Gateway source."""
+    """Return the guide's values for Route 53, with its grant of the apex and a wildcard."""
     values = yaml.safe_load(documented_values("route53"))
     (grants,) = (each for each in code_blocks(read_page("docs/guides/production.md"), "yaml") if "pattern" in each)
     (entry,) = values["zones"]
     entry |= yaml.safe_load(grants)
     entry["identity"]["accountID"] = route53.ACCOUNT
     entry["domains"][0]["zoneID"] = zone_id
-    return {**values, "endpoint": {"gatewaySource": {"enabled": True}}}
+    return dict(values)
 
 
 def test_team_moves_its_names_to_a_shared_gateway(

@@ -140,10 +140,12 @@ class Release:
     def _build_domain(self, entry: Entry, zone: MigratedZone, grants: GrantBuilder) -> Manifest:
         selectors = [each for writer in zone.writers for each in writer.build_selectors(self.apps.sources)]
         # A Zone without selectors would lose the sources that another view selects.
-        is_alone = len(self.entries) == 1 and selectors == [{}]
+        # The chart also requires a selector beside coverChildZones.
+        covers_children = self._has_foreign_child(zone)
+        is_alone = len(self.entries) == 1 and selectors == [{}] and not covers_children
         sources = {"select": [] if is_alone else selectors, **entry.settings.build_zone_settings(zone.domain)}
         sources["defaults"] = zone.defaults | sources.get("defaults", {})
-        sources["coverChildZones"] = self._has_foreign_child(zone)
+        sources["coverChildZones"] = covers_children
         fields = {"allowedRecordSets": grants(zone), "sources": without_empty(sources)}
         return {"name": zone.domain, "zoneID": zone.found.id, **fields, "takeovers": _build_takeovers(zone)}
 
@@ -178,12 +180,11 @@ def _build_parameters(entry: Entry) -> Manifest:
 
 
 def _source_values(apps: AppsConfig) -> Manifest:
+    """Return the `endpoint` values. They also list the disabled sources, which a provider's values file could enable."""
     values: Manifest = {}
     for source in SOURCES:
-        is_enabled = source.name in apps.sources
-        if is_enabled != source.enabled:
-            _, key, _ = source_switch(source.name).chart_value.split(".")
-            values[key] = {"enabled": is_enabled}
+        _, key, _ = source_switch(source.name).chart_value.split(".")
+        values[key] = {"enabled": source.name in apps.sources}
     if apps.max_hostnames != AppsConfig().max_hostnames:
         values["maxHostnamesPerNamespace"] = apps.max_hostnames
     if apps.istio_namespaces:

@@ -22,6 +22,7 @@ from controllers.providers.shared.account import Account, AccountZone, SettingEr
 from controllers.providers.shared.ownership import ImportRegistry
 from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import ObjectKey
+from operations.diagnose.doctor.rbac import parse_manager_flags
 from operations.imports.external_dns.instances import Instance, read_instances
 from operations.imports.external_dns.settings import Settings
 from operations.imports.external_dns.sidecars import Sidecars
@@ -33,6 +34,7 @@ from operations.read.tracking import derive_owner_id
 from operations.zones.sharing import inherit_sharing
 from ownership.external_dns import Affix, format_txt_name, parse_txt_name, parse_txt_value
 from ownership.naming import parse_writer_id
+from tests.helm.chart import find_object
 from tests.interop.external_dns.workloads import deployment
 from tools.chart import CHART, NAMESPACE, helm
 from zonemodel.name import Fqdn
@@ -287,6 +289,13 @@ async def test_chart_creates_the_objects_that_the_trial_assumes(tmp_path: Path) 
         assert each["spec"] == rendered[each["kind"], each["metadata"]["name"]]["spec"]
     for text in ("--istiogateway-source-enabled=true", "--istio-namespace=istio", "image: unifi:1"):
         assert text in done.stdout
+
+    # The provider's values file enables Gateway routes, which these instances of external-dns did not read.
+    layered = helm("template", "dns-api", str(CHART), f"--values={CHART}/values-route53.yaml", f"--values={file}")
+    after_preset = list(filter(None, yaml.load_all(layered.stdout, yaml.CSafeLoader)))
+    for manifests in (list(rendered.values()), after_preset):
+        manager = find_object(manifests, "Deployment", "dns-api-manager")["spec"]["template"]["spec"]["containers"][0]
+        assert parse_manager_flags(manager["args"]).sources == apps.sources
 
 
 def record(label: str, kind: str, value: str) -> Route53Record:
