@@ -163,13 +163,30 @@ class Release:
         objects = (yaml.load(each, Loader=yaml.CSafeLoader) for each in texts)
         return sorted((each for each in objects if "spec" in each), key=lambda each: each["kind"])
 
-    def upgrade(self, objects: list[Object]) -> None:
-        """Apply what the API server accepts. Like Helm, keep the objects that are no longer declared."""
+    def upgrade(self, objects: list[Object], *, confirms: bool = False) -> None:
+        """Apply what the API server accepts. Like Helm, keep the objects that are no longer declared.
+
+        The simulated API server runs no admission policies. This method stands in for the chart's policy, and removes
+        a delegation only if the user `confirms` that. tests/cluster/test_refused_upgrades.py tests the real policy.
+        """
         for each in objects:
+            if self._removes_delegation(each):
+                domain = each["spec"]["domainName"]
+                self.note(f"  the removal of the delegation of {domain} is {'confirmed' if confirms else 'refused'}")
+                if not confirms:
+                    continue
+                if domain == CHILD:  # No other domain has a parent that leads to the names of sources.
+                    self.confirmed.update(source.hostname for source in SOURCES if source.hostname.endswith(CHILD))
             try:
                 self._apply(each)
             except (Invalid, Forbidden) as error:
                 self.note(f"  {each['kind']} {each['metadata']['name']} is rejected: {str(error)[-200:]}")
+
+    def _removes_delegation(self, obj: Object) -> bool:
+        if obj["kind"] != ZONES.kind or "delegation" in obj["spec"]:
+            return False
+        stored = self.cluster.find(ZONES, name=obj["metadata"]["name"], namespace=PLATFORM)
+        return stored is not None and "delegation" in stored["spec"]
 
     def _apply(self, obj: Object) -> None:
         try:
@@ -261,10 +278,12 @@ def edit_and_revert(release: Release, dice: Dice) -> None:
         for number in range(dice.pick("upgrades", (1, 2, 3))):
             zones, objects = _draw_upgrade(release, zones, dice.about(number))
             release.note(f"  upgrade to {json.dumps(zones)}")
-            _upgrade_with_restart(release, objects, dice.about(number))
+            _upgrade_with_restart(
+                release, objects, dice.about(number), confirms=dice.about(number).chance("confirm", 0.6)
+            )
             release.after_upgrade(zones, dice.about(number))
         release.note("  roll back")
-        _upgrade_with_restart(release, first, dice.about("rollback"))
+        _upgrade_with_restart(release, first, dice.about("rollback"), confirms=True)
         _check_following(release, first)
     errors = cluster.world.logged_errors().splitlines()
     if not release.installation.has_admission:  # This is how the manager then reports an invalid edit.
@@ -278,14 +297,12 @@ def _draw_upgrade(release: Release, zones: list[Object], dice: Dice) -> tuple[li
     for attempt in range(MAX_ATTEMPTS):
         with suppress(NoCandidateError):
             edited = values.edit(zones, dice.about(attempt))
-            if values.turns_delegation_off(zones, edited):
-                continue  # The child's names would stop resolving because the user has asked for that.
             if edited != zones and (objects := release.render(edited)) is not None:
                 return edited, objects
     return zones, []
 
 
-def _upgrade_with_restart(release: Release, objects: list[Object], dice: Dice) -> None:
+def _upgrade_with_restart(release: Release, objects: list[Object], dice: Dice, *, confirms: bool) -> None:
     cluster = release.cluster
     restart = dice.pick_weighted("restart", {"none": 3.0, "before": 1.0, "during": 2.0, "everything": 1.0})
     with ExitStack() as stack:
@@ -296,7 +313,7 @@ def _upgrade_with_restart(release: Release, objects: list[Object], dice: Dice) -
             writes = dice.pick("writes", range(1, 12))
             release.note(f"  kill the leader at write {writes}")
             stack.enter_context(faults.kill_at_write(cluster, cluster.leader, writes))
-        release.upgrade(objects)
+        release.upgrade(objects, confirms=confirms)
         cluster.world.sleep(dice.pick_weighted("wait", _WAITS_S))
     if restart == "everything":
         release.note("  kill everything")

@@ -81,20 +81,11 @@ def edit(zones: list[Object], dice: Dice) -> list[Object]:
         "rename a field": (1.0, _rename_field),
         "add a domain": (1.0, _add_domain),
     }
+    if _list_delegated(edited):
+        kinds["turn delegate off"] = (12.0, _turn_delegate_off)
     _, apply = kinds[dice.pick_weighted("edit", {name: weight for name, (weight, _) in kinds.items()})]
     apply(edited, dice)
     return edited
-
-
-def turns_delegation_off(zones: list[Object], edited: list[Object]) -> bool:
-    """Return whether an edit keeps a delegated domain in the entries, but no longer with `delegate: true`."""
-
-    def list_domains(entries: list[Object], *, delegated: bool) -> set[tuple[str | None, str | None]]:
-        domains = ((entry, domain) for entry in entries for domain in entry.get("domains", ()))
-        matching = ((entry, domain) for entry, domain in domains if bool(domain.get("delegate")) is delegated)
-        return {(entry.get("name"), domain.get("name")) for entry, domain in matching}
-
-    return not list_domains(zones, delegated=True).isdisjoint(list_domains(edited, delegated=False))
 
 
 def _places(value: Any, path: str = "") -> Iterator[tuple[str, Any, Any]]:
@@ -163,6 +154,15 @@ def _add_internal_child(zones: list[Object], dice: Dice) -> None:
 
 def _add_domain(zones: list[Object], dice: Dice) -> None:
     _pick_entry(zones, dice).setdefault("domains", []).append({"name": CHILD, "delegate": True})
+
+
+def _list_delegated(zones: list[Object]) -> list[Object]:
+    return [domain for entry in zones for domain in entry.get("domains", ()) if domain.get("delegate")]
+
+
+def _turn_delegate_off(zones: list[Object], dice: Dice) -> None:
+    delegated = _list_delegated(zones)
+    delegated[dice.pick("domain", range(len(delegated)))]["delegate"] = False
 
 
 def _add_field(zones: list[Object], dice: Dice) -> None:
