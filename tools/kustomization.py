@@ -44,8 +44,12 @@ def kustomize_files() -> Iterator[tuple[str, str]]:
 
 
 def installed(*settings: str) -> dict[ObjectId, Manifest]:
-    """Return the chart's objects by ID, without Helm-specific labels."""
-    return {object_id(each): each for each in map(_without_helm_labels, render_chart(*settings))}
+    """Return the chart's objects by ID, without Helm-specific labels.
+
+    `kubectl apply` does not delete name servers that leave the manifests, so the binding against that is left out too.
+    """
+    manifests = [each for each in render_chart(*settings) if each["metadata"]["name"] != "dns-api-keep-name-servers"]
+    return {object_id(each): each for each in map(_without_helm_labels, manifests)}
 
 
 def object_id(manifest: Manifest) -> ObjectId:
@@ -61,6 +65,7 @@ def _without_helm_labels(manifest: Manifest) -> Manifest:
     )
     for metadata in (copy["metadata"], copy.get("spec", {}).get("template", {}).get("metadata", {})):
         metadata.get("labels", {}).pop("helm.sh/chart", None)
+    copy["metadata"]["labels"].pop("dns.appthrust.io/name-servers", None)
     return copy
 
 

@@ -39,4 +39,6 @@ resources:
 - provider-cloudflare.dns.appthrust.io.yaml
 - provider-route53.dns.appthrust.io.yaml
 - validatingadmissionpolicy-dns-api-controller-objects.yaml
+- validatingadmissionpolicy-dns-api-reachable-zones.yaml
 - validatingadmissionpolicybinding-dns-api-controller-objects.yaml
+- validatingadmissionpolicybinding-dns-api-reachable-zones.yaml

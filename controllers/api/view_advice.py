@@ -66,7 +66,8 @@ def advise_on_children(zone: Zone, children: Sequence[Zone]) -> str:
         return f"{cause} To keep the names, add a Zone for that domain to this view. Otherwise, confirm their deletion."
     return (
         f"{cause} To keep the names, set spec.sources.coverChildZones in Zone {zone.key}, which then also publishes "
-        "the internal sources that it selects there. Otherwise, confirm their deletion."
+        "the internal sources that it selects there, so a public Zone needs spec.sources.select too. "
+        "Otherwise, confirm their deletion."
     )
 
 

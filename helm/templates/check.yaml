@@ -125,7 +125,7 @@
 {{- $extraLabels := dict "manager.podLabels" $manager.podLabels "providers.hosted.server.podLabels" $server.podLabels "monitoring.serviceMonitor.labels" $monitoring.serviceMonitor.labels "monitoring.prometheusRule.labels" $monitoring.prometheusRule.labels "monitoring.dashboard.labels" $monitoring.dashboard.labels }}
 {{- range $path, $labels := set (deepCopy $extraLabels) "commonLabels" .Values.commonLabels }}
 {{- range $key := keys $labels }}
-{{- if (has $key (list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/version" "app.kubernetes.io/managed-by" "app.kubernetes.io/component" "helm.sh/chart")) }}
+{{- if (has $key (list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/version" "app.kubernetes.io/managed-by" "app.kubernetes.io/component" "helm.sh/chart" "dns.appthrust.io/name-servers" "dns.appthrust.io/confirm-removals")) }}
 {{- fail (printf "%s: label %s is managed by the chart and cannot be overridden" $path $key) }}
 {{- end }}
 {{- end }}

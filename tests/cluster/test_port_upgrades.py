@@ -14,6 +14,7 @@ import pytest
 from tests.cli.command import Cli
 from tests.cluster.release import store
 from tests.helm.chart import FOREIGN_KINDS, foreign_definition
+from tests.helm.confirmation import run_confirmed
 from tests.readme.shell import code_blocks, read_page
 from tests.standalone.kubectl.command import Command
 from tools.chart import BIN, CHART, NAMESPACE
@@ -38,8 +39,9 @@ def upgrade(kubectl: Command, *server_settings: str) -> None:
     if not helm_3:
         flags.append("--server-side=false")
     helm = replace(kubectl, program=Path(helm_3 or BIN / "helm"))
-    result = helm.run("upgrade", "--install", "--create-namespace", "dns-api", str(CHART), *flags)
-    assert result.code == 0, result.stderr
+    run_confirmed(
+        kubectl, lambda: helm.run("upgrade", "--install", "--create-namespace", "dns-api", str(CHART), *flags)
+    )
 
 
 def diagnose(kubectl: Command) -> list[str]:

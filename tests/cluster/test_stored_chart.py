@@ -17,11 +17,13 @@ from kube.objects import Manifest
 from tests.cluster.installation import ADMISSION
 from tests.cluster.release import MANAGER, as_list, store
 from tests.helm.chart import ALL_ENABLED, CONSOLE_GROUPS, FOREIGN_KINDS, foreign_definition
+from tests.helm.confirmation import keeps_name_servers
 from tests.helm.documented import PRESETS, documented_values, documented_views
 from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
 from tools.chart import BIN, CHART, NAMESPACE, helm
 from tools.control_plane import run_control_plane
+from tools.polling import poll_until
 
 EVERYTHING: Final = (
     *ALL_ENABLED,
@@ -44,6 +46,8 @@ EVERYTHING: Final = (
 _INTERCEPTING: Final = (ADMISSION, "APIService")
 """These need a running manager, so they are applied last and deleted again."""
 _IMMUTABLE: Final = ("Service", "Zone", "ZoneClass")
+_BINDING: Final = "ValidatingAdmissionPolicyBinding"
+"""The bindings of one configuration would refuse the next, if that has other name servers."""
 
 
 def configurations() -> Iterator[Any]:
@@ -110,5 +114,6 @@ def test_objects_are_stored_as_rendered(kubectl: Command, tmp_path: Path, argume
     try:
         assert "\n".join(compare(kubectl, manifests)) == ""
     finally:
-        replaced = [each for each in reversed(manifests) if each["kind"] in (*_INTERCEPTING, *_IMMUTABLE)]
+        replaced = [each for each in reversed(manifests) if each["kind"] in (*_INTERCEPTING, *_IMMUTABLE, _BINDING)]
         kubectl.ok("delete", "--ignore-not-found", "--wait=false", "-f", "-", stdin=as_list(replaced))
+        poll_until(lambda: not keeps_name_servers(kubectl), "the API server to drop the bindings")

@@ -27,7 +27,9 @@ BASE = (
 def test_group_has_its_own_objects_and_is_not_exposed_like_the_default_group() -> None:
     plain, manifests = render(*BASE), render(*BASE, f"{GROUP}.replicas=3", f"{GROUP}.rotateAddresses=false")
     for kind in ("Deployment", "Service", "NetworkPolicy", "PodDisruptionBudget"):
-        assert find_object(manifests, kind, "dns-api-server") == find_object(plain, kind, "dns-api-server")
+        assert (
+            find_object(manifests, kind, "dns-api-server")["spec"] == find_object(plain, kind, "dns-api-server")["spec"]
+        )
         assert NAME in names(manifests, kind)
     assert f"{NAME}-metrics" in names(manifests, "Service")
 

@@ -359,6 +359,8 @@ def test_internal_child_is_not_delegated_in_a_public_parent(tmp_path: Path) -> N
         ("", "domains: [{name: a.test}]", "zones[1].name: zones[0] is named route53 too"),
         ("provider: route53, domains: [{name: a.test}]", WEBHOOK, "an entry that has a name"),
         ("", "name: b", "zones[1].domains[0].zoneID: zones[0].domains[0] has this ID too"),
+        ("sources: {coverChildZones: true}", VIEW, "zones[0].domains[0]: with coverChildZones and no selector"),
+        (f"{SELECTOR}, domains: [{{name: a.test, sources: {{coverChildZones: true}}}}]", VIEW, "set sources.select,"),
         ("", VIEW, "set sources.select in both"),
         ("", f"{VIEW}, {SELECTOR}", "zones[0] does not say what it publishes"),
         (SELECTOR, VIEW, "zones[1] does not say what it publishes"),
@@ -394,3 +396,16 @@ def test_preset_without_zones_gives_access_to_no_secret(tmp_path: Path, preset: 
 def test_documented_values_are_short_and_match_the_readme() -> None:
     assert max(len(documented_values(each).splitlines()) for each in PRESETS) <= 10
     assert documented_values("hosted") in read_page("README.md")
+
+
+def test_zone_with_a_selector_can_cover_its_children(tmp_path: Path) -> None:
+    entry = "sources: {coverChildZones: true, select: [{ingressClasses: [nginx]}]}"
+    zone = find_object(parse_manifests(template(tmp_path, "route53", entry)), "Zone", "example.com")
+    assert zone["spec"]["sources"]["coverChildZones"]
+
+
+@pytest.mark.parametrize("preset", PRESETS)
+def test_presets_read_the_same_kinds(preset: str) -> None:
+    sources = ("ingress", "gateway", "grpcRoute", "tlsRoute", "listenerSet")
+    values = yaml.safe_load(read_page(f"helm/values-{preset}.yaml"))
+    assert values["endpoint"] == {f"{each}Source": {"enabled": True} for each in sources}

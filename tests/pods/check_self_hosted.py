@@ -1,4 +1,4 @@
-"""The README's installation of the name servers, and the secondaries and the rebuild of docs/guides/transfers.md."""
+"""The README's installation of the name servers, refused upgrades, and the secondaries and the rebuild of docs/guides/transfers.md."""
 
 from __future__ import annotations
 
@@ -18,8 +18,20 @@ import dns.tsig
 import pytest
 
 from tests.cluster.site import Site, wait_until
-from tests.pods.cloud_install import ADDRESS, DOMAIN, HOST, SHOP, check_the_result, cluster, fill_in, wait_for_state
-from tests.pods.cluster import Cluster, namespace, on_node
+from tests.helm.confirmation import find_confirmations
+from tests.pods.cloud_install import (
+    ADDRESS,
+    DOMAIN,
+    HOST,
+    SHOP,
+    check_the_result,
+    cluster,
+    fill_in,
+    succeeds,
+    wait_for_state,
+)
+from tests.pods.cluster import Cluster, is_ready, namespace, on_node
+from tests.pods.load import errors, repeated
 from tests.readme.shell import Shell, code_blocks, read_section
 from tests.support.name_servers import ThirdPartyServer
 from tools import node
@@ -108,6 +120,57 @@ def test_readme_answers_the_name_of_an_ingress(reader: Reader) -> None:
     for name, rdtype, value in delegation:
         assert reader.site(PRIMARY).query(name, rdtype) == [value]
     assert not check_the_result(reader.cluster)
+
+
+def test_refused_upgrades_keep_the_answers_and_the_right_values_repair_the_release(reader: Reader) -> None:
+    cluster, site = reader.cluster, reader.site(PRIMARY)
+    install_as_in_the_readme(reader)
+    wait_for_state(cluster, "Live")
+    preset, own = f"--values={CHART}/values-hosted.yaml", f"--values={reader.shell.folder}/my-values.yaml"
+    slips = {
+        "no-files": ["--set=webhook.failurePolicy=Ignore"],
+        # Without the second file, a real cluster cannot pull the images.
+        "one-file": [preset, "--set=manager.image.tag=absent,providers.hosted.server.image.tag=absent"],
+        "new-first-domain": [preset, own, f"--set=zones[0].domains[0].name=a.test,zones[0].domains[1].name={DOMAIN}"],
+    }
+
+    def list_objects() -> str:
+        kinds = "deployments,services,apiservices,providers,rolebindings,validatingadmissionpolicybindings"
+        return cluster.kubectl.ok("get", kinds, "-A", "-l", "app.kubernetes.io/instance=dns-api", "-o", "name")
+
+    def resolve(_number: int) -> str:
+        answers = [site.query(DOMAIN, "NS"), site.query(f"ns1.{DOMAIN}"), site.query(HOST)]
+        return "" if answers == [[f"ns1.{DOMAIN}."], [PRIMARY], [ADDRESS]] else str(answers)
+
+    installed = list_objects()
+    with repeated(resolve, 0.1) as results:
+        for name, flags in slips.items():
+            refused = cluster.helm.run("upgrade", "dns-api", str(CHART), *flags)
+            assert find_confirmations(refused), refused
+            replacement = restart_a_name_server(cluster)
+            assert replacement.query(HOST) == [ADDRESS]
+            cluster.add_ingress(SHOP, name, [f"{name}.{DOMAIN}"], ADDRESS)
+            replacement.wait_for_answer(f"{name}.{DOMAIN}", [ADDRESS])
+
+            succeeds(cluster.helm.run("upgrade", "dns-api", str(CHART), preset, own))
+            cluster.wait_for_rollout("manager", "server")
+            assert list_objects() == installed
+            assert not check_the_result(cluster)
+    assert results
+    assert errors(results) == []
+
+
+def restart_a_name_server(cluster: Cluster) -> Site:
+    """Delete a ready name server's pod with its cache. Return a site that queries only the replacement."""
+    before = {pod["metadata"]["name"] for pod in cluster.pods("server") if is_ready(pod)}
+    cluster.kubectl.ok("delete", "pod", min(before))
+
+    def list_replacements() -> list[Site]:
+        ready = filter(is_ready, cluster.pods("server"))
+        return [cluster.site_of(pod) for pod in ready if pod["metadata"]["name"] not in before]
+
+    wait_until(list_replacements, "a new name server")
+    return list_replacements()[0]
 
 
 def documented_configuration(server: ThirdPartyServer, secret: str) -> str:

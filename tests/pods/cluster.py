@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from kube.objects import Manifest
 from tests.cluster.site import Api, ApiError, Site, condition, new_object, object_path, wait_until
+from tests.helm.confirmation import run_confirmed
 from tests.product.claim import zone_class
 from tests.standalone.kubectl.command import Command
 from tools.chart import BIN, CHART, NAMESPACE
@@ -124,8 +125,9 @@ class Cluster:
         settings = (*FEATURES, address, resolvers, *annotate_pods("images", f"sha256-{images}"), *values)
         if self.api.exists(f"{DEPLOYMENTS}/dns-api-manager"):
             self.kubectl.ok("apply", "--server-side", "--force-conflicts", "-f", str(CHART / "crds"))
-        result = self.helm.run("upgrade", "--install", "dns-api", str(CHART), *(f"--set={each}" for each in settings))
-        assert result.code == 0, result.stderr
+        flags = [f"--set={each}" for each in settings]
+        # Some tests move the name servers between the Service's address and a host port.
+        run_confirmed(self.kubectl, lambda: self.helm.run("upgrade", "--install", "dns-api", str(CHART), *flags))
         self.wait_until_available()
 
     def reset(self, *namespaces: str) -> None:

@@ -9,6 +9,7 @@ metadata:
     app.kubernetes.io/version: 0.2.0
     app.kubernetes.io/managed-by: kustomize
     app.kubernetes.io/component: server
+    dns.appthrust.io/confirm-removals: 'true'
 spec:
   replicas: 2
   selector:

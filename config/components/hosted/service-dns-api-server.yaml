@@ -8,6 +8,7 @@ metadata:
     app.kubernetes.io/instance: dns-api
     app.kubernetes.io/version: 0.2.0
     app.kubernetes.io/managed-by: kustomize
+    dns.appthrust.io/confirm-removals: 'true'
 spec:
   type: ClusterIP
   selector:

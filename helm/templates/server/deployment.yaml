@@ -92,6 +92,12 @@ metadata:
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
     app.kubernetes.io/component: {{ $.Component }}
+    dns.appthrust.io/confirm-removals: "true"
+  {{- /* Removing a group only deletes objects. This annotation gives the policy in zones/policy.yaml an update to refuse. */}}
+  {{- if and .Values.providers.hosted.serverGroups (not .Group) }}
+  annotations:
+    dns.appthrust.io/server-groups: {{ keys .Values.providers.hosted.serverGroups | sortAlpha | join "," | quote }}
+  {{- end }}
 spec:
   replicas: {{ $server.replicas }}
   selector:

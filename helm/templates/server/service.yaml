@@ -10,6 +10,7 @@ metadata:
   name: {{ include "dns-api.fullname" $ }}-{{ $.Component }}
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
+    dns.appthrust.io/confirm-removals: "true"
   {{- with $service.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}

@@ -11,7 +11,9 @@
 namespace: {{ $root.Release.Namespace | quote }}
 name: {{ index . 1 | quote }}
 labels:
-  {{- include "dns-api.labels" $root | nindent 2 }}
+  {{- /* These objects outlast the values, so a label that describes the release's name servers would become wrong. */}}
+  {{- omit (include "dns-api.labels" $root | fromYaml) "dns.appthrust.io/name-servers" | toYaml | nindent 2 }}
+  dns.appthrust.io/confirm-removals: "true"
 annotations:
   {{- merge $keep (last .) | toYaml | nindent 2 }}
 {{- end }}
@@ -163,6 +165,9 @@ or misspelled, so such an edit would delete the NS records of a child that is in
 {{- $sources := dig "sources" $entry.sources $domain }}
 {{- if not (or ($sources).select ($sources).fallback $domain.catalog) }}
 {{- $_ := set $unselective $domain.name $entryPath }}
+{{- if ($sources).coverChildZones }}
+{{- fail (printf "%s: with coverChildZones and no selector, %s would also publish the internal sources of its child zones; set sources.select, and list only public classes or Gateways in a public view" $path $domain.name) }}
+{{- end }}
 {{- end }}
 {{- /* A Zone without a selector loses every source that another view selects. */}}
 {{- if and (hasKey $views $domain.name) (hasKey $unselective $domain.name) }}
