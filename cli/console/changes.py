@@ -15,6 +15,7 @@ from cli.console.routing import read_routing_form, routing_form
 from cli.console.server import Page, Redirect, Request
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.meta import ProviderRef
+from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
@@ -24,7 +25,7 @@ from kube.objects import ObjectKey
 from kube.text import pluralize
 from operations.change.builder import ZoneImportError
 from operations.change.proposal import Proposal
-from operations.change.records import Change, ZoneEditor
+from operations.change.records import ADDRESSES, Change, ZoneEditor
 from operations.change.rejection import rephrase
 from operations.change.steps import propose_edit
 from operations.imports.apply import ImportOptions, propose_import
@@ -43,10 +44,11 @@ from operations.read.values import (
     ALIAS,
     EXAMPLES,
     InputError,
+    Ttl,
     alias_target,
     is_alias,
     parse_domain,
-    parse_ttl,
+    parse_record_ttl,
     parse_type,
     parse_value,
 )
@@ -212,7 +214,8 @@ async def edit_record(request: Request) -> Page | Redirect:
     old = await _read_selected(request, records)
     zone_class = await read_zone_class(request.cluster.client, zone)
     glue, ttl_s = glue_of(zone_class, zone.domain), default_ttl_s(zone_class)
-    editable, namespace = ([old], old.key.namespace) if old else (records, namespace_for_records(request, zone))
+    namespace = old.key.namespace if old else namespace_for_records(request, zone)
+    editable = _editable_records(old, records, request.field("type"))
     editor = ZoneEditor(zone, editable, namespace, glue=glue, force=True, default_ttl_s=ttl_s)
 
     if "delete" in request.form:
@@ -227,6 +230,8 @@ async def edit_record(request: Request) -> Page | Redirect:
     if is_submitted and not conflict and (fields := _parse_record_form(form, zone, old or overridden, errors)):
         with collect_errors(errors):
             if old and fields.name != old.name:
+                if fields.kind not in (None, old.type):
+                    raise InputError("type", "the name and the type cannot change together", "save one change first")
                 edited = _build_changes(editor, fields._replace(name=old.name), old, None)[0].record
                 renamed = ZoneEditor(zone, records, namespace, glue=glue).copy_to(fields.name, edited)
                 return await _review_rename(request, zone, old, renamed)
@@ -243,10 +248,30 @@ async def edit_record(request: Request) -> Page | Redirect:
     }
     choices = {
         "types": [*CORE_TYPES, ALIAS, *(each for each in RecordType if each not in CORE_TYPES)],
+        "replacing_types": _replacing_types(old),
+        "proxiable_types": sorted(PROXIABLE_TYPES | {ALIAS}),
         "examples": EXAMPLES,
         "ptr_choices": list(PtrChoice),
     }
     return Page("record", 409 if conflict else status, zone=zone, errors=errors, **choices, **shown)
+
+
+def _replacing_types(old: Record | None) -> Sequence[RecordType]:
+    """Return the types that an edit can change a record to. As in `record set`, a CNAME and addresses can be swapped."""
+    if old is None or old.alias or old.owner or old.is_unpublished:
+        return ()
+    if old.type is RecordType.CNAME:
+        return ADDRESSES
+    return (RecordType.CNAME,) if old.type in ADDRESSES else ()
+
+
+def _editable_records(old: Record | None, records: Sequence[Record], kind: str) -> Sequence[Record]:
+    """Return the records that the form can affect. A new CNAME replaces both the A and the AAAA records of a name."""
+    if old is None:
+        return records
+    if kind in _replacing_types(old):
+        return [old if each.key == old.key else each for each in records]
+    return [old]
 
 
 def _find_overridden(request: Request, records: Sequence[Record]) -> Record | None:
@@ -256,11 +281,12 @@ def _find_overridden(request: Request, records: Sequence[Record]) -> Record | No
 
 
 def _record_form(request: Request, old: Record | None, overridden: Record | None) -> dict[str, str]:
-    """Return the values of the form's fields. An existing record keeps its type, and an override also keeps the name."""
+    """Return the values of the form's fields. An override keeps the name and the type of the derived record."""
     form, shown = {"type": "A", **request.form}, old or overridden
     if shown is None:
         return form
-    form["type"] = ALIAS if shown.alias else shown.type
+    if request.field("type") not in _replacing_types(old):
+        form["type"] = ALIAS if shown.alias else shown.type
     if old is None or "name" not in form:
         form["name"] = shown.name
     if not request.is_post:
@@ -270,6 +296,7 @@ def _record_form(request: Request, old: Record | None, overridden: Record | None
             "values": shown.alias or "\n".join(shown.values),
             "comment": single_line(shown.comment),
             "ptr": shown.ptr_choice,
+            **dict.fromkeys(("proxied", "was_proxied"), "on" if shown.is_proxied else ""),
             **routing_form(shown.manifest["spec"]),
         }
     return form
@@ -287,24 +314,25 @@ class _RecordFields(NamedTuple):
     kind: RecordType | None
     """None for an alias."""
     values: list[str]
-    ttl: int | None
+    ttl: Ttl | None
     comment: str | None
     routing: RoutingEdit
     ptr: PtrChoice | None
+    proxied: bool | None
 
 
 def _build_changes(
     editor: ZoneEditor, fields: _RecordFields, old: Record | None, overridden: Record | None
 ) -> list[Change]:
-    name, kind, values, ttl, comment, routing, ptr = fields
+    name, kind, values, ttl, comment, routing, ptr, proxied = fields
     if kind is not None:
-        changes = (editor.set if old or overridden else editor.add)(name, kind, values, ttl, routing)
+        changes = (editor.set if old or overridden else editor.add)(name, kind, values, ttl, routing, proxied=proxied)
     elif routing.health_check or routing.weights:
         raise InputError("routing", "health checks and weights need values, not an alias")
     elif replaced := old or overridden:
-        changes = editor.set_alias(name, alias_target(values), ttl, [replaced.type])
+        changes = editor.set_alias(name, alias_target(values), ttl, [replaced.type], proxied=proxied)
     else:
-        changes = editor.add_alias(name, alias_target(values), ttl)
+        changes = editor.add_alias(name, alias_target(values), ttl, proxied=proxied)
     if old or ptr is not PtrChoice.AUTO:  # Adding a value to a record set keeps its choice.
         changes = [each.with_ptr_choice(ptr) for each in changes]
     # The field is one line, and is empty when a value is added to a record set that has a comment.
@@ -322,13 +350,29 @@ def _parse_record_form(
         text = form.get("name", "").strip() or APEX
         name = existing.name if existing and text == existing.name else relative_name(text, zone)
     with collect_errors(errors):
-        ttl = parse_ttl(form["ttl"]) if form.get("ttl", "").strip() else None
+        ttl = parse_record_ttl(form["ttl"]) if form.get("ttl", "").strip() else None
     with collect_errors(errors):
         kind = None if is_alias(form["type"]) else parse_type(form["type"])
         for value in values:
             parse_value(kind or RecordType.CNAME, value, zone.domain)
     ptr = next((each for each in PtrChoice if each == form.get("ptr")), None)
-    return None if errors else _RecordFields(name, kind, values, ttl, form.get("comment"), read_routing_form(form), ptr)
+    if errors:
+        return None
+    proxied = _read_proxy_switch(form)
+    if proxied and existing and ttl == existing.ttl:
+        ttl = None  # The form was filled in with this TTL, so the user has not asked for a fixed TTL.
+    return _RecordFields(name, kind, values, ttl, form.get("comment"), read_routing_form(form), ptr, proxied)
+
+
+def _read_proxy_switch(form: Mapping[str, str]) -> bool | None:
+    """Return the chosen proxy setting, or None to keep the setting of the name.
+
+    A browser sends nothing for a switch that is off. That turns the proxy off only if the form was opened with the
+    switch on, so that adding a value to a proxied name does not publish the origin's addresses.
+    """
+    if form.get("proxied"):
+        return True
+    return False if form.get("was_proxied") else None
 
 
 async def edit_selection(request: Request) -> Page | Redirect:
@@ -354,7 +398,7 @@ async def edit_selection(request: Request) -> Page | Redirect:
         elif "disable" in request.form or "enable" in request.form:
             changes.append(editor.switch(record, disabled="disable" in request.form))
         else:
-            changes.append(editor.set_ttl(record, parse_ttl(request.field("ttl"))))
+            changes.append(editor.set_ttl(record, parse_record_ttl(request.field("ttl"))))
     skipped = len(selected) - len(editable)
     notes = [f"{pluralize(skipped, 'read-only record set')} will not change."] if skipped else []
     return await _review_records(request, zone, changes, notes)

@@ -32,6 +32,7 @@ from operations.output.errors import CommandError, format_api_error
 from operations.output.notices import Notice
 from operations.read.moves import is_moving
 from operations.read.objects import parse_conditions
+from operations.read.proxy import has_proxy, proxy_setting
 from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import is_partial
 from operations.read.setting import SOA_SETTINGS
@@ -114,6 +115,7 @@ def _load_templates() -> jinja2.Environment:
         zone_path,
     )
     templates.globals.update({each.__name__: each for each in functions}, IN_PROGRESS=IN_PROGRESS)
+    templates.globals.update(has_proxy=has_proxy, proxy_setting=proxy_setting)
     templates.globals["SOA_SETTINGS"] = [each.name for each in SOA_SETTINGS]
     return templates
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
@@ -18,7 +18,7 @@ from cli.write_flags import CommonFlags, ForceOption, WriteFlags
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
 from kube.client import Client
-from kube.objects import Manifest
+from kube.objects import Manifest, ObjectKey
 from kube.ratelimit import map_concurrently
 from operations.change.concern import Severity
 from operations.change.plan import Plan
@@ -32,6 +32,7 @@ from operations.output.ordering import name_order
 from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.glue import glue_of, read_zone_class
 from operations.read.objects import StoredZone
+from operations.read.proxy import has_proxy, proxy_setting
 from operations.read.reader import CachingReader, Reader
 from operations.read.routing import NO_EDIT, RoutingEdit, routing_of
 from operations.read.search import has_value
@@ -45,7 +46,15 @@ from operations.read.store import (
     record_namespace,
     relative_name,
 )
-from operations.read.values import ALIAS, InputError, alias_target, is_alias, parse_ttl, parse_type
+from operations.read.values import (
+    ALIAS,
+    InputError,
+    Ttl,
+    alias_target,
+    is_alias,
+    parse_record_ttl,
+    parse_type,
+)
 from zonemodel.name import APEX, OwnerName, is_at_or_below
 from zonemodel.records import RecordType
 
@@ -56,9 +65,17 @@ FIELD_MANAGER: Final = "dns-api-record"
 MAX_ATTEMPTS: Final = 10
 EXIT_INCOMPLETE: Final = 3
 MAX_CONCURRENT_READS: Final = 16
+_PROXY_CELLS: Final = {True: "proxied", False: "off", None: "-"}
 
 TtlOption = Annotated[
-    str | None, typer.Option(metavar="DURATION", help="TTL, such as 300, 5m or 1h. Default: unchanged, or 5m.")
+    str | None,
+    typer.Option(
+        metavar="DURATION", help="TTL, such as 300, 5m or 1h, or auto at Cloudflare. Default: unchanged, or 5m."
+    ),
+]
+ProxiedOption = Annotated[
+    bool | None,
+    typer.Option("--proxied/--no-proxied", help="Turn Cloudflare's proxy on or off. Default: unchanged, or off."),
 ]
 CommentOption = Annotated[
     str | None, typer.Option(metavar="TEXT", help="Note about the record set. Empty text removes it.")
@@ -156,6 +173,7 @@ def add_command(
     values: Annotated[list[str], VALUES_ARGUMENT],
     *,
     ttl: TtlOption = None,
+    proxied: ProxiedOption = None,
     comment: CommentOption = None,
     ptr: PtrOption = None,
     routes: RoutingFlags,
@@ -165,7 +183,7 @@ def add_command(
 
     Example: `dns-api record add nas.home.example A 192.0.2.5`
     """
-    _edit(record, _Edit("add", values, ttl, comment, routes.edit, ptr=ptr), flags)
+    _edit(record, _Edit("add", values, ttl, comment, routes.edit, ptr=ptr, proxied=proxied), flags)
 
 
 def set_command(
@@ -173,6 +191,7 @@ def set_command(
     values: Annotated[list[str] | None, VALUES_ARGUMENT] = None,
     *,
     ttl: TtlOption = None,
+    proxied: ProxiedOption = None,
     comment: CommentOption = None,
     ptr: PtrOption = None,
     disable: Annotated[
@@ -189,17 +208,19 @@ def set_command(
     """Replace the values, TTL, comment or routing of a name and type, or disable it.
 
     A CNAME also replaces the name's addresses, and an address replaces its CNAME. The name keeps resolving meanwhile.
+    A name that Cloudflare proxies stays proxied.
 
     The type ALIAS makes a name, even the apex, answer with the addresses of another one.
     """
-    if dismiss and (values or ttl or routes.edit or ptr or comment is not None or disable is not None):
+    changes_answers = values or ttl or routes.edit or ptr or proxied is not None
+    if dismiss and (changes_answers or comment is not None or disable is not None):
         raise typer.BadParameter("cannot be combined with another change", param_hint="--dismiss")
     if dismiss:
         _dismiss(record, dismiss, flags)
         return
-    if disable is not None and (values or ttl or routes.edit or ptr):
+    if disable is not None and changes_answers:
         raise typer.BadParameter("can be combined only with --comment", param_hint="--disable/--enable")
-    _edit(record, _Edit("set", values or [], ttl, comment, routes.edit, disable, ptr), flags)
+    _edit(record, _Edit("set", values or [], ttl, comment, routes.edit, disable, ptr, proxied), flags)
 
 
 def delete_command(
@@ -220,45 +241,50 @@ class _Edit:
     routing: RoutingEdit = NO_EDIT
     disable: bool | None = None
     ptr: PtrChoice | None = None
+    proxied: bool | None = None
 
     def build(self, editor: ZoneEditor, name: OwnerName, kind: str) -> list[Change]:
         if self.disable is not None:
             aliased = [each for each in ADDRESSES if any(alias.type is each for alias in editor.find_aliases(name))]
             kinds = aliased if is_alias(kind) else [parse_type(kind)]
             return self._annotate(editor.set_disabled(name, kinds, self.disable))
-        ttl_s = None if self.ttl is None else parse_ttl(self.ttl.removeprefix("\0"))
+        ttl = None if self.ttl is None else parse_record_ttl(self.ttl.removeprefix("\0"))
         if is_alias(kind) and self.routing:
             raise InputError(
                 "type", "health checks and weights need values; for aliases with routing, write a manifest"
             )
         if is_alias(kind):
-            return self._annotate(self._build_alias(editor, name, ttl_s))
-        return self._annotate(self._build_records(editor, name, parse_type(kind), ttl_s))
+            return self._annotate(self._build_alias(editor, name, ttl))
+        return self._annotate(self._build_records(editor, name, parse_type(kind), ttl))
 
     def _annotate(self, changes: Sequence[Change]) -> list[Change]:
         return [each.with_comment(self.comment).with_ptr_choice(self.ptr) for each in changes]
 
     @property
     def _keeps_values(self) -> bool:
-        has_setting = any(each is not None for each in (self.ttl, self.comment, self.ptr)) or bool(self.routing)
+        has_setting = any(each is not None for each in (self.ttl, self.comment, self.ptr, self.proxied)) or bool(
+            self.routing
+        )
         return not self.args and has_setting
 
-    def _build_records(self, editor: ZoneEditor, name: OwnerName, kind: RecordType, ttl_s: int | None) -> list[Change]:
+    def _build_records(self, editor: ZoneEditor, name: OwnerName, kind: RecordType, ttl: Ttl | None) -> list[Change]:
         values = group_values(kind, self.args)
         if self.verb == "delete":
             return editor.delete(name, kind, values)
         if self._keeps_values and (old := editor.find_served(name, kind)):
             if old.alias and not self.routing:
-                return editor.set_alias(name, f"{old.alias.removesuffix('.')}.", ttl_s, [kind])
+                return editor.set_alias(name, f"{old.alias.removesuffix('.')}.", ttl, [kind], proxied=self.proxied)
             values = list(old.values)
-        return (editor.add if self.verb == "add" else editor.set)(name, kind, values, ttl_s, self.routing)
+        write = editor.add if self.verb == "add" else editor.set
+        return write(name, kind, values, ttl, self.routing, proxied=self.proxied)
 
-    def _build_alias(self, editor: ZoneEditor, name: OwnerName, ttl_s: int | None) -> list[Change]:
+    def _build_alias(self, editor: ZoneEditor, name: OwnerName, ttl: Ttl | None) -> list[Change]:
         if self.verb == "delete":
             return editor.delete_alias(name, self.args)
         if self._keeps_values and (aliases := editor.find_aliases(name)):
-            return [change for each in aliases for change in self._build_records(editor, name, each.type, ttl_s)]
-        return (editor.add_alias if self.verb == "add" else editor.set_alias)(name, alias_target(self.args), ttl_s)
+            return [change for each in aliases for change in self._build_records(editor, name, each.type, ttl)]
+        write = editor.add_alias if self.verb == "add" else editor.set_alias
+        return write(name, alias_target(self.args), ttl, proxied=self.proxied)
 
 
 async def _find_zone(reader: Reader, record: RecordArguments) -> StoredZone:
@@ -378,7 +404,10 @@ def list_command(
         for each in (zone for zone in zones if not zone.is_readable):
             typer.echo(f"warning: you cannot see other teams' records in {each.domain}", err=True)
         if flags.output is not OutputFormat.TABLE and not objects:
-            print_data([_plain_record(each, health) for each in _in_dns_order(records, apex)], flags.output)
+            zones_by_key = {each.key: each for each in zones}
+            print_data(
+                [_plain_record(each, zones_by_key, health) for each in _in_dns_order(records, apex)], flags.output
+            )
             return 0
         if_empty = "no records found; see `dns-api record add --help`"
         flags.print_list(
@@ -432,7 +461,9 @@ def _in_dns_order(records: Sequence[Record], apex: Sequence[ApexRecord]) -> list
     return sorted(rows, key=lambda each: name_order(each.fqdn))  # The sort keeps SOA and NS first.
 
 
-def _plain_record(record: Record | ApexRecord, health: Health) -> dict[str, object]:
+def _plain_record(
+    record: Record | ApexRecord, zones: Mapping[ObjectKey, StoredZone], health: Health
+) -> dict[str, object]:
     """Return a record set for scripts. The fields after `zone` appear only if they apply."""
     plain = {"name": record.fqdn, "type": record.type, "ttl": record.ttl, "values": record.values}
     if isinstance(record, ApexRecord):
@@ -445,6 +476,7 @@ def _plain_record(record: Record | ApexRecord, health: Health) -> dict[str, obje
     optional = {
         "managedBy": record.owner.name if record.owner else None,
         "disabled": record.disabled,
+        "automaticTTL": record.has_automatic_ttl,
         "alias": record.alias,
         "routing": routing_of(record.manifest["spec"]),
         "comment": record.comment,
@@ -453,25 +485,34 @@ def _plain_record(record: Record | ApexRecord, health: Health) -> dict[str, obje
     if fault := health.fault_of(record):
         optional["problem"] = {"cause": str(fault.cause), "message": fault.message, "fix": fault.fix}
     present = {name: each for name, each in optional.items() if each}
+    if (proxied := proxy_setting(record, zones[record.zone_key])) is not None:
+        present["proxied"] = proxied
     return {**plain, "status": health.record_status(record), "zone": str(record.zone_key), **present}
 
 
 def _record_rows(
     records: Sequence[Record], apex: Sequence[ApexRecord], zones: Sequence[StoredZone], health: Health
 ) -> Iterator[tuple[str, ...]]:
-    """Yield the table. It names each record's Zone if a domain has several."""
+    """Yield the table. It names each record's Zone if a domain has several, and the proxy if a Zone has one."""
     has_views = len({each.domain for each in zones}) < len(zones)
-    yield "NAME", "TYPE", *(["ZONE"] if has_views else []), "TTL", "STATUS", "MANAGED BY", "VALUE"
+    zones_by_key = {each.key: each for each in zones}
+    shows_proxy = any(map(has_proxy, zones))
+    view = ["ZONE"] if has_views else []
+    proxy = ["PROXY"] if shows_proxy else []
+    yield "NAME", "TYPE", *view, "TTL", *proxy, "STATUS", "MANAGED BY", "VALUE"
     for record in _in_dns_order(records, apex):
         if isinstance(record, ApexRecord):
             zone, status = record.zone.key, record.status
             manager, values = record.manager, record.values
+            ttl = str(record.ttl or "-")
         else:
             zone, status = record.zone_key, health.record_status(record)
             manager, values = record.owner.name if record.owner else "-", _annotated_values(record)
+            ttl = record.ttl_text
         view = [zone.name] if has_views else []
+        proxy = [_PROXY_CELLS[proxy_setting(record, zones_by_key[zone])]] if shows_proxy else []
         for value in values:
-            yield record.fqdn, record.type, *view, str(record.ttl or "-"), status, manager, value
+            yield record.fqdn, record.type, *view, ttl, *proxy, status, manager, value
 
 
 def _annotated_values(record: Record) -> tuple[str, ...]:

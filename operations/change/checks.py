@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.group import GROUP, ZONES
+from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.server_group import PRIVATE_GROUP, group_in
 from controllers.api.traits import traits_of
 from controllers.api.zone import covers_child, is_usable
@@ -373,6 +374,35 @@ def find_joined_text(records: Iterable[Record], provider: str) -> Iterator[str]:
             yield f"{record}: {name} joins the strings of a value and splits it every 255 bytes; the text is unchanged"
 
 
+async def proxy_changes(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Warn if a name loses Cloudflare's proxy, or if the A and AAAA records of a name get different proxy settings."""
+    for effect in evidence.having(Fate.KEPT):
+        changes = [each for each in effect.changes if each.record.type in PROXIABLE_TYPES]
+        if not changes or not traits_of(effect.zone.spec.provider.name).has_proxy:
+            continue
+        for text in find_proxy_warnings(await evidence.read_records(effect.zone), changes):
+            yield Concern(text)
+
+
+def find_proxy_warnings(published: Sequence[Record], changes: Sequence[Change]) -> Iterator[str]:
+    """Yield the warnings of `proxy_changes` for a zone that has the records `published` before the changes."""
+    after = {(each.name, each.type): each for each in published if each.type in PROXIABLE_TYPES}
+    for old in (each.old for each in changes if each.old and not each.old.is_unpublished):
+        after.pop((old.name, old.type), None)
+    after |= {(each.new.name, each.new.type): each.new for each in changes if each.new and not each.new.disabled}
+
+    changed_names = {each.record.name for each in changes}
+    proxied_before = {each.name for each in published if each.is_proxied}
+    proxied_after = {each.name: each for each in after.values() if each.is_proxied}
+    for record in after.values():
+        if record.is_proxied or record.name not in changed_names:
+            continue
+        if other := proxied_after.get(record.name):
+            yield f"Cloudflare also proxies {record} while {other} is proxied; give both the same setting"
+        elif record.name in proxied_before:
+            yield f"{record} is no longer proxied, so its origin becomes public"
+
+
 async def broken_records(evidence: Evidence) -> AsyncIterator[Concern]:
     """Warn about the problems that the audit would find after the change, such as a CNAME whose target is gone."""
     from operations.change.audit import find_change_warnings, find_deletion_warnings, predict_zone  # Slow to import.
@@ -442,6 +472,7 @@ CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     sources_of_other_views,
     wildcards_of_parent,
     likely_mistakes,
+    proxy_changes,
     broken_records,
     unchecked_health,
     managed_records,

@@ -12,7 +12,7 @@ from operations.change.records import Change
 from operations.output.escaping import escape_line
 from operations.output.ordering import name_order
 from operations.read.routing import flatten_options
-from operations.read.store import DISABLED_MARK, Record
+from operations.read.store import Record
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,12 +108,15 @@ def format_values(record: Record | None) -> list[str]:
     """Return the TTL and value of each record, followed by its routing and any provider options."""
     if record is None:
         return []
-    mark = DISABLED_MARK if record.disabled else ""
     options = {name: value for name, value in record.options.items() if name != ROUTING}
+    shown_with_values = {"alias.dnsName", "proxied"}
+    if record.has_automatic_ttl:
+        shown_with_values.add("ttl")
     others = [
-        escape_line(f"option {path} {text}") for path, text in flatten_options(options) if path != "alias.dnsName"
+        escape_line(f"option {path} {text}") for path, text in flatten_options(options) if path not in shown_with_values
     ]
-    return [f"{record.ttl or '-'} {value}{mark}" for value in (*record.answer_lines, *record.routing_lines, *others)]
+    values = (*record.answer_lines, *record.routing_lines, *others)
+    return [f"{record.ttl_text} {value}{record.marks}" for value in values]
 
 
 def _remarks(change: Change) -> Iterator[str]:

@@ -17,8 +17,10 @@ from typing import Any, Final
 from controllers.api.condition import Reason
 from controllers.api.group import CHANGED_BY_ANNOTATION, DELETED_BY_ANNOTATION, RECORD_SETS, with_core_finalizer
 from controllers.api.include import COPY_PREFIX, overrides
+from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.reverse import PtrChoice
 from controllers.api.routing import ROUTING
+from controllers.api.traits import traits_of
 from controllers.api.ttl import DEFAULT_TTL_S
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound
@@ -26,6 +28,7 @@ from kube.objects import Manifest, ObjectKey
 from kube.ratelimit import map_concurrently
 from operations.change.builder import build_record_set
 from operations.change.manifests import FIELD_MANAGER as APPLY_MANAGER
+from operations.change.proxy import require_supported, with_ttl_and_proxy
 from operations.change.rejection import explain_rejection
 from operations.output.errors import CommandError, StalePlanError
 from operations.output.progress import ProgressCallback, counted, ignore_progress
@@ -34,7 +37,7 @@ from operations.read.glue import Glue
 from operations.read.objects import StoredZone, at_active_place, parse_conditions, parse_meta
 from operations.read.routing import NO_EDIT, RoutingEdit, edit_routing
 from operations.read.store import ObjectStatus, Record, StoredRecordSet, require_writable, summarize_status
-from operations.read.values import InputError, parse_value
+from operations.read.values import InputError, Ttl, parse_value
 from operations.read.waiting import wait_for
 from zonemodel.hostname import hostnames_of
 from zonemodel.name import APEX, OwnerName, owner_fqdn
@@ -222,13 +225,15 @@ class ZoneEditor:
         name: OwnerName,
         kind: RecordType,
         values: Sequence[str],
-        ttl: int | None = None,
+        ttl: Ttl | None = None,
         routing: RoutingEdit = NO_EDIT,
+        *,
+        proxied: bool | None = None,
     ) -> list[Change]:
         """Return the changes that add `values` to the record set at a name and type, and keep its existing values."""
         old = self.find_served(name, kind)
         kept = old.values if old and not old.is_gap_filler else ()
-        changes = self.set(name, kind, [*values, *kept], ttl, routing)
+        changes = self.set(name, kind, [*values, *kept], ttl, routing, proxied=proxied)
         if replaced := next((each.old for each in changes if each.old and (not each.new or each.old.alias)), None):
             raise InputError(
                 "type",
@@ -243,37 +248,64 @@ class ZoneEditor:
         name: OwnerName,
         kind: RecordType,
         values: Sequence[str],
-        ttl: int | None = None,
+        ttl: Ttl | None = None,
         routing: RoutingEdit = NO_EDIT,
+        *,
+        proxied: bool | None = None,
     ) -> list[Change]:
         """Return the changes that make `values` the only values at a name and type.
 
         Setting a CNAME also deletes the A and AAAA records at the name. Setting an address also deletes a CNAME.
+        If `ttl` or `proxied` is None, the name keeps that setting, even if its type changes.
         """
         require_writable(self._zone)
         self._refuse_setting(name, kind)
+        require_supported(self._zone.spec.provider.name, kind, ttl, proxied=proxied)
         old = self.find(name, kind)
         body = self._build_body(name, kind, values, old)
         replaced = [] if old else self.excluded_by(name, kind)
         if not old:
             self._require_replaceable(name, kind, replaced)
 
-        options = options_without_alias(old)
-        if ttl:
-            options = options_for_numeric_ttl(old)
-        elif old and not old.alias:
-            ttl = old.ttl  # This is None if the provider chooses the TTL, which then stays so.
-        else:
-            ttl = _inherited_ttl([self.find_served(name, kind), *replaced]) or self.default_ttl_s
-        options.pop(ROUTING, None)
+        settings = self._kept_settings(name, kind, replaced)
         if edited := edit_routing(kind, old.manifest["spec"] if old else None, body, routing):
-            options[ROUTING] = edited
-        change = self.put(name, kind, {"ttl": ttl, **body, "options": options or None})
+            settings["options"][ROUTING] = edited
+        if proxied is None and self.keeps_proxy(name, kind):
+            proxied = True
+        settings = with_ttl_and_proxy(f"{owner_fqdn(name, self._domain)} {kind}", settings, ttl, proxied=proxied)
+        change = self.put(name, kind, {"ttl": settings.get("ttl"), **body, "options": settings.get("options")})
         # When a CNAME replaces addresses or the reverse, keep the comment. A comment usually describes the name, and
         # not the record type.
         if replaced and not old:
             change = change.with_comment(replaced[0].comment)
         return [change, *map(self.remove, replaced)]
+
+    def _kept_settings(self, name: OwnerName, kind: RecordType, replaced: Sequence[Record]) -> dict[str, Any]:
+        """Return the `ttl` and `options` that new values take over from the previous records, without routing."""
+        previous = self.find(name, kind)
+        if previous is None:
+            # After a move, a replaced record can have the options of a provider that the new record does not name.
+            provider = self._zone.spec.provider.name
+            previous = next((each for each in replaced if each.provider_name == provider), None)
+        options = options_without_alias(previous)
+        options.pop(ROUTING, None)
+        if previous and not previous.alias:
+            return {"ttl": previous.ttl, "options": options}  # The TTL is None if the provider chooses it.
+        ttl_s = _inherited_ttl([self.find_served(name, kind), *replaced]) or self.default_ttl_s
+        return {"ttl": ttl_s, "options": options}
+
+    def keeps_proxy(self, name: OwnerName, kind: RecordType) -> bool:
+        """Return whether new values at a name and type are proxied if the user does not choose.
+
+        An existing record set keeps its setting. A new A, AAAA or CNAME record set is proxied if the name is proxied
+        now. Otherwise, replacing a proxied CNAME with an A record would publish the address of the origin server.
+        """
+        if kind not in PROXIABLE_TYPES or not traits_of(self._zone.spec.provider.name).has_proxy:
+            return False
+        if old := self.find(name, kind):
+            return old.is_proxied
+        published = (self.find_published(name, each) for each in PROXIABLE_TYPES)
+        return any(each.is_proxied for each in published if each)
 
     def _require_replaceable(self, name: OwnerName, kind: RecordType, others: Sequence[Record]) -> None:
         """Raise InputError unless a new record of type `kind` may replace the conflicting records `others`.
@@ -288,7 +320,13 @@ class ZoneEditor:
                 raise InputError("type", f"a CNAME cannot share its name with other records; delete {other} first")
 
     def set_alias(
-        self, name: OwnerName, target: str, ttl: int | None = None, kinds: Sequence[RecordType] = ADDRESSES
+        self,
+        name: OwnerName,
+        target: str,
+        ttl: Ttl | None = None,
+        kinds: Sequence[RecordType] = ADDRESSES,
+        *,
+        proxied: bool | None = None,
     ) -> list[Change]:
         """Return the changes that make a name answer with the addresses of `target`.
 
@@ -298,16 +336,18 @@ class ZoneEditor:
         if target == owner_fqdn(name, self._domain):
             raise InputError("values", f"{target} cannot be an alias of itself")
         predecessors = [each for kind in (*kinds, RecordType.CNAME) if (each := self.find(name, kind))]
+        ttl_s = ttl if isinstance(ttl, int) else _inherited_ttl(predecessors)
         wanted = {}
         for kind in kinds:
-            fields = self._build_alias(name, kind, target, ttl or _inherited_ttl(predecessors) or self.default_ttl_s)
+            require_supported(self._zone.spec.provider.name, kind, ttl, proxied=proxied)
+            fields = self._build_alias(name, kind, target, ttl_s or self.default_ttl_s)
             if ttl and fields["ttl"] is None:
                 raise InputError("ttl", "the provider gives an alias the TTL of its target; omit the TTL")
             wanted[RecordType(fields.pop("type"))] = fields
 
         # Some providers express an alias as a CNAME, which they flatten into addresses. One CNAME is then enough.
         if RecordType.CNAME in wanted:
-            return self.set(name, RecordType.CNAME, [f"{target}."], ttl)
+            return self.set(name, RecordType.CNAME, [f"{target}."], ttl, proxied=proxied)
         cnames = [each for each in predecessors if each.type is RecordType.CNAME and not each.disabled]
         return [*(self._put_alias(name, kind, fields) for kind, fields in wanted.items()), *map(self.remove, cnames)]
 
@@ -341,9 +381,11 @@ class ZoneEditor:
         except UnsupportedAliasError as error:
             raise InputError("values", str(error)) from error
 
-    def add_alias(self, name: OwnerName, target: str, ttl: int | None = None) -> list[Change]:
+    def add_alias(
+        self, name: OwnerName, target: str, ttl: Ttl | None = None, *, proxied: bool | None = None
+    ) -> list[Change]:
         """Return the changes that create an alias. Raises InputError if the alias would replace existing records."""
-        changes = self.set_alias(name, target, ttl)
+        changes = self.set_alias(name, target, ttl, proxied=proxied)
         for each in changes:
             old = each.served_before
             if old and (each.new is None or (old.alias, old.rdatas) != (each.new.alias, each.new.rdatas)):
@@ -488,13 +530,10 @@ class ZoneEditor:
             problem = f"{excluded[0]} already exists, and cannot share its name with this {record.type} record"
             raise InputError("name", problem, "choose another name")
 
-    def set_ttl(self, record: Record, ttl: int) -> Change:
+    def set_ttl(self, record: Record, ttl: Ttl) -> Change:
         """Return the change that sets a record's TTL and keeps its values. This works for an alias too."""
-        spec = record.manifest["spec"] | {"ttl": ttl}
-        options = spec.pop("options", {})
-        # Drop `options.ttl`, which selects Cloudflare's automatic TTL, because the record now has a TTL in seconds.
-        if kept := {name: value for name, value in options.items() if name != "ttl"}:
-            spec["options"] = kept
+        require_supported(self._zone.spec.provider.name, record.type, ttl, proxied=None)
+        spec = with_ttl_and_proxy(str(record), record.manifest["spec"], ttl, proxied=None)
         return self._change(record, replace(record, manifest=record.manifest | {"spec": spec}))
 
     def remove(self, record: Record) -> Change:

@@ -39,6 +39,9 @@ def explain_rejection(error: Invalid, record: Record) -> InputError:
 def _explain_cause(path: str, message: str, record: Record) -> tuple[str, str]:
     if path == "spec.name" and record.name == APEX and record.type in _AT_APEX:
         return "name", _AT_APEX[record.type]
+    # A Provider's rule is reported for the whole spec, but the rule's own message can name a field.
+    if path == "spec" and (rule := re.search(r"\((spec\.[\w.]+): (.*)\)$", message)):
+        path, message = rule.groups()
     step = re.match(r"spec\.(\w+)", path)
     if step is None or step[1] not in _SUBJECTS:
         return "", f"{path}: {message}" if path else message

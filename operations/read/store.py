@@ -46,7 +46,7 @@ from operations.read.objects import (
 from operations.read.reader import CachingReader, Reader, is_partial
 from operations.read.routing import format_health, format_routing, weighted_values
 from operations.read.selection import EVERYTHING, Selection, named, units_of, with_domain
-from operations.read.values import REVERSE_SUFFIXES, InputError, parse_domain, parse_name
+from operations.read.values import AUTO_TTL, REVERSE_SUFFIXES, InputError, parse_domain, parse_name
 from zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn, relative_to, validate_owner_name
 from zonemodel.records import RecordBodies, RecordType, encode_bodies
 from zonemodel.records.rdata import format_rdata
@@ -329,6 +329,24 @@ class Record(StoredRecordSet):
         return int(self.manifest["spec"].get("ttl", 0)) or None
 
     @property
+    def has_automatic_ttl(self) -> bool:
+        return self.options.get("ttl") == "Auto"
+
+    @property
+    def ttl_text(self) -> str:
+        """The TTL as users see it: seconds, `auto`, or `-` for an alias that has the TTL of its target."""
+        return AUTO_TTL if self.has_automatic_ttl else str(self.ttl or "-")
+
+    @property
+    def is_proxied(self) -> bool:
+        return self.options.get("proxied") is True
+
+    @property
+    def marks(self) -> str:
+        """The text that follows each value in a plan, if the record is proxied or disabled."""
+        return (" (proxied)" if self.is_proxied else "") + (DISABLED_MARK if self.disabled else "")
+
+    @property
     def is_equal_request(self) -> bool:
         """Whether it waits for a name whose holder publishes what it asks for. That needs no fix."""
         return self.has_live_hostname and self.reason == Reason.RECORD_SET_CONFLICT
@@ -384,9 +402,8 @@ class Record(StoredRecordSet):
 
     def format_lines(self) -> list[str]:
         """Return one line per record, in the style of a zone file."""
-        mark = DISABLED_MARK if self.disabled else ""
         values = (*self.answer_lines, *self.routing_lines)
-        return [f"{self.fqdn} {self.ttl or '-'} {self.type} {value}{mark}" for value in values]
+        return [f"{self.fqdn} {self.ttl_text} {self.type} {value}{self.marks}" for value in values]
 
     @property
     def answer_lines(self) -> tuple[str, ...]:

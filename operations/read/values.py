@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from ipaddress import ip_address
-from typing import Final
+from typing import Final, Literal
 
 import dns.exception
 import dns.name
@@ -23,6 +23,9 @@ from zonemodel.zonefile.duration import parse_duration
 REVERSE_SUFFIXES: Final = (".in-addr.arpa", ".ip6.arpa")
 ALIAS: Final = "ALIAS"
 """The pseudo-type for A and AAAA records that follow another name."""
+AUTO_TTL: Final = "auto"
+Ttl = int | Literal["auto"]
+"""The TTL of a record in seconds, or AUTO_TTL to let the provider choose."""
 _TARGET: Final = "host.example.com"
 EXAMPLES: Final = {
     "A": "192.0.2.5",
@@ -106,6 +109,11 @@ def parse_ttl(text: str) -> int:
         if 1 <= (ttl_s := parse_duration(text.strip())) <= MAX_TTL_S:
             return ttl_s
     raise InputError("ttl", f"the TTL must be 1 to {MAX_TTL_S} seconds, such as 300, 5m, 1h or 1d, got {text!r}")
+
+
+def parse_record_ttl(text: str) -> Ttl:
+    """Like `parse_ttl`, but also accept `auto`."""
+    return AUTO_TTL if text.strip().lower() == AUTO_TTL else parse_ttl(text)
 
 
 def parse_value(kind: RecordType, text: str, domain: str) -> bytes:

@@ -69,6 +69,18 @@ if (examples) {
   show();
 }
 
+const proxy = $("#proxy");
+if (proxy) {
+  const ttl = $("#ttl");
+  let typedTtl = ttl.value;
+  // The switch applies only to some types. A disabled switch is not submitted.
+  const show = () => (proxy.hidden = $("#proxied").disabled = !proxy.dataset.types.split(" ").includes($("#type").value));
+  $("#type").addEventListener("change", show);
+  ttl.addEventListener("input", () => (typedTtl = ttl.value));
+  $("#proxied").addEventListener("change", ({ target }) => (ttl.value = target.checked ? "auto" : typedTtl));
+  show();
+}
+
 $("#file")?.addEventListener("change", async ({ target }) => ($("#text").value = await target.files[0].text()));
 $("[aria-invalid]")?.focus();
 

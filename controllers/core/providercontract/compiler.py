@@ -124,9 +124,11 @@ class CelConversion:
 
 
 def _violation_error(label: str, rule: CompiledRule) -> FieldError:
-    found = f"values that violate rule {describe_value(rule.expression.text)}"
+    """Describe a violated rule by its message. Like Kubernetes, show the CEL expression only if there is no message."""
     expected = f"values valid for {label}"
-    return FieldError("spec", found, f"{expected} ({rule.message})" if rule.message else expected)
+    if rule.message:
+        return FieldError("spec", "values that violate a rule", f"{expected} ({rule.message})")
+    return FieldError("spec", f"values that violate rule {describe_value(rule.expression.text)}", expected)
 
 
 def _evaluation_error(label: str, path: str, expression: Expression, failure: CelFailure) -> FieldError:

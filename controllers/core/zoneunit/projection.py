@@ -35,10 +35,9 @@ from controllers.api.condition import (
 )
 from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.ownership import OwnershipStatus
-from controllers.api.proxy import has_no_proxy, is_tunnel
+from controllers.api.proxy import is_unproxied_tunnel
 from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus, is_active
 from controllers.api.record_withdrawal import RecordWithdrawalStatus
-from controllers.api.traits import traits_of
 from controllers.api.ttl import read_ttl_adjustment
 from controllers.api.zone import BlockedChange, ProviderData, Removal, Zone, ZoneStatus
 from controllers.api.zone_sources import SourceHistory
@@ -311,16 +310,10 @@ def _ignores_adoption(claim: RecordSet, zone_key: ObjectKey, item: UnitRecordSet
 
 
 def _is_unproxied_tunnel(claim: RecordSet, provider: ProviderRef) -> bool:
-    """Return whether a CNAME points to a Cloudflare Tunnel, but is not proxied by Cloudflare.
-
-    A tunnel has no public address, so clients cannot reach it through such a record.
-    """
     spec = claim.spec
-    if spec.cname is None or not is_tunnel(spec.cname.target):
+    if spec.cname is None:
         return False
-    if traits_of(provider.name).has_proxy:
-        return not (spec.options or {}).get("proxied")
-    return has_no_proxy(provider.name)
+    return is_unproxied_tunnel(spec.cname.target, provider.name, is_proxied=bool((spec.options or {}).get("proxied")))
 
 
 def _find_warning(

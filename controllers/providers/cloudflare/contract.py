@@ -39,6 +39,7 @@ from controllers.api.provider import (
     build_provider_manifest,
     payload_schema,
 )
+from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.cloudflare.codec import AUTO_TTL, CODECS, is_valid_id, normalize_tag
@@ -205,7 +206,6 @@ class RecordSetData(Model):
 
 MIN_TTL_S: Final = 60
 MAX_TTL_S: Final = 86400
-PROXIABLE_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME})
 _TAG: Final = re.compile(TAG_PATTERN)
 _TAG_DESCRIPTION: Final = (
     "name:value on one line, where name is 1 to 32 letters, digits, - or _ and does not start with cf-"

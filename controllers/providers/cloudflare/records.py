@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.condition import Reason, condition_false
+from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.cloudflare.codec import (
     AUTO_TTL,
@@ -21,7 +22,6 @@ from controllers.providers.cloudflare.codec import (
     value_to_member,
 )
 from controllers.providers.cloudflare.contract import (
-    PROXIABLE_TYPES,
     Options,
     parse_adopted_ids,
     validate_options,

@@ -45,11 +45,11 @@ def test_a_new_record_shows_its_routing() -> None:
 
 def test_history_shows_routing_and_options_in_words() -> None:
     content = spec(ONE, TWO, routing={"weighted": [{"id": each, "weight": 2, "value": each} for each in (ONE, TWO)]})
-    content["options"]["proxied"] = True
+    content["options"]["cached"] = True
     assert format_content("A", content | {"ttl": 30}) == [
         f"30 {ONE} (weight 2, 50%)",
         f"30 {TWO} (weight 2, 50%)",
-        "30 option proxied true",
+        "30 option cached true",
     ]
 
 

@@ -244,7 +244,7 @@ def test_record_set_loses_its_source_only_when_it_is_written_by_hand() -> None:
 
 
 def test_provider_options_are_part_of_the_content() -> None:
-    assert format_content("A", OLD | {"options": {"proxied": True}})[1] == "60 option proxied true"
+    assert format_content("A", OLD | {"options": {"proxied": True}})[0].endswith(" (proxied)")
 
 
 async def test_plan_shows_the_glue_that_returns(api: FakeApi, run: Run) -> None:
