@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
@@ -21,7 +21,7 @@ from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import RecordType
 
 if TYPE_CHECKING:
-    from controllers.core.preview.dry_run import DryRunPlan
+    from controllers.core.preview.dry_run import ClusterState, DryRunPlan
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +74,43 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
         old, new = replace(before, record_sets=everything), replace(before, record_sets={**everything, **written})
         derived = predict_derived(old, new, plan)
     plan = reject_name_server_redirects(plan, before)
-    return replace(summarize_plan(plan), derived=list(PlanReport(plan, (), (), (), derived=derived).format_derived()))
+    prediction = summarize_plan(plan)
+    return replace(
+        prediction,
+        rejections=_lasting_rejections(prediction.rejections, before, after, changes),
+        derived=list(PlanReport(plan, (), (), (), derived=derived).format_derived()),
+    )
+
+
+def _lasting_rejections(
+    rejections: Mapping[ObjectKey, str], before: ClusterState, after: ClusterState, changes: Sequence[Change]
+) -> Mapping[ObjectKey, str]:
+    """Return the rejections that remain once the provider has finished the deletions in `changes`.
+
+    A webhook provider cannot swap a CNAME and an A record in one step. The new RecordSet is in conflict until the old
+    RecordSet is gone, and is accepted afterwards. That temporary conflict must not stop the change.
+    """
+    from controllers.core.preview.dry_run import make_plan
+
+    deleted = {each.record.key for each in changes if not each.new}
+    labels = set(map(str, deleted))
+    waiting = {key for key, message in rejections.items() if not labels.isdisjoint(message.split())}
+    if not waiting:
+        return rejections
+    plan = make_plan(_without_record_sets(before, deleted), _without_record_sets(after, deleted), sorted(waiting))
+    later = summarize_plan(plan).rejections
+    lasting = {key: message for key, message in rejections.items() if key not in waiting}
+    return lasting | {key: message for key, message in later.items() if key in waiting}
+
+
+def _without_record_sets(state: ClusterState, deleted: Collection[ObjectKey]) -> ClusterState:
+    """Return the state without some RecordSets, and without their items in the ZoneUnits."""
+    units = {}
+    for key, unit in state.zone_units.items():
+        items = tuple(each for each in unit.spec.record_sets if each.key not in deleted)
+        units[key] = replace(unit, spec=unit.spec.model_copy(update={"record_sets": items}))
+    record_sets = {key: each for key, each in state.record_sets.items() if key not in deleted}
+    return replace(state, record_sets=record_sets, zone_units=units)
 
 
 def summarize_plan(plan: DryRunPlan) -> Prediction:
