@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Annotated, Final
+from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
@@ -18,11 +18,13 @@ from cli.zone.arguments import ZONE_HELP
 from kube import system
 from kube.client import Client
 from kube.objects import Manifest, ObjectKey
-from operations.imports.exporter import ALIAS_WARNING, ExportOptions, ZoneExportError, export_zone
 from operations.imports.gather import gather, missing_settings
 from operations.read.manifests import ManifestError, load_manifests
 from operations.read.objects import at_active_place
 from operations.read.store import get_zone
+
+if TYPE_CHECKING:
+    from operations.imports.exporter import ExportOptions
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,10 +141,12 @@ def build_zone_app(read_objects: ReadObjects, subcommand: str = "") -> typer.Typ
         kubeconfig: KubeconfigOption = None,
         context: ContextOption = None,
     ) -> None:
+        from operations.imports.exporter import ExportOptions, ZoneExportError, export_zone  # Slow to import.
+
         if sources and not zone and _names_a_zone(sources):
             zone, sources = sources[0], None
         options = ExportOptions(zone, namespace, tuple(name_server or ()), serial, aliases)
-        with _exit_on_error():
+        with _exit_on_error(ManifestError, ZoneExportError):
             if sources:
                 manifests: Sequence[Manifest] = load_manifests(sources)
             else:
@@ -150,8 +154,8 @@ def build_zone_app(read_objects: ReadObjects, subcommand: str = "") -> typer.Typ
                 options = replace(options, zone_name=None, namespace=None)  # They contain only that Zone.
             result = export_zone(manifests, options, int(system.time()))
             _write(result.format_file(), output)
-        if result.aliases:
-            typer.echo(f"warning: {ALIAS_WARNING}; use --no-aliases to omit them", err=True)
+        if result.alias_warning:
+            typer.echo(f"warning: {result.alias_warning}; use --no-aliases to omit them", err=True)
         for line in result.skipped:
             typer.echo(f"skipped: {line}", err=True)
         raise typer.Exit(EXIT_SKIPPED if result.skipped else 0)
@@ -182,9 +186,9 @@ def _write(text: str, output: Path | None) -> None:
 
 
 @contextmanager
-def _exit_on_error() -> Iterator[None]:
+def _exit_on_error(*expected: type[Exception]) -> Iterator[None]:
     try:
         yield
-    except (ManifestError, ZoneExportError) as error:
+    except expected as error:
         typer.echo(f"error: {error}", err=True)
         raise typer.Exit(EXIT_ERROR) from error

@@ -9,20 +9,17 @@ from __future__ import annotations
 
 from collections.abc import Container
 from dataclasses import replace
-from functools import cache
 from itertools import count
 
 from pydantic import ValidationError
 
 from controllers.api.meta import ProviderRef
-from controllers.api.provider import parse_provider
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.translation import translate_exactly
-from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.webhook.claims import validate_record_set
 from kube.objects import Manifest, ObjectKey
+from operations.change.admission import find_contract
 from operations.read.objects import StoredZone
-from operations.read.providers import find_registration
 from operations.read.store import Record
 
 
@@ -63,19 +60,9 @@ def _is_publishable(zone: StoredZone, spec: Manifest) -> bool:
         return False
     if not parsed.disabled and translate_exactly(parsed, zone.spec.provider) is None:
         return False
-    contract = _find_contract(parsed.provider.name, parsed.provider.version)
+    contract = find_contract(parsed.provider.name, parsed.provider.version)
     manifest = {"metadata": {"name": "candidate"}, "spec": spec}
     return contract is None or not validate_record_set(manifest, None, contract, zone.domain)
-
-
-@cache
-def _find_contract(name: str, version: str) -> Contract | None:
-    registration = find_registration(name)
-    if registration is None:
-        return None
-    provider = parse_provider(registration.provider_manifest())
-    contract = ContractCache().resolve(provider, ProviderRef(name=name, version=version))
-    return contract if isinstance(contract, Contract) else None
 
 
 def _translate_unchanged(spec: Manifest, old: Record, provider: ProviderRef) -> Manifest:

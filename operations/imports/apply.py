@@ -35,6 +35,7 @@ from operations.diagnose.zone_servers import list_ready_servers
 from operations.imports.convergence import Convergence, format_glue, format_header, plan_records
 from operations.imports.fragment import merge_fragment
 from operations.imports.importer import ZoneImport, import_zone
+from operations.imports.proxy import merge_proxy_settings
 from operations.output.errors import CommandError
 from operations.output.notices import inform, warn
 from operations.output.progress import ProgressCallback
@@ -219,6 +220,7 @@ async def propose_import(
     editor = ZoneEditor(zone, records, request.namespace, glue=new_glue)
     if source.is_fragment:
         result = merge_fragment(result, source.default_ttl_sets, editor)
+    result = merge_proxy_settings(result, source, editor)
     planned = plan_records(result, editor, prune=options.prune)
     overridden = _find_overridden(records, planned.changes)
     rows = _compare_served(editor.records, planned.changes, old_glue, header, overridden)

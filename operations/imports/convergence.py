@@ -116,8 +116,15 @@ def _is_equal(old: Record, new: Record) -> bool:
     def rdatas(record: Record) -> set[bytes]:
         return {canonical_rdata(record.type.code, each) for each in record.rdatas}
 
-    has_options = options_without_alias(new).items() <= options_without_alias(old).items()
+    has_options = _comparable_options(new).items() <= _comparable_options(old).items()
     return has_options and (old.ttl, _alias(old), rdatas(old)) == (new.ttl, _alias(new), rdatas(new))
+
+
+def _comparable_options(record: Record) -> dict[str, object]:
+    options = options_without_alias(record)
+    if isinstance(options.get("tags"), list):  # The order of Cloudflare's tags has no meaning.
+        options["tags"] = sorted(options["tags"], key=str)
+    return options
 
 
 def _alias(record: Record) -> dict[str, object]:
@@ -154,7 +161,7 @@ def _describe_holder(record: Record) -> str:
 
 
 def _merge_fields(old: Record | None, new: Record) -> dict[str, object]:
-    """Return the spec fields to write. Options that a zone file cannot express, such as proxying, are kept."""
+    """Return the spec fields to write. Options that the source does not set are kept."""
     spec = new.manifest["spec"]
     options = options_for_numeric_ttl(old) if new.ttl else options_without_alias(old)
     fields = {name: value for name, value in spec.items() if name not in ("zoneRef", "provider")}

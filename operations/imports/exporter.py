@@ -4,30 +4,37 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.derived import EXPORT_MARK, find_derivation
 from controllers.api.group import DESCRIPTION, GROUP, HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.move import place_name
+from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.server_group import PRIVATE_GROUP
+from controllers.api.traits import traits_of
+from controllers.core.providercontract.contract import Contract
+from controllers.core.webhook.claims import validate_record_set
+from controllers.providers.cloudflare import importer as cloudflare
 from controllers.providers.hosted.config import CONTROLLER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader
 from kube.objects import ReadOnlyManifest
+from operations.change.admission import SharedNameRules, find_contract
 from operations.change.builder import ApexError, head_from_parameters, head_from_server_names
 from operations.read.objects import at_active_place
 from operations.read.published import assemble_zone
-from zonemodel.field import Field, FieldError, require_integer, require_string
+from operations.read.store import Record
+from zonemodel.field import Field
 from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec, Transfer
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn, to_wire, validate_domain_name, validate_name_length
-from zonemodel.records import MAX_TTL_S, RecordType, validate_body, validate_owner_field, validate_type
-from zonemodel.records.model import CoreValidation, ToggleState
+from zonemodel.name import APEX, Fqdn, to_wire, validate_domain_name
+from zonemodel.records import RecordType
 from zonemodel.rrset import ZoneData
 from zonemodel.snapshot import Snapshot, rrsets
 from zonemodel.zonefile.codec import format_zone_file, single_line, with_comment
 
 _KINDS: Final = frozenset({ZONES.kind, RECORD_SETS.kind, ZONE_CLASSES.kind, HOSTED_ZONES.kind})
-ALIAS_WARNING: Final = "`dns-api zone import` reads the ALIAS lines, but most name servers cannot load them"
+_UNKNOWN_PROVIDER: Final = {"name": "unknown", "version": "v1"}
 _WORD: Final = re.compile(r"[A-Za-z0-9_.*/\\-]+")
 
 
@@ -48,16 +55,35 @@ class ExportOptions:
 
 @dataclass(frozen=True, slots=True)
 class ZoneExport:
-    """An exported zone, with a message for each skipped object. `aliases` and `disabled` are lines for the zone file."""
+    """An exported zone, with a message for each skipped object.
+
+    Attributes:
+        aliases: The ALIAS lines for the zone file.
+        omitted: Comment lines that name the record sets that are disabled, or consist only of a routing policy.
+        has_settings: Whether comments have Cloudflare's settings, which every line of a record set needs.
+    """
 
     zone: ZoneData
     record_sets: int
     skipped: tuple[str, ...]
     aliases: tuple[str, ...] = ()
-    disabled: tuple[str, ...] = ()
+    omitted: tuple[str, ...] = ()
+    has_settings: bool = False
+
+    @property
+    def alias_warning(self) -> str:
+        """A warning if the file has aliases, which are not standard, or else an empty string."""
+        if self.aliases:
+            return "`dns-api zone import` reads the ALIAS lines, but most name servers cannot load them"
+        if any((each.owner, each.rdtype) == (self.zone.origin, RecordType.CNAME.code) for each in self.zone.rrsets):
+            return (
+                "`dns-api zone import` and Cloudflare read CNAMEs at the apex, but most name servers cannot load them"
+            )
+        return ""
 
     def format_file(self) -> str:
-        return format_zone_file(self.zone) + "".join(f"{line}\n" for line in (*self.aliases, *self.disabled))
+        records = format_zone_file(self.zone, repeats_comments=self.has_settings)
+        return records + "".join(f"{line}\n" for line in (*self.aliases, *self.omitted))
 
 
 def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, now_s: int) -> ZoneExport:
@@ -76,11 +102,10 @@ def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, n
     skipped = []
     members: list[ReadOnlyManifest] = []
     aliases: list[ReadOnlyManifest] = []
-    disabled = []
     for manifest in manifests:
-        if _belongs_to_zone(manifest, zone) and Field("", manifest).at("spec.disabled").value is True:
-            disabled.append(single_line(f"; disabled: {_text(manifest, 'spec.name')} {_text(manifest, 'spec.type')}"))
-        elif reason := _skip_reason(manifest, zone, options):
+        if _belongs_to_zone(manifest, zone) and _is_disabled(manifest):
+            continue
+        if reason := _skip_reason(manifest, zone, options):
             skipped.append(reason)
         elif _belongs_to_zone(manifest, zone):
             (aliases if _alias_target(manifest) else members).append(manifest)
@@ -88,11 +113,14 @@ def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, n
     skipped += (
         f"{_label(each)}: a zone file cannot express its routing" for each in (*members, *aliases) if _is_routed(each)
     )
-    record_sets = _record_sets(members, domain)
-    comments = {
-        (to_wire(owner_fqdn(OwnerName(parsed.name), domain)), parsed.type.code): (_comment(manifest),)
-        for manifest, parsed in zip(members, record_sets, strict=True)
-    }
+    records = []
+    for record in _admit(members, zone, domain):
+        if record.rdatas and (record.ttl or record.has_automatic_ttl):
+            records.append(record)
+        else:  # A third-party Provider can make both fields optional.
+            skipped.append(f"{_label(record.manifest)}: a zone file needs its values and its TTL")
+    record_sets = tuple(map(_to_record_set, records))
+    comments = {(to_wire(each.fqdn), each.type.code): (_comment_with_settings(each),) for each in records}
     snapshot = Snapshot(
         domain,
         _serial(manifests, zone, options, now_s),
@@ -104,8 +132,44 @@ def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, n
     )
     data = ZoneData(to_wire(domain), tuple(rrsets(snapshot)), comments=comments)
     return ZoneExport(
-        data, len(record_sets) + len(aliases), tuple(skipped), tuple(_format_aliases(aliases)), tuple(disabled)
+        data,
+        len(record_sets) + len(aliases),
+        tuple(skipped),
+        tuple(_format_aliases(aliases)),
+        tuple(_format_omitted(each for each in manifests if _belongs_to_zone(each, zone))),
+        has_settings=any(map(_has_settings, records)),
     )
+
+
+def _format_omitted(members: Iterable[ReadOnlyManifest]) -> Iterator[str]:
+    for manifest in members:
+        subject = single_line(f"{_text(manifest, 'spec.name')} {_text(manifest, 'spec.type')}")
+        if _is_disabled(manifest):
+            yield f"; disabled: {subject}"
+        elif _has_only_routing(manifest):
+            yield f"; routing not exported: {subject}"
+
+
+def _to_record_set(record: Record) -> HostedRecordSet:
+    return HostedRecordSet.model_validate(record.manifest["spec"] | {"ttl": record.ttl or cloudflare.AUTO_TTL_S})
+
+
+def _has_settings(record: Record) -> bool:
+    return bool(traits_of(record.provider_name).has_proxy)
+
+
+def _comment_with_settings(record: Record) -> str:
+    """Return a record's comment, followed by the settings that the record has at Cloudflare."""
+    comment = _comment(record.manifest)
+    if not _has_settings(record):
+        return cloudflare.format_comment(cloudflare.Settings(comment=comment))  # A comment can look like a setting.
+    settings = cloudflare.Settings(
+        auto_ttl=record.has_automatic_ttl,
+        proxied=record.is_proxied if record.type in PROXIABLE_TYPES else None,
+        tags=tuple(record.options.get("tags") or ()),
+        comment=comment,
+    )
+    return cloudflare.format_comment(settings)
 
 
 def _format_aliases(aliases: Sequence[ReadOnlyManifest]) -> Iterator[str]:
@@ -137,6 +201,17 @@ def _format_aliases(aliases: Sequence[ReadOnlyManifest]) -> Iterator[str]:
 
 def _is_routed(manifest: ReadOnlyManifest) -> bool:
     return Field("", manifest).at("spec.options.routing").present
+
+
+def _has_only_routing(manifest: ReadOnlyManifest) -> bool:
+    """Return whether all members of a RecordSet's routing policy are aliases, so that the RecordSet has no values."""
+    if not _is_routed(manifest) or _alias_target(manifest):
+        return False
+    return not any(Field("", manifest).child("spec").child(each).present for each in ("a", "aaaa", "cname"))
+
+
+def _is_disabled(manifest: ReadOnlyManifest) -> bool:
+    return Field("", manifest).at("spec.disabled").value is True
 
 
 def _alias_target(manifest: ReadOnlyManifest) -> str:
@@ -229,45 +304,38 @@ def _serial(manifests: Sequence[ReadOnlyManifest], zone: ReadOnlyManifest, optio
     return now_s % 2**32 if hosted is None or hosted.serial is None else hosted.serial
 
 
-def _record_sets(members: Sequence[ReadOnlyManifest], domain: Fqdn) -> tuple[HostedRecordSet, ...]:
-    """Validate and convert RecordSet manifests. Raises ZoneExportError."""
+def _admit(members: Sequence[ReadOnlyManifest], zone: ReadOnlyManifest, domain: Fqdn) -> list[Record]:
+    """Check RecordSets with the admission rules, which manifests from files have not passed. Raises ZoneExportError."""
+    with suppress(ValueError):
+        zone = at_active_place(zone)
+    # A manifest from a file can lack what an export does not need.
+    provider = zone["spec"].get("provider") or _UNKNOWN_PROVIDER
+    records = [Record({**each, "spec": {"provider": provider, **each["spec"]}}, domain) for each in members]
     errors = [
-        f"{_label(member)}: {field_error}"
-        for member in members
-        for field_error in _validate_spec(Field("", member).child("spec"), domain)
+        f"{_label(record.manifest)}: {error}"
+        for record in records
+        for error in validate_record_set(record.manifest, None, _contract_of(record.manifest), domain)
     ]
     if errors:
         raise ZoneExportError("\n".join(errors))
-    by_name: dict[str, list[ReadOnlyManifest]] = {}
-    for member in members:
-        siblings = by_name.setdefault(_text(member, "spec.name"), [])
-        if (other := next((claim for claim in siblings if _conflicts(claim, member)), None)) is not None:
-            detail = f"{_text(other, 'spec.type')} and {_text(member, 'spec.type')} at {_text(member, 'spec.name')}"
-            raise ZoneExportError(f"{_label(other)} and {_label(member)} conflict: {detail}")
-        siblings.append(member)
-    return tuple(HostedRecordSet.model_validate(member["spec"]) for member in members)
+    spec = {"domainName": domain, "provider": provider, "zoneClassRef": {"name": "export"}}
+    _require_no_conflict(records, SharedNameRules(_contract_of(zone), {"metadata": {"name": "export"}, "spec": spec}))
+    return records
 
 
-def _conflicts(one: ReadOnlyManifest, other: ReadOnlyManifest) -> bool:
-    """Return whether two RecordSets at the same name have the same type or include a CNAME."""
-    types = _text(one, "spec.type"), _text(other, "spec.type")
-    return types[0] == types[1] or RecordType.CNAME in types
+def _contract_of(manifest: ReadOnlyManifest) -> Contract | None:
+    return find_contract(_text(manifest, "spec.provider.name"), _text(manifest, "spec.provider.version"))
 
 
-def _validate_spec(spec: Field, domain: Fqdn) -> Iterator[FieldError]:
-    """Apply the admission rules, except the TXT character check, which some Providers disable."""
-    name, kind = spec.child("name"), spec.child("type")
-    yield from require_string(name, "a name relative to the zone")
-    yield from validate_owner_field(name)
-    yield from validate_type(kind)
-    yield from require_integer(spec.child("ttl"), 1, MAX_TTL_S)
-    yield from validate_body(spec, _validation_toggle)
-    if name.text and (problem := validate_name_length(OwnerName(name.text), domain)):
-        yield name.error(f"a name that fits in the zone; {problem}")
-
-
-def _validation_toggle(validation: CoreValidation) -> ToggleState:
-    return ToggleState.OFF if validation is CoreValidation.FORBID_TXT_NON_PRINTABLE_ASCII else ToggleState.ON
+def _require_no_conflict(records: Sequence[Record], rules: SharedNameRules) -> None:
+    by_name: dict[str, list[Record]] = {}
+    for record in records:
+        siblings = by_name.setdefault(record.name, [])
+        for other in siblings:
+            if rules.find_conflict(record.manifest, other.manifest):
+                detail = f"{other.type} and {record.type} at {record.name}"
+                raise ZoneExportError(f"{_label(other.manifest)} and {_label(record.manifest)} conflict: {detail}")
+        siblings.append(record)
 
 
 def _skip_reason(manifest: ReadOnlyManifest, zone: ReadOnlyManifest, options: ExportOptions) -> str | None:
@@ -281,10 +349,11 @@ def _skip_reason(manifest: ReadOnlyManifest, zone: ReadOnlyManifest, options: Ex
         return f"{_label(manifest)}: belongs to the Zone {_text(manifest, 'spec.zoneRef.name')}"
     if _text(manifest, "metadata.deletionTimestamp"):
         return f"{_label(manifest)}: is being deleted"
-    has_values = any(Field("", manifest).child("spec").child(each).present for each in ("a", "aaaa", "cname"))
-    if _is_routed(manifest) and not has_values and not _alias_target(manifest):
+    if _has_only_routing(manifest):
         return f"{_label(manifest)}: a zone file cannot express its routing between aliases"
-    if (target := _alias_target(manifest)) and not options.aliases:
+    # Cloudflare's form of an alias is a CNAME at the apex.
+    flattened_target = _text(manifest, "spec.cname.target") if _text(manifest, "spec.name") == APEX else ""
+    if (target := _alias_target(manifest) or flattened_target) and not options.aliases:
         return f"{_label(manifest)}: a standard zone file cannot express its alias to {target}"
     for each in Field("", manifest).at("status.conditions").items():
         if each.child("type").text == "Accepted" and each.child("status").text == "False":

@@ -54,7 +54,7 @@ def _keep_ttl(pasted: Record, existing: Record) -> Record:
         spec["ttl"] = existing.ttl
     elif not existing.alias and not pasted.alias:  # The existing record has an automatic TTL.
         del spec["ttl"]
-        spec |= {"options": dict(existing.options)} if existing.options else {}
+        spec |= {"options": {**existing.options, **pasted.options}} if existing.options else {}
     return replace(pasted, manifest=pasted.manifest | {"spec": spec})
 
 

@@ -16,10 +16,7 @@ from controllers.api.derived import EXPORT_MARK
 from controllers.api.group import DESCRIPTION
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.provider import parse_provider
-from controllers.api.zone import parse_zone
-from controllers.api.zone_unit import UnitRecordSet
 from controllers.audit.records import read_manifest, record_set_warnings
-from controllers.core.declaration.owner import PairRules, validate_cname_exclusivity
 from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.webhook.claims import validate_record_set
 from controllers.providers.external.registration import EXTERNAL
@@ -37,6 +34,7 @@ from controllers.providers.shared.source_zone import (
 )
 from kube.objects import Manifest
 from kube.text import pluralize
+from operations.change.admission import SharedNameRules
 from operations.change.builder import (
     Apex,
     ImportTarget,
@@ -331,9 +329,7 @@ class _Importer:
 
     def _drop_conflicts(self, manifests: Sequence[Manifest], zone: Manifest) -> list[Manifest]:
         """Apply the rules for record sets that share a name. Delegations win and CNAMEs lose."""
-        metadata = {"namespace": "default", "uid": "", "resourceVersion": "", **zone["metadata"]}
-        rules = PairRules.from_contract(self._contract, parse_zone({**zone, "metadata": metadata}))
-        validate_pair = rules or validate_cname_exclusivity
+        rules = SharedNameRules(self._contract, zone)
         by_name: dict[str, list[Manifest]] = {}
         for manifest in sorted(manifests, key=lambda each: {"NS": -1, "CNAME": 1}.get(each["spec"]["type"], 0)):
             spec = manifest["spec"]
@@ -341,9 +337,9 @@ class _Importer:
             if manifest in others:  # A and AAAA aliases can become the same CNAME.
                 continue
             for other in others:
-                first, second = _unit_item(manifest), _unit_item(other)
-                if error := "the type is repeated" if first.type is second.type else validate_pair(first, second):
-                    self._skip(first.name, first.type, SkipReason.CONFLICT, f"conflicts with {second.type}: {error}")
+                if error := rules.find_conflict(manifest, other):
+                    detail = f"conflicts with {other['spec']['type']}: {error}"
+                    self._skip(spec["name"], spec["type"], SkipReason.CONFLICT, detail)
                     break
             else:
                 others.append(manifest)
@@ -361,11 +357,6 @@ def _split_signer_data(zone: ZoneData) -> tuple[list[RRset], list[RRset]]:
         else:
             data.append(rrset)
     return data, generated
-
-
-def _unit_item(manifest: Manifest) -> UnitRecordSet:
-    claim = {"recordSetNamespace": "default", "recordSetName": manifest["metadata"]["name"], "observedGeneration": 1}
-    return UnitRecordSet.model_validate({**manifest["spec"], **claim})
 
 
 def _skip_reason(field_error: FieldError, owner: OwnerName, record_type: RecordType) -> SkipReason:

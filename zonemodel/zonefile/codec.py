@@ -210,10 +210,11 @@ def _drop_out_of_zone(sets: dict[tuple[WireName, int], _MutableRRset], apex: Wir
     return len(outside)
 
 
-def format_zone_file(zone: ZoneData) -> str:
+def format_zone_file(zone: ZoneData, *, repeats_comments: bool = False) -> str:
     """Format a zone as a master file. Raises ValueError for malformed RDATA.
 
     Names are in canonical order (RFC 4034 section 6.1). Within a name, SOA and NS precede the other types.
+    The comment of a record set follows its first record or, with `repeats_comments`, each of its records.
     """
     lines = [f"$ORIGIN {_format_name(zone.origin)}"]
     apex = dns.name.from_wire(zone.origin, 0)[0]
@@ -223,7 +224,9 @@ def format_zone_file(zone: ZoneData) -> str:
         kind = dns.rdatatype.to_text(rdtype)
         records = [f"{owner} {rrset.ttl_s} IN {kind} {_format_rdata(rdtype, rdata)}" for rdata in sorted(rrset.rdatas)]
         comment = "; ".join(zone.comments.get((rrset.owner, rrset.rdtype), ()))
-        lines += [with_comment(line, "" if index else comment) for index, line in enumerate(records)]
+        lines += [
+            with_comment(line, "" if index and not repeats_comments else comment) for index, line in enumerate(records)
+        ]
     return "\n".join(lines) + "\n"
 
 

@@ -1,6 +1,8 @@
-"""Conversion of Cloudflare's records and export files for `dns-api zone import`.
+"""Conversion of Cloudflare's records and export files for `dns-api zone import` and `dns-api zone export`.
 
-The file format is described in "Import and export records" in the Cloudflare DNS documentation.
+The file format is described in "Import and export records" in the Cloudflare DNS documentation. Cloudflare writes an
+automatic TTL as 1, which other name servers would read as one second. So our own export has the TTL that Cloudflare
+serves, and adds `cf_ttl=auto` to the comment.
 """
 
 from __future__ import annotations
@@ -32,15 +34,19 @@ _DOMAIN_HEADER: Final = re.compile(r"^;; Domain:[ \t]+(\S+)", re.MULTILINE)
 _SOA_OWNER: Final = re.compile(r"^[^\s;]+(?=[ \t]+\d+[ \t]+IN[ \t]+SOA[ \t])", re.MULTILINE)
 _EXPORT_MARK: Final = re.compile(r"^;; (SOA Record|NS Records)", re.MULTILINE)
 _PLACEHOLDER_NS: Final = re.compile(r"^.*[ \t]NS[ \t]+REPL?ACE&ME\$WITH\^YOUR@NAMESERVER\.", re.MULTILINE)
+_TTL_SETTING: Final = re.compile(r"(?:^| )cf_ttl=(auto|fixed)$")
 _TAG: Final = re.compile(r'([^\s:,]+)(?::(?:"((?:\\.|[^"\\])*)"|([^,]*)))?')
 
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What Cloudflare stores for a record besides its data. `tags` are name:value pairs."""
+    """What Cloudflare stores for a record besides its data.
+
+    `proxied` is None if the source does not say. `tags` are name:value pairs.
+    """
 
     auto_ttl: bool = False
-    proxied: bool = False
+    proxied: bool | None = None
     flattened: bool = False
     tags: tuple[str, ...] = ()
     comment: str = ""
@@ -78,7 +84,10 @@ def _add_record_set(source: SourceZone, rrset: RRset, records: Sequence[Settings
     else:
         source.add(rrset.owner, rrset.rdtype, ttl_s, rrset.rdatas)
     key = rrset.owner, type_name(rrset.rdtype)
-    add_settings(source, key, [replace(each, auto_ttl=is_auto) for each in records])
+    add_settings(source, key, [replace(each, auto_ttl=is_auto or each.auto_ttl) for each in records])
+    stated = {each.proxied for each in records} - {None}
+    if stated == {False}:
+        source.unproxied_sets.add((source.relative(rrset.owner), key[1]))
 
 
 def convert_records(domain: str, records: Iterable[CloudflareRecord], zone_id: str) -> SourceZone:
@@ -110,7 +119,7 @@ def _add_group(source: SourceZone, name: str, group: Sequence[CloudflareRecord])
 def is_export(text: str) -> bool:
     """Return whether a master file was exported by Cloudflare. Users often remove the header."""
     has_header = _DOMAIN_HEADER.search(text) and _EXPORT_MARK.search(text)
-    return bool(has_header) or "cf-proxied:" in text
+    return bool(has_header) or any(mark in text for mark in ("cf-proxied:", "cf_tags=", "cf_ttl="))
 
 
 def repair_export(text: str) -> str:
@@ -136,17 +145,44 @@ def add_exported_records(source: SourceZone, zone: ZoneData) -> None:
 
 
 def parse_comment(text: str) -> Settings:
-    """Parse `COMMENT cf_tags=NAME:VALUE,...`. Both parts are optional, and the last `cf_tags=` counts."""
+    """Parse `COMMENT cf_ttl=auto cf_tags=NAME:VALUE,...`. All parts are optional, and the last `cf_tags=` counts."""
     comment, found, listed = text.rpartition("cf_tags=")
     if not found:
-        return Settings(comment=text)
+        comment, listed = text, ""
+    ttl_setting = _TTL_SETTING.search(comment.rstrip())
+    if ttl_setting:
+        comment = comment[: ttl_setting.start()]
     tags = {name: re.sub(r"\\(.)", r"\1", quoted) or plain.strip() for name, quoted, plain in _TAG.findall(listed)}
     return Settings(
-        proxied=tags.get("cf-proxied") == "true",
+        auto_ttl=ttl_setting is not None and ttl_setting[1] == "auto",
+        proxied={"true": True, "false": False}.get(tags.get("cf-proxied", "").lower()),
         flattened="cf-flatten-cname" in tags,
         tags=normalize_tags([f"{name}:{value}" for name, value in tags.items() if not name.startswith("cf-")]),
         comment=comment.strip(),
     )
+
+
+def format_comment(settings: Settings) -> str:
+    """Return the comment of a line in an export, which `parse_comment` reads."""
+    # A user's comment can look like a setting. The last occurrence counts, so the real setting must then follow.
+    words = [settings.comment]
+    if (settings.auto_ttl and not settings.proxied) or "cf_ttl=" in settings.comment:
+        words.append("cf_ttl=auto" if settings.auto_ttl else "cf_ttl=fixed")
+    tags = list(map(_format_tag, settings.tags))
+    if settings.proxied is not None:
+        tags.append(f"cf-proxied:{str(settings.proxied).lower()}")
+    if tags or "cf_tags=" in settings.comment:
+        words.append(f"cf_tags={','.join(tags)}")
+    return " ".join(filter(None, words))
+
+
+def _format_tag(tag: str) -> str:
+    name, _, value = tag.partition(":")
+    if re.fullmatch(r"[\w.-]*", value):
+        return tag
+    # Besides quotes, escape the two things that would not be read back: a second space, and the text `cf_tags=`.
+    escaped = re.sub(r'["\\]|(?<= ) |(?<=cf_tags)=', r"\\\g<0>", value)
+    return f'{name}:"{escaped}"'
 
 
 def normalize_tags(tags: Collection[str]) -> tuple[str, ...]:

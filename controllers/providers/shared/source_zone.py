@@ -109,6 +109,7 @@ class SourceZone:
         view: The name of the view, if the input has several zones with the same origin.
         is_fragment: Whether these are only some records to add to an existing zone, and not a whole zone.
         default_ttl_sets: The names and types in a fragment that have the default TTL, because their lines state no TTL.
+        unproxied_sets: The names and types for which the source states that Cloudflare does not proxy them.
     """
 
     origin: WireName
@@ -126,6 +127,7 @@ class SourceZone:
     routed: list[RoutedSet] = field(default_factory=list)
     is_fragment: bool = False
     default_ttl_sets: frozenset[tuple[str, str]] = frozenset()
+    unproxied_sets: set[tuple[str, str]] = field(default_factory=set)
 
     @classmethod
     def for_domain(cls, domain: str, provider: str | None = None, zone_id: str | None = None) -> SourceZone:

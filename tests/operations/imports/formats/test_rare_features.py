@@ -318,7 +318,7 @@ def test_invalid_name_is_not_reported_as_a_special_case(tmp_path: Path, line: st
     assert [each.reason for each in import_zone(source, IMPORT_TARGET).skipped] == [SkipReason.NAME]
 
 
-ROUTING = {"routing": {"backup": ["192.0.2.2"]}}
+ROUTING = {"routing": {"backup": ["192.0.2.2"], "healthCheck": {"protocol": "TCP", "port": 80}}}
 WITHOUT_VALUES = {"name": "www", "type": "A"}
 
 
@@ -333,7 +333,7 @@ WITHOUT_VALUES = {"name": "www", "type": "A"}
 )
 def test_export_says_what_it_leaves_out(member: dict[str, Any], exported: int, skipped: list[str]) -> None:
     result = export_zone([zone(), zone_class(), member], ExportOptions(), 1)
-    assert result.format_file().count("www") == exported
+    assert result.format_file().count("\nwww") == exported
     assert [each.partition("cannot express ")[2] for each in result.skipped] == skipped
 
 
