@@ -3,25 +3,20 @@
 from __future__ import annotations
 
 import asyncio
-import html
 import re
-from collections.abc import AsyncIterator, Iterator, Mapping
-from contextlib import asynccontextmanager
+from collections.abc import Iterator, Mapping
 from typing import Final
 
 import pytest
-from aiohttp.test_utils import make_mocked_request
 
-from cli.connection import Connection
-from cli.console.cluster import Cluster as ConsoleReader
 from cli.console.command import VIEWS
-from cli.console.server import Console, Page, Redirect, Request
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import DESCRIPTION, RECORD_SETS
 from operations.change.prediction import Prediction
 from operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS
 from operations.output.errors import CommandError
 from tests.product.harness import is_programmed
+from tests.simulation.console_pages import open_reader, request
 from tests.simulator.cluster import Cluster, Features, Object, run_cluster
 from tests.simulator.site import (
     FOREIGN,
@@ -41,26 +36,6 @@ from tests.support.objects import new_namespace
 pytestmark = pytest.mark.slow
 
 ADDRESS: Final = "192.0.2.10"
-
-
-@asynccontextmanager
-async def open_reader(cluster: Cluster) -> AsyncIterator[ConsoleReader]:
-    reader = ConsoleReader(Connection(cluster.client, PLATFORM, "test"), None, "dns-api-system")
-    try:
-        yield reader
-    finally:
-        await reader.close()
-
-
-async def request(view: View, route: str, form: Mapping[str, str], *, is_post: bool) -> str:
-    """Return the text of a page, or the message of a redirect."""
-    async with open_reader(view.cluster) as reader:
-        result = await VIEWS[route](Request(reader, {"namespace": view.namespace, "zone": view.name}, form, is_post))
-        if isinstance(result, Redirect):
-            return f"Warning: {result.message}" if result.is_warning else result.message
-        assert isinstance(result, Page)
-        response = Console(reader, "token", {})._render(make_mocked_request("POST", "/"), result, form=form)
-        return html.unescape(response.text or "")
 
 
 async def rename(view: View, record_set: Object, name: str, values: str = ADDRESS) -> str:

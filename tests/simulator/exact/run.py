@@ -100,10 +100,14 @@ class Run:
         self.write(zone, claim, spec, **more)
         return claim
 
-    def write(self, zone: Zone, claim: Claim, spec: Spec, **more: object) -> None:
+    def declare(self, claim: Claim, spec: Spec) -> None:
+        """Give a RecordSet another spec in the model only."""
         claim.spec = spec
         declared = self._origins if spec.is_proxied else self._public_values
         declared.update((claim.key, each) for each in spec.values)
+
+    def write(self, zone: Zone, claim: Claim, spec: Spec, **more: object) -> None:
+        self.declare(claim, spec)
         self.note(f"  set {claim} in {zone} to {spec}")
         manifest = manifests.record_set(self.cluster, zone, claim)
         manifest["spec"] |= more

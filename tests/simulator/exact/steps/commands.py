@@ -181,6 +181,19 @@ def edit_with_command(run: Run, dice: Dice) -> None:
     _check_served_at_once(run, [claim.key])
 
 
+@step(in_use=6)
+def proxy_with_command(run: Run, dice: Dice) -> None:
+    """`record set` turns Cloudflare's proxy on or off. A later edit that does not mention the proxy keeps the setting."""
+    require(run.main.provider == "cloudflare" and not run.main.tenancy.minimum_ttl_s, dice)
+    claim = dice.pick("record", [each for each in _current_claims(run) if each.type == "A"])
+    arguments = ["record", "set", run.main.absolute(claim.name), "A", f"--zone={OWNER}/{run.main}", "-n", claim.author]
+    flags = ["--no-proxied", f"--ttl={claim.spec.ttl_s}"] if claim.spec.is_proxied else ["--proxied"]
+    run.declare(claim, replace(claim.spec, is_proxied=not claim.spec.is_proxied))
+    run.command(*arguments, *flags)
+    run.command(*arguments, *sorted(claim.spec.values))
+    run.check()
+
+
 # `dns-api plan`
 
 

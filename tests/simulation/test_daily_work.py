@@ -1,0 +1,221 @@
+"""A typical zone of each writable provider, from its import to a rollback, with the commands and with the console."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack
+from dataclasses import dataclass
+from typing import Final
+from unittest.mock import patch
+
+import pytest
+
+from cli.console.command import VIEWS
+from controllers.api.group import RECORD_SETS
+from kube.objects import ObjectKey
+from operations.zones.history import read_history
+from tests.simulation.console_pages import request
+from tests.simulator.backends import CloudflareBackend
+from tests.simulator.cluster import Features, Object, run_cluster
+from tests.simulator.site import (
+    FOREIGN,
+    FOREIGN_ADDRESS,
+    HOSTED,
+    PLATFORM,
+    Change,
+    Site,
+    View,
+    create_namespaces,
+    only,
+    wait_until_programmed,
+)
+
+pytestmark = pytest.mark.slow
+
+COMMON: Final = """\
+@ 3600 MX 10 mail.example.net.
+@ 3600 TXT "v=spf1 mx -all"
+_dmarc 3600 TXT "v=DMARC1; p=reject"
+app 300 A 192.0.2.10 ; the shop
+"""
+WWW: Final = "www 300 CNAME shop.example.net.\n"
+ZONES: Final = {
+    HOSTED: f"{WWW}@ 60 ALIAS app type=A\n",
+    "route53": f"{WWW}@ 0 ALIAS d111111abcdef8.cloudfront.net.\nstore 0 ALIAS sso type=A\n",
+    "cloudflare": """\
+@ 1 CNAME shop.example.net. ; cf_tags=cf-proxied:true
+www 1 CNAME shop.example.net. ; home page cf_tags=cf-proxied:true
+tunnel 1 CNAME 6ff42ae2.cfargotunnel.com. ; cf_tags=cf-proxied:true
+direct 1 A 192.0.2.11 ; cf_tags=cf-proxied:false
+note 1 TXT "automatic"
+""",
+    "rfc2136": WWW,
+    "webhook": WWW,
+}
+ZONE_ROUTE: Final = next(each for each in VIEWS if each.endswith("/record")).removesuffix("/record")
+ORIGIN: Final = "192.0.2.80"
+
+
+@dataclass
+class Commands:
+    view: View
+
+    def run(self, *arguments: str, stdin: str | None = None) -> str:
+        return self.view.cluster.cli.ok(*arguments, "-n", PLATFORM, stdin=stdin)
+
+    def paste(self, text: str) -> None:
+        with ExitStack() as stack:
+            if self.view.provider not in (HOSTED, "rfc2136"):  # The other fakes have no name servers to query.
+                stack.enter_context(patch("cli.zone.apply.verify_import", return_value=None))
+            self.run("zone", "import", "-", "--origin", self.view.domain, "--apply", stdin=text)
+
+    def plans_nothing(self, text: str) -> bool:
+        flags = ("--apply", "--prune", "--dry-run", "-n", PLATFORM)
+        plan = self.view.cluster.cli.run("zone", "import", "-", *flags, stdin=text).stdout
+        return "0 to create, 0 to change, 0 to delete" in plan
+
+    def rows(self) -> list[str]:
+        return self.run("record", "list", self.view.domain).splitlines()
+
+    def add(self, label: str, address: str, *, proxied: bool) -> None:
+        self.run("record", "add", f"{label}.{self.view.domain}", "A", address, *(["--proxied"] if proxied else []))
+
+    def replace_cname(self, label: str, address: str) -> None:
+        for flags in (["--dry-run"], []):
+            self.run("record", "set", f"{label}.{self.view.domain}", "A", address, *flags)
+
+    def export(self) -> tuple[str, int]:
+        """Return the zone file, and the number of record sets that were reported as skipped."""
+        result = self.view.cluster.cli.run("zone", "export", self.view.domain, "-n", PLATFORM)
+        assert result.stdout, result
+        return result.stdout, result.stderr.count("skipped: ")
+
+    def roll_back(self, revision: int) -> None:
+        self.run("zone", "rollback", self.view.domain, f"--to={revision}", "--yes")
+
+
+@dataclass
+class Console:
+    view: View
+
+    def open(self, page: str, form: Mapping[str, str], *, is_post: bool = False) -> str:
+        route = ZONE_ROUTE + page
+        return self.view.cluster.user.run(request(self.view, route, form, is_post=is_post))
+
+    def confirm(self, page: str, form: dict[str, str]) -> None:
+        plan = self.open(page, form, is_post=True)
+        token = re.search(r'name="confirm" value="(\w+)"', plan)
+        assert token, plan
+        assert self.open(page, form | {"confirm": token[1]}, is_post=True).startswith("Saved")
+
+    def paste(self, text: str) -> None:
+        self.confirm("/import", {"text": text})
+
+    def plans_nothing(self, text: str) -> bool:
+        return "Nothing to change." in self.open("/import", {"text": text}, is_post=True)
+
+    def rows(self) -> list[str]:
+        return self.open("", {}).split("<tr>")
+
+    def add(self, label: str, address: str, *, proxied: bool) -> None:
+        self.confirm("/record", {"name": label, "type": "A", "values": address, "proxied": "on" if proxied else ""})
+
+    def replace_cname(self, label: str, address: str) -> None:
+        (old,) = (each for each in self.view.cluster.list(RECORD_SETS) if each["spec"]["name"] == label)
+        page = self.open("/record", {"key": "{namespace}/{name}".format_map(old["metadata"])})
+        form = dict(re.findall(r'<input[^>]* name="(\w+)"[^>]* value="([^"]*)"', page))
+        form |= dict.fromkeys(re.findall(r'<input[^>]* name="(\w+)"[^>]* checked', page), "on")
+        self.confirm("/record", form | {"type": "A", "values": address})
+
+    def export(self) -> tuple[str, int]:
+        text = self.open("/export", {})
+        return text, text.count("; skipped: ")
+
+    def roll_back(self, revision: int) -> None:
+        self.confirm("/rollback", {"to": str(revision)})
+
+
+@pytest.fixture(params=list(ZONES))
+def view(request: pytest.FixtureRequest) -> Iterator[View]:
+    with run_cluster(Features(providers={request.param} - {HOSTED})) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "daily", request.param)
+        site.create()
+        if request.param != HOSTED:
+            tracking = {"ownership": {"mode": "Snapshot", "ownerID": "prod"}}
+            cluster.patch(site.public.zone_class(), {"spec": {"parameters": tracking}})
+        if request.param == "route53":
+            add_weights(site.public)
+        yield site.public
+
+
+def add_weights(view: View) -> None:
+    """Add weights between addresses and between aliases. A zone file can express neither."""
+    weights = ("--weight=192.0.2.21=80", "--weight=192.0.2.22=20")
+    Commands(view).run("record", "add", f"canary.{view.domain}", "A", "192.0.2.21", "192.0.2.22", *weights)
+    record_set = view.record_set(Change(PLATFORM, "cdn", ""))
+    del record_set["spec"]["a"], record_set["spec"]["ttl"]
+    target = {"hostedZoneID": "Z2FDTNDATAQYW2", "evaluateTargetHealth": False}
+    members = [{"id": each, "weight": 1, "alias": {"dnsName": f"{each}.cloudfront.net.", **target}} for each in "ab"]
+    record_set["spec"]["options"] = {"routing": {"weighted": members}}
+    view.cluster.apply(record_set)
+    wait_until_programmed(view.cluster, record_set)
+
+
+def list_live(view: View) -> list[Object]:
+    """Let the zone settle, and return its records as scripts see them, except the SOA. All of them must be live."""
+    view.cluster.world.sleep(120)
+    listed = json.loads(Commands(view).run("record", "list", view.domain, "-o", "json"))
+    records = [each for each in listed if each["type"] != "SOA"]
+    assert {each["status"] for each in records} == {"Live"}, records
+    return records
+
+
+def proxied_at_provider(view: View) -> set[str]:
+    backend = view.cluster.backends.get(view.provider)
+    if not isinstance(backend, CloudflareBackend):
+        return set()
+    records = backend._state.records[backend._zone_id(view.domain)].values()
+    return {each["name"] for each in records if each["proxied"]}
+
+
+@pytest.mark.parametrize("interface", [Commands, Console])
+def test_records_keep_their_meaning(view: View, interface: type[Commands | Console]) -> None:
+    user, has_proxy = interface(view), view.provider == "cloudflare"
+    proxied = {"daily.test", "www.daily.test", "tunnel.daily.test"} if has_proxy else set()
+
+    text = COMMON + ZONES[view.provider]
+    user.paste(text)
+    imported = list_live(view)
+    labels = {each["name"].removesuffix(view.domain).rstrip(".") or "@" for each in imported}
+    assert labels >= {line.split()[0] for line in text.splitlines()}
+    assert proxied_at_provider(view) == proxied == {each["name"] for each in imported if each.get("proxied")}
+    history = view.cluster.user.run(read_history(view.cluster.client, ObjectKey(PLATFORM, view.name)))
+
+    rows = user.rows()
+    assert any("192.0.2.10" in each and "the shop" in each for each in rows)
+    assert sum("proxied" in each.lower() for each in rows) == len(proxied)
+
+    user.add("api", ORIGIN, proxied=has_proxy)
+    view.wait_for("api", ORIGIN)
+    user.replace_cname("www", ORIGIN)
+    view.wait_for("www", ORIGIN)
+    assert proxied_at_provider(view) == (proxied | {"api.daily.test"} if has_proxy else set())
+    edited = list_live(view)
+
+    exported, skipped = user.export()
+    assert skipped == (2 if view.provider == "route53" else 0)
+    assert exported.count("cf-proxied:true") == len(proxied_at_provider(view))
+    assert user.plans_nothing(exported)
+    assert not user.plans_nothing(exported.replace(ORIGIN, "192.0.2.81"))
+    assert list_live(view) == edited
+
+    user.roll_back(history.revisions[-1].number)
+    view.wait_for("api")
+    view.wait_for("www", "shop.example.net.", rdtype="CNAME")
+    assert list_live(view) == imported
+    assert proxied_at_provider(view) == proxied
+    if view.provider != HOSTED:
+        assert view.answers(FOREIGN) == only(FOREIGN_ADDRESS)
