@@ -484,7 +484,7 @@ def _plain_record(
     }
     if fault := health.fault_of(record):
         optional["problem"] = {"cause": str(fault.cause), "message": fault.message, "fix": fault.fix}
-    present = {name: each for name, each in optional.items() if each}
+    present: dict[str, object] = {name: each for name, each in optional.items() if each}
     if (proxied := proxy_setting(record, zones[record.zone_key])) is not None:
         present["proxied"] = proxied
     return {**plain, "status": health.record_status(record), "zone": str(record.zone_key), **present}

@@ -327,7 +327,18 @@ class _Planner:
         ref = {"name": zone.key.name} if key.namespace == zone.key.namespace else zone.key._asdict()
         spec = {"zoneRef": ref, "provider": zone.spec.provider.dump(), **target}
         manifest = {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": key._asdict(), "spec": spec}
-        self._add(None, Record(manifest, zone.domain))
+        self._add(None, Record(manifest, zone.domain).with_comment(self._replaced_comment(key, target)))
+
+    def _replaced_comment(self, key: ObjectKey, target: Content) -> str:
+        """Return the comment of the CNAME that restored addresses replace, or the reverse.
+
+        The history has no comments. But a change of type passes the comment on, so its rollback can pass it back.
+        """
+        for kind, holder in self._holders[target["name"]].items():
+            is_swap = {kind, target["type"]} in ({"CNAME", "A"}, {"CNAME", "AAAA"})
+            if is_swap and holder in self._unwanted and holder.namespace == key.namespace:
+                return self._unwanted[holder].comment
+        return ""
 
     def _add(self, old: Record | None, new: Record | None) -> None:
         new = new and with_suitable_provider(self._zone, old, new, self._records)

@@ -175,6 +175,14 @@ WWW, MOVED = content("www"), content("www", "192.0.2.2")
 CUT = {"name": "lab", "type": "NS", "ttl": 60, "ns": {"nameServers": ["ns.example.net"]}}
 CHECKED = {"options": {"routing": {"healthCheck": {"protocol": "TCP", "port": 80}}}}
 RFC2136 = {"name": "rfc2136.dns.appthrust.io", "version": "v1alpha1"}
+CLOUDFLARE = {"name": "cloudflare.dns.appthrust.io", "version": "v1alpha1"}
+PROXIED_AAAA = {
+    "name": "www",
+    "type": "AAAA",
+    "aaaa": {"addresses": ["2001:db8::1"]},
+    "provider": CLOUDFLARE,
+    "options": {"proxied": True, "ttl": "Auto"},
+}
 GUARD = {"changeGuard": {"maxPercent": 1, "minRecords": 0}}
 SITUATIONS = [
     Situation(
@@ -213,6 +221,15 @@ SITUATIONS = [
         "breaks app.y.test",
         WWW,
         others=other_zone("y.test", content("app", "www.z.test", "CNAME")),
+    ),
+    Situation(
+        "edit",
+        checks.proxy_changes,
+        "also proxies www.z.test A",
+        WWW,
+        MOVED,
+        others=[record_set("six", PROXIED_AAAA)],
+        provider=CLOUDFLARE,
     ),
     Situation("edit", checks.unchecked_health, "counts as healthy", WWW | CHECKED, MOVED | CHECKED),
     Situation("edit", checks.managed_records, "managed by Flux", WWW, MOVED, GITOPS, is_for_manifests=False),
