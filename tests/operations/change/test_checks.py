@@ -280,6 +280,10 @@ class Site:
     values: dict[str, str] = field(default_factory=dict)
 
     async def arrange(self, operation: Operation, situation: Situation) -> None:
+        if situation.provider != HOSTED:
+            path = ROOT / "crds" / "providers" / f"{situation.provider['name']}.yaml"
+            self.api.put(PROVIDERS.path(), yaml.safe_load(path.read_text()))
+            situation = replace(situation, class_spec={"identityRef": {"name": "server"}} | situation.class_spec)
         subject = record(record_set("it", situation.new or situation.old or WWW))
         line = f"{subject.name} 60 {subject.type} {subject.values[0]}\n" if situation.new else ""
         file = self.directory / "source.zone"
@@ -333,10 +337,6 @@ class Site:
 
     async def declare(self, situation: Situation) -> Manifest:
         """Arrange a situation, and return the manifest of its change. A manifest removes records by disabling them."""
-        if situation.provider != HOSTED:
-            path = ROOT / "crds" / "providers" / f"{situation.provider['name']}.yaml"
-            self.api.put(PROVIDERS.path(), yaml.safe_load(path.read_text()))
-            situation = replace(situation, class_spec={"identityRef": {"name": "server"}} | situation.class_spec)
         self.api.intercept(answer_discovery)
         await self.arrange(Operation(situation.kind), situation)
         if situation.kind == "create":
