@@ -186,11 +186,15 @@ def proxy_with_command(run: Run, dice: Dice) -> None:
     """`record set` turns Cloudflare's proxy on or off. A later edit that does not mention the proxy keeps the setting."""
     require(run.main.provider == "cloudflare" and not run.main.tenancy.minimum_ttl_s, dice)
     claim = dice.pick("record", [each for each in _current_claims(run) if each.type == "A"])
+    require(not _has_successor(run.main.tenancy, [claim]), dice)
     arguments = ["record", "set", run.main.absolute(claim.name), "A", f"--zone={OWNER}/{run.main}", "-n", claim.author]
     flags = ["--no-proxied", f"--ttl={claim.spec.ttl_s}"] if claim.spec.is_proxied else ["--proxied"]
     run.declare(claim, replace(claim.spec, is_proxied=not claim.spec.is_proxied))
     run.command(*arguments, *flags)
     run.command(*arguments, *sorted(claim.spec.values))
+    run.check()
+    # The command now owns the TTL fields, so the server-side apply of a later step could not remove them.
+    run.delete(run.main, claim)
     run.check()
 
 
