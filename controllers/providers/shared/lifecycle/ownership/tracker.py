@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import Final
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.ownership import MAX_LISTED_ORPHANS, OwnershipStatus
@@ -34,7 +35,7 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import (
     SnapshotSyncer,
     describe_competing_histories,
 )
-from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
+from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids, refuse_reserved
 from controllers.providers.shared.lifecycle.registry import Heir
 from controllers.providers.shared.ownership import ownership_error_condition, ownership_error_problem
 from kube import system
@@ -47,6 +48,10 @@ from ownership.policy import check_zone_deletion, mark_released, mark_retained
 from ownership.view import RecordKey, read_ownership
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
+
+_VERIFYING_ABSENCE: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING, "Verifying that the hostname's previous records have been deleted."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,6 +156,8 @@ class OwnershipTracker:
         self._read_failure = CHECKING_OWNERS
         self._orphans: list[Orphan] | None = None
         self._needs_listing = False
+        self._lapsing: set[ConditionResult] = set()
+        """The refusals that are caused by ownership entries whose records the complete listing lacks."""
         self._permanent_error: OwnershipError | None = None
         self.transient_error: OwnershipError | None = None
         self._former_owners = tracking.former_owners
@@ -223,7 +230,7 @@ class OwnershipTracker:
                 self._memory.set_entries(key, frozenset(map(mark_retained, entries)))
 
     def _plan_orphans(self, ownership: OwnershipContext, holders: Holders, plans: Sequence[Plan]) -> list[Plan]:
-        self._drop_absent(plans)
+        self._drop_absent(plans, holders)
         orphans = find_orphans(ownership, holders, plans)
         removable = select_removable(orphans)
         is_confirmed = self._tracking.removal_token == compute_removal_token(removable, self._tracking.unit_uid)
@@ -240,14 +247,14 @@ class OwnershipTracker:
                 )
         return deletions
 
-    def _drop_absent(self, plans: Sequence[Plan]) -> None:
+    def _drop_absent(self, plans: Sequence[Plan], holders: Holders) -> None:
         """Drop the ownership entries that have neither an item nor a record at the service.
 
         A single listing can miss records, so an entry is dropped only when a second complete listing lacks the record
         too.
         """
         assert self._review is not None
-        planned = {plan.item.name_and_type for plan in plans}
+        planned = {plan.item.name_and_type for plan in plans if self._keeps_entries(plan, holders)}
         absent = set()
         for key in self._memory.list_keys():
             if key in planned or key in self._planner.listing.unverified_sets:
@@ -255,6 +262,8 @@ class OwnershipTracker:
             entries = compute_entries(self._review, key, ())
             if entries == self._memory.get_entries(key):
                 continue
+            if not self._planner.listing.with_key(key):
+                self._lapsing.add(refuse_reserved(key))
             if key in self._memory.absent:
                 self._memory.set_entries(key, entries)
                 # The dropped entries may have reserved a hostname, and so blocked another tenant's RecordSet. Sync
@@ -263,6 +272,18 @@ class OwnershipTracker:
             else:
                 absent.add(key)
         self._memory.absent = absent
+
+    def _keeps_entries(self, plan: Plan, holders: Holders) -> bool:
+        """Return whether the ownership entries with a plan's name and type must be left to that plan.
+
+        Suppose that `shop` deletes the A and AAAA records of `www`, and that the manager restarts before it has removed
+        their entries. If `blog` requests both types, each entry gets the RecordSet of the other type rejected. Those
+        RecordSets must not keep the entries of `shop`, or the hostname would be reserved forever.
+        """
+        key = plan.item.name_and_type
+        if not plan.is_rejected or self._planner.listing.with_key(key):
+            return True
+        return holders.is_declared(key, Holder.from_entries(self._memory.get_entries(key)))
 
     # Entries
 
@@ -379,6 +400,9 @@ class OwnershipTracker:
     def _after_publishing(
         self, plan: Plan, failures: Mapping[RecordKey, OwnershipError], joining: Collection[RecordKey]
     ) -> Plan:
+        if plan.blocked in self._lapsing and not plan.foreign:
+            # The reservation ends unless the next listing shows the records, so do not report a conflict yet.
+            return plan.block(_VERIFYING_ABSENCE)
         key = plan.item.name_and_type
         error = failures.get(key)
         is_joining = key in joining and plan.is_done and not plan.item.deleting

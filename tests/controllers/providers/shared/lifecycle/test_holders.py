@@ -258,14 +258,27 @@ def test_record_of_an_unknown_tenant_needs_a_grant_that_lists_it(wanted: Item, i
     assert values(cluster) == (list(wanted.desired) if is_listed else [ADDRESS])
 
 
+@pytest.mark.parametrize(("are_deleted", "reason"), [(True, PROGRAMMED), (False, CONFLICT)])
+def test_rejected_requests_keep_no_entries_of_deleted_records(are_deleted: bool, reason: str) -> None:
+    old = tracked(a(**SHOP), aaaa(**SHOP))
+    if are_deleted:
+        old.service.records = []
+    cluster = rebuild(old, a(**OTHER_TEAM), aaaa(**OTHER_TEAM))
+    run_for(cluster, 120)
+    assert (cluster.condition().reason, cluster.condition("v6").reason) == (reason, reason)
+
+
 def test_entry_reserves_its_hostname_although_a_listing_misses_the_record() -> None:
     old = tracked(cname(**SHOP))
-    old.service.records = []
+    missed, old.service.records = old.service.records, []
     cluster = rebuild(old)
     cluster.declare(a(**OTHER_TEAM))
     cluster.restart()
     cluster.reconcile()
-    assert (values(cluster), cluster.condition().reason) == ([], CONFLICT)
+    assert (values(cluster), cluster.condition().reason) == ([], "ProviderChangePending")
+    cluster.service.records = list(missed)
+    run_for(cluster, 60)
+    assert (cluster.service.records, cluster.condition().reason) == (missed, CONFLICT)
 
 
 @pytest.mark.parametrize("fields", [{}, {**OTHER_TEAM, **LISTED, "adoption": {"may_update": True}}])
