@@ -345,6 +345,7 @@ RECORD_SET_REASONS: Final = {
     (_A, _U): frozenset(
         {
             R.RECONCILING,
+            R.RECORD_SET_CONFLICT,
             R.ZONE_NOT_RESOLVED,
             R.ZONE_CLASS_NOT_RESOLVED,
             R.IDENTITY_NOT_RESOLVED,

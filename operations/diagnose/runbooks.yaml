@@ -269,7 +269,7 @@ Reconciling:
   action: If the message names the change guard, see the Zone's status. Otherwise, if this lasts for minutes, run `dns-api doctor`.
 RecordSetConflict:
   meaning: Another RecordSet owns this name and type, or has a type such as CNAME that cannot coexist with it. This reason also covers hostnames and name servers that belong to another namespace, and records that would hide, or be hidden by, other records or a child Zone.
-  action: Delete one of the conflicting objects. Until then, the existing records are kept.
+  action: Delete one of the conflicting objects. Until then, the existing records are kept. With the status Unknown, a generated record is only changing its type, and you need not act.
   guide: '[Records that hide other records](concepts/multi-tenancy.md#records-that-hide-other-records)'
 RecordSetNotOwned:
   meaning: A RecordSet with the generated name exists but does not belong to this endpoint.

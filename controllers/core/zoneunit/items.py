@@ -30,9 +30,11 @@ from controllers.core.zoneunit.draft import Draft
 from controllers.core.zoneunit.hold import POLL_S, Hold
 from controllers.core.zoneunit.rules.replacement import (
     AWAITING_DISPLACED,
+    AWAITING_OLD_TYPE,
     find_reserved,
     find_vacated,
     is_heir,
+    is_type_change,
     may_be_replaced,
     rank_heirs,
 )
@@ -256,6 +258,8 @@ class ItemComposer:
                 occlusion.remove(draft.items[key])
             hiding = () if self._inherits_above_child(claim, evaluated) else (occlusion,)
             result = owners.admit(evaluated, *hiding, hostnames, usage, capacity, displaced=displaced)
+            if result.reason is Reason.RECORD_SET_CONFLICT and is_type_change(draft, claim, {*blocking} - {*displaced}):
+                result = AWAITING_OLD_TYPE
             draft.results[claim.key] = result
             if not result.accepted:
                 # The new item was rejected, so the refused items that it would have displaced keep their names.

@@ -12,11 +12,12 @@ and only the deletions of generated RecordSets are held for a replacement that c
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from controllers.api.condition import ConditionResult, Reason, condition_unknown
-from controllers.api.derived import gives_way, is_for_source, possible_tenants
+from controllers.api.derived import INCLUDED, derivation_of, gives_way, is_for_source, possible_tenants
+from controllers.api.endpoint import CONVERTED_TYPES
 from controllers.api.endpoint_group import LEAVING_ANNOTATION
 from controllers.api.equal_requests import is_answered_by
 from controllers.api.record_set import RecordSet, is_active
@@ -36,6 +37,14 @@ AWAITING_DISPLACED: Final = condition_unknown(
 """The Accepted result of a new RecordSet until an automatic record or a refused item at its name is deleted.
 
 It is used only if the provider cannot swap the old and new records in one step.
+"""
+AWAITING_OLD_TYPE: Final = condition_unknown(
+    Reason.RECORD_SET_CONFLICT, "Waiting for the hostname's records of the previous type to be removed."
+)
+"""The Accepted result of a generated RecordSet during a change of type, such as from A to CNAME.
+
+The status is Unknown because the conflict ends by itself. The reason tells other controllers that the RecordSet is
+valid and allowed, and waits only for its name.
 """
 AWAITING_OTHER_TYPES: Final = condition_unknown(
     Reason.RECONCILING, "The records stay until the other RecordSets of the hostname are deleted too."
@@ -124,6 +133,29 @@ def find_vacated(draft: Draft, keys: Iterable[ObjectKey]) -> list[UnitRecordSet]
     # Leave out the items that are not `allowed`, such as an evicted item or a refused item that was displaced. The
     # tenant of such an item gets no precedence for the name.
     return [item for item in dropped if item.allowed]
+
+
+def is_type_change(draft: Draft, claim: RecordSet, blocking: Collection[ObjectKey]) -> bool:
+    """Return whether all items that block a new, generated RecordSet are items that the RecordSet replaces.
+
+    Suppose that the load balancer of an Ingress changes from an address to a hostname. The endpoint controller creates
+    the CNAME RecordSet, and then deletes the A RecordSet. Nobody has to act on the conflict in between. The include
+    controller replaces its copies in a view in the same way.
+    """
+
+    def is_for_targets(each: RecordSet) -> bool:
+        is_generated = is_for_source(each) or derivation_of(each) is INCLUDED
+        return is_generated and each.spec.type in CONVERTED_TYPES
+
+    def is_replaced(old: RecordSet | None) -> bool:
+        if old is None or not is_for_targets(old) or _requester_of(old) != _requester_of(claim):
+            return False
+        if derivation_of(old) is not derivation_of(claim):
+            return False
+        # When a change of type is undone quickly, a terminating RecordSet can have the type of the new RecordSet.
+        return old.spec.type != claim.spec.type or old.deleting
+
+    return bool(blocking) and is_for_targets(claim) and all(is_replaced(draft.find_claim(key)) for key in blocking)
 
 
 def hold_in_accepted_zone(draft: Draft) -> Iterator[Hold]:

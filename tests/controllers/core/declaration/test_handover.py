@@ -143,3 +143,24 @@ def test_holder_keeps_its_hostname_while_the_second_step_is_postponed() -> None:
     assert [item.key for item in written.spec.record_sets] == [old]
     zone.units = [build.unit(written.spec, gone=[old])]
     assert zone.published() == {"a shop A", "b shop TXT"}
+
+
+@pytest.mark.parametrize("atomic", [True, False])
+@pytest.mark.parametrize(
+    ("old", "new", "written", "status"),
+    [
+        (OF_A, "a shop CNAME", None, "Unknown"),
+        ({"a shop CNAME"}, "a shop A", None, "Unknown"),
+        ({*OF_A, "a shop TXT"}, "a shop CNAME", None, "False"),
+        (OF_B, "a shop CNAME", None, "False"),
+        (OF_A, "a shop CNAME", "a shop AAAA", "False"),
+        (OF_A, "a shop CNAME", "a shop CNAME", "False"),
+    ],
+)
+def test_only_the_type_change_of_a_source_is_no_failure(
+    atomic: bool, old: set[str], new: str, written: str | None, status: str
+) -> None:
+    zone = SharedZone(atomic=atomic)
+    for each in (*sorted(old), new):
+        zone.add(each, **({} if each == written else GENERATED))
+    assert zone.reconcile().record_results[zone.claims[new].key].status == status
