@@ -82,6 +82,19 @@ def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pyt
             "holder_decides_the_answer",
         ),
         ("apps.endpoint.retention.is_replaced", True, "add_child", "requested_name_resolves"),
+        ("core.zoneunit.items.is_type_change", False, "change_type_and_back", "ordinary_change_is_quiet"),
+        (
+            "apps.source.gateway_plan._is_unprogrammed",
+            False,
+            "lose_address_beside_unprogrammed_gateway",
+            "published_source_keeps_its_name",
+        ),
+        (
+            "providers.shared.lifecycle.ownership.tracker.OwnershipTracker._keeps_entries",
+            True,
+            "reuse_name_after_restart",
+            "change_has_its_exact_result",
+        ),
     ],
 )
 def test_contested_zone_catches_a_planted_fault(function: str, result: bool, step: str, promise: str) -> None:

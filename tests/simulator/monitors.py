@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import dataclass, replace
 
 import dns.rdata
 
 from controllers.api.derived import DELEGATION_PREFIX
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.runtime.recorder import EVENTS
 from operations.backup.restore import PAUSED
 from operations.read.store import dnssec_status
 from standalone.store.record import Event
@@ -187,3 +189,12 @@ class Validator:
             for name, rdtype in self._questions:
                 self._caches.see(server, cluster.query(server, name, rdtype), now)
         self._problems += self._caches.problems(now)
+
+
+def count_warnings(cluster: Cluster) -> Counter[tuple[str, str, str]]:
+    """Count the Warning Events by the name of their object, their reason and their message."""
+    counts: Counter[tuple[str, str, str]] = Counter()
+    for each in cluster.list(EVENTS):
+        if each["type"] == "Warning":
+            counts[each["involvedObject"]["name"], each["reason"], each["message"]] += each["count"]
+    return counts

@@ -30,7 +30,7 @@ from tests.simulator import faults, provider_errors
 from tests.simulator.backends import IMPORTING, ExternalBackend, register
 from tests.simulator.cluster import API, MANAGERS, NAME_SERVERS, Cluster, Object, run_cluster
 from tests.simulator.hostile import forged_metadata, with_metadata
-from tests.simulator.monitors import Monitors, Validator, path_of
+from tests.simulator.monitors import Monitors, Validator, count_warnings, path_of
 from tests.simulator.neighbor import run_neighbor
 from tests.simulator.paths import PATHS, Path, ReversePath, SecondaryPath
 from tests.simulator.site import (
@@ -790,6 +790,31 @@ def edit_leaves_no_gap(trial: Trial) -> None:
         listeners.append(lambda *_: seen.update(trial.view.answers("www")))
     new = trial.publish(trial.author, "www")
     assert seen <= only(old.value) | only(new.value)
+
+
+@promise()
+def ordinary_change_is_quiet(trial: Trial) -> None:
+    """An edit, and a source's change between an address and a CNAME, alter no other record and give no warning."""
+    cluster, site = trial.cluster, trial.site
+    trial.publish(trial.author, "www")
+    bystander = trial.publish(trial.author, "other")
+    address = trial.publish(PLATFORM, "app", PATHS["service"])
+    cluster.world.sleep(QUIET_S)
+    warnings = count_warnings(cluster)
+    seen: Answers = set()
+    for listeners in (cluster.listeners, cluster.zone_listeners):
+        listeners.append(lambda *_: seen.update(trial.view.answers("other")))
+
+    trial.publish(trial.author, "www")
+    (service,) = PATHS["service"].objects(site, address)
+    balancer = {"loadBalancer": {"ingress": [{"hostname": "lb.example.net"}]}}
+    cluster.apply(without(service, "spec") | {"status": balancer}, subresource="status")
+    cluster.world.poll_until(lambda: all(site.public.answers("app", "CNAME")), "the CNAME")
+    cluster.world.sleep(QUIET_S)
+    trial.publish(PLATFORM, "app", PATHS["service"])
+    cluster.world.sleep(QUIET_S)
+    assert seen == only(bystander.value)
+    assert not count_warnings(cluster) - warnings, count_warnings(cluster) - warnings
 
 
 @promise()

@@ -75,6 +75,8 @@ NOT_APPLICABLE: Final[dict[Cell, str]] = {
         "Deletion protection applies to the records that no source generates.",
     ),
     **_cells("uninstall_keeps_the_records", _WRITERS, "The built-in name servers go with the installation."),
+    **_cells("ordinary_change_is_quiet", "secondary", "No source can publish in a secondary zone."),
+    **_cells("ordinary_change_is_quiet", "external", "Every change asks an operator to act."),
     **_cells("edit_leaves_no_gap", "reverse", "The old and the new address have separate PTR records."),
     **_cells("edit_leaves_no_gap", "external", "An operator changes the records, one at a time."),
     **_cells("records_move_with_their_zone", "secondary", "A secondary zone has no RecordSets, and cannot move."),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from typing import Final
 
@@ -35,6 +36,7 @@ from tests.simulator.exact.steps.providers import REJECTED
 from tests.simulator.exact.steps.sources import TARGET_GRACE_S, apply_source, remove_source
 from tests.simulator.exact.tenancy import ACME, HOST_TYPES, OWNER, Unmanaged
 from tests.simulator.generated.dice import Dice
+from tests.simulator.monitors import count_warnings
 from tests.simulator.neighbor import run_neighbor
 from tests.simulator.site import OTHER_TEAM, SHOP, TTL
 from tests.support.gateway_move import route_status, without
@@ -516,6 +518,159 @@ def recreate_after_type_change(run: Run, dice: Dice) -> None:
         run.world.sleep(dice.pick("time without a source", (1.0, 2.5)))
     apply_source(run, new, changed)
     _check(run)
+
+
+# Ordinary changes. Each step has a hostname of its own, so that no competitor causes a warning.
+
+
+@contextmanager
+def _without_warnings(run: Run, name: str) -> Iterator[None]:
+    """Check that no object of this step gets a warning. `name` is one of the step's object names."""
+    before = count_warnings(run.cluster)
+    yield
+    prefix = name.rpartition("-")[0] + "-"  # The names of generated objects start with the name of their source.
+    for regarding, reason, message in count_warnings(run.cluster) - before:
+        if regarding.startswith(prefix):
+            raise BrokenPromiseError(f"ordinary_change_is_quiet: {regarding} got {reason}: {message}")
+
+
+@contextmanager
+def _unchanged(run: Run, promise: str, hostname: str) -> Iterator[None]:
+    """Check that no write changes a hostname's records or their TTL, which also shows whether Cloudflare proxies them."""
+
+    def read() -> dict[str, RRset]:
+        return {rdtype: each for (name, rdtype), each in run.seen.listing(run.main).items() if name == hostname}
+
+    seen = [read()]
+    with faults.after_provider_write(run.cluster, run.main.provider, lambda: seen.append(read())):
+        yield
+        run.world.sleep(PROMPT_S)
+    for each in seen:
+        if each != seen[0]:
+            raise BrokenPromiseError(f"{promise}: {hostname} went from {seen[0]} to {each}")
+
+
+def _restart(run: Run) -> None:
+    run.note("  restart the manager")
+    run.cluster.remove_managers()
+    run.cluster.restore_managers()
+    run.world.sleep(faults.TAKEOVER_S)
+
+
+def _remove_in_turn(run: Run, *names: str) -> None:
+    for name in names:
+        # A route whose Gateway goes first rightly gets a warning.
+        *gateways, source = _objects_of(run, name)
+        run.note(f"  delete {name}")
+        del run.model.sources[name]
+        run.cluster.delete(source)
+        _check(run)
+        run.cluster.delete(*gateways)
+
+
+@step(contested=4)
+def try_gateway_beside_ingress(run: Run, dice: Dice) -> None:
+    """A route waits until both Ingresses are gone. An Ingress that returns then waits for the route."""
+    old_target, new_target = _draw_blue_and_green(dice)
+    ingress = Source(SHOP, "ingress", "moving", old_target, is_declared=dice.chance("declared Ingress", 0.3))
+    first = _add(run, ingress)
+    _check(run)
+    with _without_warnings(run, first):
+        with _unchanged(run, "published_source_keeps_its_name", ingress.name):
+            route = _add(run, Source(SHOP, "gateway", ingress.name, new_target, TTL, dice.chance("declared", 0.5)))
+            _await_state(run, SHOP, ingress.name, "Waiting")
+            second = _add(run, ingress)
+            _check(run)
+            remove_source(run, first)
+            _restart(run)
+        _remove_in_turn(run, second)
+        with _unchanged(run, "published_source_keeps_its_name", ingress.name):
+            apply_source(run, first, ingress)
+            _restart(run)
+        _remove_in_turn(run, route, first)
+
+
+@step(contested=2)
+def lose_address_beside_unprogrammed_gateway(run: Run, dice: Dice) -> None:
+    """A Gateway that says that it does not work, or that its listener does not, ends no grace period."""
+    source = Source(SHOP, "ingress", "unready", dice.pick("target", (ADDRESSES[0], _HOSTNAME)))
+    old = _add(run, source)
+    _check(run)
+    route = _add(run, replace(source, kind="gateway", target=ADDRESSES[1]))
+    gateway = _objects_of(run, route)[0]
+    failure = {"conditions": [{"type": "Programmed", "status": "False"}]}
+    of_listener = {"listeners": [{"name": gateway["spec"]["listeners"][0]["name"], **failure}]}
+    gateway["status"] |= of_listener if dice.chance("listener", 0.5) else failure
+    run.cluster.apply(without(gateway, "spec"), subresource="status")
+    _check(run)
+    with _unchanged(run, "published_source_keeps_its_name", source.name):
+        _clear_status(run, _objects_of(run, old)[0])
+    apply_source(run, old, source)
+    _remove_in_turn(run, route, old)
+
+
+@step(contested=3)
+def solve_challenge(run: Run, dice: Dice) -> None:
+    """A solver of any kind publishes its hostname only while it is alone."""
+    target, solver_target = _draw_blue_and_green(dice)
+    solver = Source(SHOP, dice.pick("solver", SOURCE_KINDS), "secure", solver_target, is_solver=True)
+    first = _add(run, solver)
+    _check(run)
+    with _without_warnings(run, first):
+        application = _add(run, Source(SHOP, dice.pick("kind", SOURCE_KINDS), solver.name, target))
+        _check(run)
+        with _unchanged(run, "published_source_keeps_its_name", solver.name):
+            _remove_in_turn(run, first)
+            renewal = _add(run, solver)
+        _remove_in_turn(run, renewal, application)
+
+
+@step(contested=3)
+def change_type_and_back(run: Run, dice: Dice) -> None:
+    source = Source(SHOP, dice.pick("kind", SOURCE_KINDS), "typed", dice.pick("address", (ADDRESSES[0], _IPV6)))
+    name = _add(run, source)
+    _check(run)
+    with _without_warnings(run, name):
+        for target in (_HOSTNAME, source.target):
+            apply_source(run, name, replace(source, target=target))
+            _check(run)
+        _remove_in_turn(run, name)
+
+
+@step(contested=3)
+def restart_ingress_controller(run: Run, dice: Dice) -> None:
+    """Two Ingresses lose their common address one after the other. The annotations of the first go on applying."""
+    plain = Source(SHOP, "ingress", "annotated", dice.pick("target", (ADDRESSES[0], _HOSTNAME)))
+    names = [_add(run, replace(plain, ttl_s=TTL, is_proxied=True)), _add(run, plain)]
+    _check(run)
+    with _unchanged(run, "ordinary_change_is_quiet", plain.name):
+        for name in names:
+            _clear_status(run, _objects_of(run, name)[0])
+            run.world.sleep(dice.pick("pause", (2.0, 20.0)))
+        for name in reversed(names):
+            apply_source(run, name, run.model.sources[name])
+            run.world.sleep(2.0)
+    _remove_in_turn(run, *reversed(names))
+
+
+@step(contested=3)
+def reuse_name_after_restart(run: Run, dice: Dice) -> None:
+    """The manager stops before it has removed the ownership entries of a deleted name, which another namespace wants."""
+    sources = [Source(SHOP, "ingress", "reused", each) for each in (ADDRESSES[0], _IPV6)]
+    old = [_add(run, each) for each in sources]
+    _check(run)
+    run.world.sleep(PROMPT_S)
+    for name in old:
+        remove_source(run, name)
+    _check(run)
+    run.world.sleep(dice.pick("pause", (0.0, 5.0)))
+    run.cluster.remove_managers()
+    new = [_add(run, replace(each, author=OTHER_TEAM)) for each in sources]
+    with _without_warnings(run, new[0]):
+        run.cluster.restore_managers()
+        run.world.sleep(faults.TAKEOVER_S)
+        _check(run)
+    _remove_in_turn(run, *new)
 
 
 # Splits

@@ -1,0 +1,74 @@
+"""A move to a Gateway and other everyday changes of sources, in a zone with the chart's settings."""
+
+from __future__ import annotations
+
+import pytest
+
+from controllers.api.condition import ORDINARY_CHANGE_S
+from tests.simulation.competing_requests import LABEL, request
+from tests.simulation.hostnames import ANNOTATION, WEB, WWW, create, events, findings, run_route53_site, states
+from tests.simulation.zone_edits import SETTLE_S, run_shared_site
+from tests.simulator.monitors import count_warnings
+from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, Change, only
+from tests.support.gateway_move import NEW_ADDRESS, OLD_ADDRESS, gateway, ingress, route
+
+pytestmark = pytest.mark.slow
+
+BALANCER = "one-1.us-east-1.elb.amazonaws.com"
+
+
+def test_waiting_route_says_how_to_move_the_name() -> None:
+    with run_route53_site() as site:
+        old = ingress({"namespace": SHOP, "name": "old"}, WWW)
+        create(site, gateway(NEW_ADDRESS), old)
+        site.public.wait_for("www", OLD_ADDRESS)
+        create(site, route(WEB, WWW))
+        site.cluster.world.sleep(ORDINARY_CHANGE_S + SETTLE_S)
+
+        (event,) = events(site, SHOP)
+        assert event["type"] == "Normal"
+        assert f"Ingress {SHOP}/old" in event["message"]
+        assert f"{ANNOTATION}controller=none" in event["message"]
+        assert [each["result"] for each in findings(site)] == ["warning"]
+        assert site.public.answers("www") == only(OLD_ADDRESS)
+
+        site.cluster.patch(old, {"metadata": {"annotations": {f"{ANNOTATION}controller": "none"}}})
+        site.public.wait_for("www", NEW_ADDRESS)
+
+
+def test_new_name_goes_to_its_ingress_although_the_route_is_read_first() -> None:
+    with run_route53_site() as site:
+        site.cluster.remove_managers()
+        earlier = (ingress({"namespace": SHOP, "name": f"a-{each}"}, f"{each}.example.net") for each in range(200))
+        create(site, gateway(NEW_ADDRESS), route(WEB, WWW), *earlier, ingress(WEB, WWW))
+        site.cluster.restore_managers()
+        site.public.wait_for("www", OLD_ADDRESS)
+
+
+@pytest.mark.parametrize("provider", [HOSTED, "webhook"])
+def test_type_change_warns_only_if_another_record_blocks_it(provider: str) -> None:
+    with run_shared_site(provider) as site:
+        request(site, SHOP, OLD_ADDRESS, "2001:db8::1")
+        before = count_warnings(site.cluster)
+        request(site, SHOP, "lb.example.net")
+        request(site, SHOP, OLD_ADDRESS, "2001:db8::1")
+        assert count_warnings(site.cluster) == before
+
+        site.cluster.apply(site.public.record_set(Change(PLATFORM, LABEL, "text", "TXT")))
+        request(site, SHOP, "lb.example.net")
+        assert "RecordSetConflict" in events(site, SHOP)[-1]["message"]
+        assert site.public.answers(LABEL) == only(OLD_ADDRESS)
+
+
+def test_deleted_alias_is_free_for_another_namespace_after_a_restart() -> None:
+    with run_shared_site("route53", tracking=True) as site:
+        cluster = site.cluster
+        cluster.delete(request(site, SHOP, BALANCER))
+        cluster.world.sleep(20.0)
+        before = count_warnings(cluster)
+        cluster.remove_managers()
+        request(site, OTHER_TEAM, BALANCER)
+        cluster.restore_managers()
+        cluster.world.sleep(3 * SETTLE_S)
+        assert list(states(site).values()) == ["Live/Programmed"]
+        assert not count_warnings(cluster) - before
