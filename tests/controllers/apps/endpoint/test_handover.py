@@ -43,7 +43,7 @@ def build_views(before: ServedBy, ingress: Settings, route: Settings) -> Views:
         (OTHERS, {}, {"target": "2001:db8::1"}, [OLD], OTHERS),
         (ROUTES, {}, {}, [NEW], ROUTES),
         (ROUTES, DECLARED, {}, [NEW], ROUTES),
-        (ROUTES, DECLARED | {"kind": "DNSEndpoint"}, {}, [OLD], OTHERS),
+        (ROUTES, DECLARED | {"kind": "DNSEndpoint"}, DECLARED, [OLD], OTHERS),
         (OTHERS, SOLVER, {}, [NEW], ROUTES),
         (ROUTES, {}, SOLVER, [OLD], OTHERS),
         (OTHERS, LOST, {}, [NEW], OTHERS),

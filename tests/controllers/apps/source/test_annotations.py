@@ -12,7 +12,9 @@ from controllers.apps.registry import AppsConfig
 from controllers.apps.shared.hostnames import Hostnames, partition_hostnames
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION, parse_annotations
 from controllers.apps.source.gateway_plan import HTTP_ROUTES
+from controllers.apps.source.writer import endpoint_key
 from kube.errors import Invalid
+from kube.objects import ObjectKey
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 from tests.controllers.apps.provider_harness import READY, ProviderHarness
 from tests.controllers.providers.shared.example_provider import Notebook
@@ -86,7 +88,9 @@ async def test_sources_share_one_record_set_until_the_last_is_deleted(tmp_path: 
         (before,) = (await harness.client.list(RECORD_SETS)).items
         await harness.gateway("edge", "192.0.2.2")
         await harness.route("one", "edge", "app.example.test")
-        await harness.until_records(("app", "A", "192.0.2.1,192.0.2.2"))
+        route = endpoint_key(HTTP_ROUTES, ObjectKey(NAMESPACE, "one"))
+        await harness.until_reason(route.name, "app.example.test", "Unknown/AwaitingHandover")
+        await harness.until_records(("app", "A", "192.0.2.1"))
         await harness.client.delete(SERVICES, namespace=NAMESPACE, name="shop")
         await harness.until_records(("app", "A", "192.0.2.2"))
         await harness.until_programmed("app")

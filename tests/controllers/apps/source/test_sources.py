@@ -258,8 +258,8 @@ async def test_optional_sources_publish_and_merge(tmp_path: Path) -> None:
         ]
         await harness.create(DNS_ENDPOINTS, "x", {"endpoints": entries})
         tls = ("tls", "A", "192.0.2.2")
-        # The Ingress's address is inferred, so it gives way to the two declared ones.
-        await harness.until_records(tls, ("a", "A", "192.0.2.2,192.0.2.3"), ("a", "MX", ""), ("_dmarc", "TXT", ""))
+        # The Ingress's address is inferred, so it gives way to the DNSEndpoint, as any route does.
+        await harness.until_records(tls, ("a", "A", "192.0.2.3"), ("a", "MX", ""), ("_dmarc", "TXT", ""))
         items = (await harness.client.list(RECORD_SETS)).items
         specs = {(each["spec"]["name"], each["spec"]["type"]): each["spec"] for each in items}
         assert specs["a", "A"]["ttl"] == 30
