@@ -1,8 +1,9 @@
-"""The `--<provider> ZONE_ID` flags, with which a command opens a zone at a DNS service."""
+"""The `--<provider> ZONE` flags, with which a command opens a zone at a DNS service."""
 
 from __future__ import annotations
 
-from contextlib import AbstractAsyncContextManager
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, make_dataclass
 from typing import TYPE_CHECKING, Annotated
 
@@ -10,20 +11,25 @@ import typer
 
 from controllers.providers.shared.source_zone import SourceZone
 from controllers.providers.shared.zone_access import MissingCredentialsError, ZoneBackend
-from operations.imports.zone_access import ZONE_ACCESS
+from operations.read.zone_access import ZONE_ACCESS, resolve_zone_id
 
 
 @dataclass(frozen=True, slots=True)
 class RemoteZone:
+    """A zone as the user named it. For a cloud provider, `zone_id` can also be a domain."""
+
     provider: str
     zone_id: str
 
-    def open(self) -> AbstractAsyncContextManager[ZoneBackend]:
-        """Connect with the user's own credentials. Raises typer.BadParameter, and BackendError on entry."""
+    @asynccontextmanager
+    async def open(self) -> AsyncIterator[ZoneBackend]:
+        """Connect with the user's own credentials. Raises typer.BadParameter or BackendError."""
         try:
-            return ZONE_ACCESS[self.provider].open(self.zone_id)
+            opening = ZONE_ACCESS[self.provider].open(await resolve_zone_id(self.provider, self.zone_id))
         except MissingCredentialsError as error:
             raise typer.BadParameter(str(error), param_hint=f"--{self.provider}") from error
+        async with opening as backend:
+            yield backend
 
     async def read(self) -> SourceZone:
         async with self.open() as backend:
@@ -41,7 +47,7 @@ if TYPE_CHECKING:
     RemoteFlags = _RemoteFlags
 else:  # An option group for `with_option_groups`.
     _fields = [
-        (name, Annotated[str | None, typer.Option(metavar="ZONE_ID", help=access.help)], field(default=None))
+        (name, Annotated[str | None, typer.Option(metavar="ZONE", help=access.help)], field(default=None))
         for name, access in ZONE_ACCESS.items()
     ]
     RemoteFlags = make_dataclass("RemoteFlags", _fields, bases=(_RemoteFlags,), frozen=True)

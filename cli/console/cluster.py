@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 from urllib.parse import quote
 
@@ -21,7 +21,7 @@ from kube.errors import KubeError
 from kube.informer import Informer
 from kube.objects import Manifest, ObjectKey
 from operations.diagnose.finding import Finding, Status
-from operations.diagnose.health import Health, read_health
+from operations.diagnose.health import PROVIDER_OFF, Health, read_health
 from operations.diagnose.runbook import explain_reason, load_runbook
 from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.hostnames import RequestedHostname, list_endpoints, requested_hostnames
@@ -33,7 +33,7 @@ from operations.read.orphans import tracked_places
 from operations.read.reader import Reader
 from operations.read.selection import ListRequest, in_zones
 from operations.read.store import ObjectStatus, Record, list_records, summarize_status
-from operations.read.switches import describe_denied_checks
+from operations.read.switches import describe_denied_checks, find_disabled_providers
 from operations.read.views import list_other_views
 from operations.zones.secondary import secondary_status
 from standalone.tokens import RESERVED_NAMESPACES, Role
@@ -172,7 +172,8 @@ class Cluster(Reader):
         """Check the records of Zones again only after a change, because pages refresh every few seconds."""
         keys = [each.key for each in zones]
         if self._health is not None and self._health[0] == await self._read_version(keys, self._health[1]):
-            return self._health[1]
+            # A reload of `dns-api up` can turn a provider on or off without changing any Zone.
+            return replace(self._health[1], disabled_providers=await find_disabled_providers(self.client, zones))
         await self.list_record_sets(keys)  # A new watch counts its objects as changes.
         changes = self._changes
         health = await read_health(self, zones, await self.records(*zones))
@@ -245,6 +246,9 @@ def find_problems(zone: StoredZone, records: Sequence[Record], health: Health) -
     path = zone_path(zone)
     problems = list(_find_zone_problems(zone))
     zone_failure = _explain_status(zone.domain, zone.manifest)
+    if disabled := health.disabled_providers.get(zone.spec.provider.name):
+        message = f"Changes are not published, because {disabled}."
+        zone_failure = Finding(Status.PROBLEM, message, subject=zone.domain, cause=PROVIDER_OFF)
     if zone_failure is not None:
         problems.append(Problem(zone.domain, zone_failure, path))
     for record in records:

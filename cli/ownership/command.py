@@ -29,7 +29,7 @@ from cli.ownership.report import (
 from cli.progress import show_progress
 from cli.remote import RemoteFlags
 from kube import system
-from operations.imports.zone_access import REMOTE_FLAGS
+from operations.read.zone_access import REMOTE_FLAGS
 from operations.read.zone_transfer import TransferError, read_tsig_key, resolve_server
 from ownership.backends.protocol import Backend
 from ownership.backends.rfc2136 import Rfc2136Backend

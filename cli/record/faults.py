@@ -16,7 +16,9 @@ MAX_EXPLAINED: Final = 5
 
 
 def warn_about_faults(health: Health, records: Iterable[Record]) -> None:
-    """Print why the first few of `records` that do not work fail, and the fix."""
+    """Print which providers are off, and why the first few of `records` that do not work fail, with the fixes."""
+    for problem in health.disabled_providers.values():
+        typer.echo(f"warning: {problem}", err=True)
     faults = list(filter(None, map(health.fault_of, records)))
     for each in faults[:MAX_EXPLAINED]:
         subject = "" if each.cause == HIDDEN else f"{each.subject}: "

@@ -40,13 +40,14 @@ from operations.imports.importer import (
     zone_domain,
 )
 from operations.imports.sources import FoundZones, read_zones
-from operations.imports.zone_access import REMOTE_FLAGS
 from operations.output.errors import CommandError, format_api_error
 from operations.read.connection import RFC2136
 from operations.read.manifests import ManifestFormat, dump_manifests
 from operations.read.providers import find_registration
 from operations.read.reader import Reader
+from operations.read.zone_access import REMOTE_FLAGS
 from operations.read.zone_transfer import TransferError, read_tsig_key, resolve_server, transfer_zone
+from operations.zones.cloud import resolve_adopted_zone
 from operations.zones.connection import ServerConnection, parse_connection
 from operations.zones.lifecycle import ZoneRequest, parse_name_server, parse_provider
 from operations.zones.tsig import parse_primary_key
@@ -70,6 +71,8 @@ IMPORT_HELP: Final = (
     "Other record sets are kept, unless you add --prune. "
     "You can repeat this whenever the source changes. "
     "A few lines without an SOA record go into the existing zone --origin.\n\n"
+    "With --route53 or --cloudflare, the zone stays at its provider. If no ZoneClass fits, --apply creates one for "
+    "your account. A Cloudflare token is then stored in a Secret, but AWS keys are never stored.\n\n"
     "Unsupported records are skipped and listed on standard error. "
     "The SOA and apex NS records are configured in the ZoneClass.\n\n"
     "Exit codes: 0 success; 1 invalid source, or --apply failed; 2 usage error; 3 record sets were skipped (or changed, with --strict)."
@@ -139,7 +142,7 @@ class SourceFlags:
 
     def _read_remote(self) -> SourceZone:
         if self.origin:
-            raise typer.BadParameter("cannot be combined with a zone ID", param_hint="--origin")
+            raise typer.BadParameter("cannot be combined with a zone at a DNS service", param_hint="--origin")
         return system.run(self.remote.zones[0].read())
 
 
@@ -203,7 +206,7 @@ class TargetFlags:
         ),
     ] = None
     adopt_zone: Annotated[
-        str | None, typer.Option(metavar="ID", help="Adopt this existing zone of the provider, and its records.")
+        str | None, typer.Option(metavar="DOMAIN|ID", help="Adopt this existing zone of the provider, and its records.")
     ] = None
 
     @property
@@ -220,6 +223,16 @@ class TargetFlags:
             error = "cannot be combined with an existing --zone-class, which decides the group"
         if error:
             raise typer.BadParameter(error, param_hint="--server-group")
+
+    def with_adopted_id(self) -> TargetFlags:
+        """Replace a domain in --adopt-zone with the ID of the provider's zone."""
+        if self.adopt_zone is None:
+            return self
+        try:
+            zone_id = system.run(resolve_adopted_zone(parse_provider(self.provider or ""), self.adopt_zone))
+        except CommandError as error:
+            raise typer.BadParameter(str(error), param_hint="--adopt-zone") from error
+        return replace(self, adopt_zone=zone_id)
 
     def require_one_zone(self, count: int) -> None:
         """Reject the flags that would give several zones the same object."""
@@ -315,6 +328,7 @@ def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, 
     if output.limit and flags.prune:
         raise typer.BadParameter("cannot be combined with --limit", param_hint="--prune")
     target.check_server_group(applies=flags.apply)
+    target = target.with_adopted_id()
     found = source.read()
     target.require_one_zone(len(found.zones))
     report = ImportReport([*(f"warning: {each}" for each in found.notes), *(f"error: {each}" for each in found.errors)])

@@ -74,7 +74,7 @@ def create_command(
     ],
     zone_class: Annotated[
         str | None,
-        typer.Option(metavar="[NAMESPACE/]NAME", help="ZoneClass. Default: the only usable one, or a new hosted one."),
+        typer.Option(metavar="[NAMESPACE/]NAME", help="ZoneClass. Default: the only usable one, or a new one."),
     ] = None,
     name_server: Annotated[
         list[str] | None,
@@ -84,7 +84,7 @@ def create_command(
         str,
         typer.Option(
             metavar="NAME[/VERSION]",
-            help="Provider, such as rfc2136 or route53. Default: hosted.",
+            help="Provider, such as route53, cloudflare or rfc2136. Default: hosted.",
             show_default=False,
         ),
     ] = "",
@@ -100,7 +100,8 @@ def create_command(
         str | None, typer.Option(metavar="NAME", help="Group of name servers that serves a hosted zone.")
     ] = None,
     adopt_zone: Annotated[
-        str | None, typer.Option(metavar="ID", help="Adopt this existing zone of the provider, without its records.")
+        str | None,
+        typer.Option(metavar="DOMAIN|ID", help="Adopt this existing zone of the provider, without its records."),
     ] = None,
     delegate: Annotated[
         bool | None,
@@ -120,6 +121,9 @@ def create_command(
     """Create a zone and wait until it is served.
 
     The Zone goes into the context's namespace unless you set --namespace.
+
+    If Route 53 or Cloudflare has no ZoneClass yet, your default AWS credentials or CLOUDFLARE_API_TOKEN select the
+    account. The token is stored in a Secret, but AWS keys are never stored.
 
     To manage a zone that stays on BIND: `dns-api zone create example.com --provider rfc2136 --primary 192.0.2.53 --tsig-keys FILE`
     """
@@ -155,17 +159,30 @@ def create_command(
         requests = [build_request(each, reader.namespace) for each in names]
         listed = await reader.list_visible(ZONES, where=with_domain(each.domain for each in requests))
         zones, steps = parse_each(StoredZone.parse, listed), list[Step]()
+        notes = describe_network(name, names)
         for request in requests:
             if zone := next((each for each in zones if is_requested_zone(each, request)), None):
                 steps += await _continue_creation(reader, zone, request, delegate)
             else:
-                creation = await CreateZone.build(reader.client, request, delegate=delegate, key_text=key_text)
+                connected = await _with_account(reader.client, request)
+                creation = await CreateZone.build(reader.client, connected, delegate=delegate, key_text=key_text)
+                notes += creation.account_notes
                 steps += await with_parents_records(reader, creation)
-        return Proposal(steps, notes=describe_network(name, names))
+        return Proposal(steps, notes=notes)
 
     plan = run_change(flags, propose, ask=None if yes else _ask_to_create, then=partial(_report_creation, flags))
     if flags.dry_run:
         flags.report("\n".join(_describe_creation(each, "would create") for each in _zone_steps(plan)))
+
+
+async def _with_account(client: Client, request: ZoneRequest) -> ZoneRequest:
+    """Complete a request for a cloud zone with what the user's own credentials show."""
+    if request.provider is None and request.adopted_id is None:
+        return request
+    from operations.zones.cloud import resolve_adopted_zone, with_cloud_account  # Slow to import.
+
+    adopted_id = await resolve_adopted_zone(request.provider, request.adopted_id)
+    return await with_cloud_account(client, replace(request, adopted_id=adopted_id))
 
 
 async def _continue_creation(

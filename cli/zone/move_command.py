@@ -21,6 +21,7 @@ from operations.output.escaping import escape_line
 from operations.read.objects import StoredZone
 from operations.read.reader import CachingReader, Reader
 from operations.read.store import format_keys, get_zone
+from operations.zones.cloud import with_cloud_account
 from operations.zones.lifecycle import ZoneRequest, parse_provider
 from operations.zones.secondary import with_primaries
 from zonemodel.hosted_zone import validate_server_group
@@ -80,6 +81,7 @@ def move_command(
             server_group=server_group or "",
         )
         request = with_primaries(request, source.primary or (), key_text)
+        request = await with_cloud_account(reader.client, request)
         return await propose_start(reader, zone, request, erase=delete_records, is_preview=flags.dry_run)
 
     plan = run_change(flags, propose, ask=None if yes else ask_always)

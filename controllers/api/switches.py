@@ -52,6 +52,8 @@ class Switch:
     value: str = "true"
     up_value: str = ""
     """What to set the option of `dns-api up` to, if that differs from `value`."""
+    names_flag: bool = False
+    """Whether the advice starts with the flag, because that is how users usually turn the feature on."""
 
     def advice(self, config_file: str | None) -> str:
         """Return instructions for turning the feature on.
@@ -60,7 +62,10 @@ class Switch:
         """
         if config_file is None:
             return f"set the chart value {self.chart_value} to {self.value}"
-        return f"in {config_file}, set {self.key} to {self.up_value or self.value}, and reload `dns-api up` with SIGHUP"
+        setting = f"in {config_file}, set {self.key} to {self.up_value or self.value}"
+        if self.names_flag:
+            return f"restart with `dns-api up --{self.key}`, or {setting} and send SIGHUP"
+        return f"{setting}, and reload `dns-api up` with SIGHUP"
 
 
 HEALTH_CHECKS: Final = Switch(
@@ -84,7 +89,7 @@ DYNAMIC_UPDATES: Final = Switch("the gateway for dynamic updates", "update-gatew
 def provider_switch(provider_name: str) -> Switch:
     """Return the setting that turns on a built-in provider, named like `route53` or `route53.dns.appthrust.io`."""
     name = provider_name.removesuffix(f".{GROUP}")
-    return Switch(f"the {name} provider", name, f"providers.{name}.enabled")
+    return Switch(f"the {name} provider", name, f"providers.{name}.enabled", names_flag=True)
 
 
 def source_switch(name: str) -> Switch:

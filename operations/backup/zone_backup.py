@@ -23,11 +23,10 @@ from operations.change.builder import DEDICATED_ANNOTATION
 from operations.change.proposal import Effect, Proposal, Step, WriteContext
 from operations.change.records import Change
 from operations.output.errors import CommandError
-from operations.read.connection import RFC2136_IDENTITIES
 from operations.read.objects import StoredZone, select_active_units
 from operations.read.reader import Reader, is_partial
 from operations.read.selection import Selection, named, units_of
-from operations.zones.connection import uses_own_server
+from operations.zones.connection import connection_objects
 from operations.zones.deletion import Deletion, Erasure
 from operations.zones.tsig import secret_key_of
 from operations.zones.undelete import without_deletion
@@ -171,8 +170,7 @@ def _dependencies(zone: StoredZone) -> list[tuple[ResourceRef, ObjectKey]]:
     for place in zone.spec.places:
         placed = replace(zone, spec=zone.spec.at(place))
         found.append((ZONE_CLASSES, placed.class_key))
-        if uses_own_server(placed):
-            found += [(RFC2136_IDENTITIES, placed.class_key), (SECRETS, secret_key_of(placed.class_key))]
+        found += connection_objects(placed)
     return found
 
 

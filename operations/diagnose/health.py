@@ -23,10 +23,12 @@ from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.selection import with_domain
 from operations.read.store import ObjectStatus, Record, list_records, summarize_status
+from operations.read.switches import find_disabled_providers
 from zonemodel.name import ancestors, with_ancestors
 
 BROKEN: Final = "Broken"
 DEGRADED: Final = "Degraded"
+PROVIDER_OFF: Final = "ProviderOff"
 MAX_ZONE_HOPS: Final = 3
 """How often a chain is followed into zones that are not listed. What lies beyond is unknown."""
 
@@ -67,6 +69,8 @@ class Health:
 
     faults: Mapping[ObjectKey, Mapping[ObjectKey, Finding]] = field(default_factory=dict)
     inputs: HealthInputs = field(default_factory=HealthInputs)
+    disabled_providers: Mapping[str, str] = field(default_factory=dict)
+    """The explanation for each provider that is off. No controller updates the conditions of such a provider's Zones."""
 
     def fault_of(self, record: Record) -> Finding | None:
         return self.faults.get(record.zone_key, {}).get(record.key)
@@ -78,7 +82,9 @@ class Health:
         return HIDDEN if fault.cause == HIDDEN else BROKEN
 
     def zone_status(self, zone: StoredZone) -> str:
-        """Return Degraded for a live Zone with such a record or a tracking problem, or else what its conditions say."""
+        """Return ProviderOff, Degraded for a live Zone with a fault or tracking problem, or what the conditions say."""
+        if zone.spec.provider.name in self.disabled_providers:
+            return PROVIDER_OFF
         status, ownership = summarize_status(zone.manifest), zone.status.ownership
         has_tracking_problem = ownership is not None and ownership.problem is not None
         return DEGRADED if status == ObjectStatus.LIVE and (zone.key in self.faults or has_tracking_problem) else status
@@ -96,7 +102,8 @@ async def read_health(reader: Reader, listed: Sequence[StoredZone], records: Seq
         if not await survey.read_records_in(result.domains):
             break
         result = await survey.check()
-    return Health(_explain(records, result, survey.zones, survey.known), survey.inputs)
+    disabled = await find_disabled_providers(reader.client, listed)
+    return Health(_explain(records, result, survey.zones, survey.known), survey.inputs, disabled)
 
 
 class _Survey:

@@ -30,7 +30,7 @@ from operations.change.records import (
 )
 from operations.change.waiting import wait_error, wait_unless_blocked
 from operations.diagnose.comparison import Comparison
-from operations.diagnose.verify import VerifyRequest, relies_on_delegation, verify_zone
+from operations.diagnose.verify import NoNameServersError, VerifyRequest, relies_on_delegation, verify_zone
 from operations.diagnose.zone_servers import list_ready_servers
 from operations.imports.convergence import Convergence, format_glue, format_header, plan_records
 from operations.imports.fragment import merge_fragment
@@ -48,6 +48,8 @@ from operations.read.reader import Reader, fetch_zone
 from operations.read.store import Record, find_owner, list_records, require_writable, short_name
 from operations.read.views import server_group_of
 from operations.read.waiting import wait_for
+from operations.read.zone_access import find_cloud_access
+from operations.zones.cloud import with_cloud_account
 from operations.zones.connection import ServerConnection, uses_own_server
 from operations.zones.creation import CreateZone
 from operations.zones.lifecycle import (
@@ -191,7 +193,9 @@ async def propose_import(
         KubeError: A request failed.
     """
     client = reader.client
-    request = replace(request, apex=_requested_apex(source, request))
+    request = replace(
+        request, apex=_requested_apex(source, request), adopted_id=_cloud_zone_id(source, request, options)
+    )
     if source.is_fragment and options.zone is None:
         await _require_existing(client, request)
     destination = await _find_destination(client, request, options)
@@ -246,8 +250,18 @@ async def propose_import(
     return ProposedImport(Proposal(steps, title, notes, is_linted=True), zone, result, len(deferred))
 
 
+def _cloud_zone_id(source: SourceZone, request: ZoneRequest, options: ImportOptions) -> str | None:
+    """Return the ID of the existing zone that an import adopts at the requested cloud provider."""
+    if request.provider is None or find_cloud_access(request.provider.name) is None:
+        return None
+    stays_at_provider = request.provider.name == source.provider
+    return options.adopted_id or (source.zone_id if stays_at_provider else None)
+
+
 def _explain(destination: _Destination, header: _HeaderPlan, *, kept: int, deferred: int) -> Iterator[str]:
-    if destination.creation and (connection := destination.creation.request.connection):
+    if destination.creation:
+        yield from destination.creation.account_notes
+    if destination.creation and isinstance(connection := destination.creation.request.connection, ServerConnection):
         yield f"Server: changes are sent to {connection.address}, with the key {connection.key.name}"
     if serial := header.parameters.get("soa", {}).get("minSerial"):
         zone_class = short_name(destination.zone.class_key)
@@ -294,6 +308,7 @@ async def _find_destination(client: Client, request: ZoneRequest, options: Impor
     if existing:
         _require_same_settings(existing, request)
         return _Destination(existing, await read_zone_class(client, existing))
+    request = await with_cloud_account(client, request)
     try:
         creation = await CreateZone.build(client, request, delegate=False)
     except NoZoneClassError:
@@ -458,13 +473,13 @@ def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest, *, is_n
     """Say so if the zone will not have the source's SOA and NS records, or probably should not."""
     if request.with_class or zone_class is None or not request.apex.parameters["nameServers"]:
         return
-    if zone_class.spec.provider == RFC2136:
-        return  # The server keeps its own SOA and NS records.
+    if zone_class.spec.provider == RFC2136 or request.adopted_id:
+        return  # The existing zone keeps its own SOA and NS records.
     servers = request.apex.parameters["nameServers"]
-    if is_new and not any("addresses" in each for each in servers):
+    header = header_of(zone_class, request.domain)
+    if is_new and header and not any("addresses" in each for each in servers):
         names = ", ".join(each["name"] for each in servers)
         yield f"the NS records still name {names}; if those belong to your previous provider, set --name-server"
-    header = header_of(zone_class, request.domain)
     with suppress(ZoneImportError):
         if header and format_header(header) == format_header(source_header(request.apex, request.domain)):
             return
@@ -518,9 +533,17 @@ async def verify_import(
         except Forbidden:  # The delegation may still point to the previous provider.
             warn("the records are live, but their answers were not compared, because you cannot list the name servers")
             return None
+    uses_cloud_servers = not request.servers and find_cloud_access(zone.spec.provider.name) is not None
     if not request.servers and not uses_own_server(zone) and relies_on_delegation(zone.spec.provider.name):
         # During a migration, the delegation still points to the previous provider.
         request = replace(request, servers=tuple(map(parse_server, zone.status.name_servers)))
     written = frozenset(each.record.key for each in imported.proposal.changes)
     request = replace(request, is_import=True, written=written)
-    return await verify_zone(Reader(client, request.namespace), request, on_progress)
+    try:
+        return await verify_zone(Reader(client, request.namespace), request, on_progress)
+    except NoNameServersError:
+        if not uses_cloud_servers:
+            raise
+    # The provider's API has confirmed the records. A machine behind an HTTP proxy often cannot resolve outside names.
+    warn("the records are live, but their answers were not compared, because the name servers' addresses are unknown")
+    return None

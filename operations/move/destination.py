@@ -70,7 +70,7 @@ async def choose_destination(reader: Reader, old: Side, records: Sequence[Record
             new_class = None
     side = await read_future(reader.client, zone, move, parse_zone_class(new_class) if new_class else None)
     if request.connection:
-        side = replace(side, location=f"the server {request.connection.address}")
+        side = replace(side, location=request.connection.location)
     return Destination(_with_adoption(move, old, side), side, new_class)
 
 

@@ -12,7 +12,6 @@ from typing import Final
 
 from controllers.api.delegation import read_dnskeys
 from controllers.api.move import Move, MovePhase, MoveStep
-from controllers.api.switches import provider_switch
 from controllers.api.traits import traits_of
 from controllers.api.zone import count_switched, pending_move
 from controllers.core.state.grant import evaluate_zone_grant
@@ -45,8 +44,9 @@ from operations.read.objects import StoredZone
 from operations.read.providers import find_registration
 from operations.read.reader import Reader
 from operations.read.store import Record, find_owner, short_name
-from operations.read.switches import read_switches
+from operations.read.switches import require_provider
 from operations.read.views import server_group_of
+from operations.zones.connection import describe_account
 from operations.zones.deletion import describe_effect
 from operations.zones.lifecycle import ZoneRequest, read_namespace_labels
 from operations.zones.parent import has_automatic_delegation, removal_wait_s
@@ -62,14 +62,14 @@ async def propose_start(
     old, outside = await read_active(client, zone), await Outside.open(reader, zone)
     destination = await choose_destination(reader, old, outside.records, request)
     new = destination.side
-    if problem := (await read_switches(client)).explain(provider_switch(new.zone.spec.provider.name)):
-        raise CommandError(problem)
+    await require_provider(client, new.zone.spec.provider.name)
     _require_own_name_servers(new, outside.records)
     await _require_valid_signatures(outside, old, new)
     move = _choose_entry(zone, destination).model_copy(update={"delete_records": erase or None})
 
     steps: list[Step] = [CreateClass(new.zone, destination.new_class, request.connection)]
     notes = [f"Publish {zone.domain} at {new.location} too. It stays at {old.location} until you finish the move."]
+    notes += describe_account(new.zone, request.connection)
     if addresses := _keep_name_servers(old, new, outside.records, await reader.list_zones()):
         steps.append(WriteRecords([Effect(zone, addresses)], FIELD_MANAGER))
         notes.append("Other zones use name servers inside this one, so their addresses become records.")
@@ -264,7 +264,9 @@ async def _declare(
     if before.manifests:
         lines += ["and add these objects:", *_as_yaml(before.manifests)]
     if any(each.connection for each in before.steps_of(CreateClass)):
-        lines.append("The class also needs an identity of the same name, with the server's address and TSIG key.")
+        lines.append(
+            "The class also needs an identity of the same name, with the account or the server and its TSIG key."
+        )
     if is_preview:
         return replace(proposal, notes=[*proposal.notes, *lines])
     raise CommandError("\n".join([*lines, *(f"warning: {each}" for each in proposal.warnings)]))

@@ -22,7 +22,7 @@ from operations.read.moves import current_status, describe_move, is_moving
 from operations.read.objects import StoredZone
 from operations.read.store import find_owner
 from operations.read.waiting import wait_for
-from operations.zones.connection import ServerConnection, store_connection
+from operations.zones.connection import Connection, store_connection
 from operations.zones.lifecycle import delete_unused_classes
 
 
@@ -32,7 +32,7 @@ class CreateClass(Step):
 
     zone: StoredZone
     zone_class: Manifest | None
-    connection: ServerConnection | None
+    connection: Connection | None
 
     def effects(self) -> Sequence[Effect]:
         return ()

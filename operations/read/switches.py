@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Any
 import orjson
 
 from controllers.api.condition import AdvisoryType, Reason
-from controllers.api.group import NAMESPACES, RECORD_SETS
+from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS
 from controllers.api.switches import (
     AUDIT_LOOKUP_LIMIT,
     AUDIT_RESOLVER,
+    DISABLED_ANNOTATION,
     DYNAMIC_UPDATES,
     DYNDNS,
     HEALTH_CHECKS,
@@ -22,13 +23,15 @@ from controllers.api.switches import (
     UP_SETTINGS_ANNOTATION,
     UPDATE_URL_ANNOTATION,
     Switch,
+    provider_switch,
 )
 from kube.client import Client
-from kube.errors import KubeError
+from kube.errors import KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
+from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.read.installation import installed_name
-from operations.read.objects import StoredConditions, parse_conditions
+from operations.read.objects import StoredConditions, StoredZone, parse_conditions
 from operations.read.routing import routing_of
 from standalone.up.config import SYSTEM_NAMESPACE
 
@@ -78,6 +81,31 @@ async def read_switches(client: Client, system_namespace: str = SYSTEM_NAMESPACE
         flags = [_flags_of(each) for each in deployments if each["metadata"]["name"] == f"{prefix}-manager"]
         return Switches(None, find_off_in_chart(deployments, prefix), _find_url(deployments), flags[0] if flags else {})
     return Switches()
+
+
+async def explain_disabled_provider(client: Client, name: str) -> str:
+    """Say that the Provider `name` is off and how to turn it on, or return "" if it is not known to be off."""
+    switch = provider_switch(name)
+    try:
+        provider = await client.get(PROVIDERS, name=name)  # Every role of `dns-api up` may read this.
+    except NotFound:  # The chart installs only the Providers that are enabled.
+        return (await read_switches(client)).explain(switch)
+    except KubeError:
+        return ""
+    advice = provider["metadata"].get("annotations", {}).get(DISABLED_ANNOTATION)
+    return escape_line(f"{switch.title} is off; {advice}") if advice else ""
+
+
+async def find_disabled_providers(client: Client, zones: Iterable[StoredZone]) -> dict[str, str]:
+    """Return the explanation for each provider of `zones` that is off, by the name of the Provider."""
+    names = sorted({each.spec.provider.name for each in zones})
+    return {name: text for name in names if (text := await explain_disabled_provider(client, name))}
+
+
+async def require_provider(client: Client, name: str) -> None:
+    """Raise CommandError if the Provider `name` is known to be off."""
+    if problem := await explain_disabled_provider(client, name):
+        raise CommandError(problem)
 
 
 def _find_url(objects: Iterable[Mapping[str, Any]]) -> str:

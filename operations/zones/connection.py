@@ -1,27 +1,32 @@
-"""Connecting a zone to an existing primary server, such as BIND, through the RFC 2136 provider.
+"""Connecting a zone to an existing primary server, such as BIND, or to an account at a cloud provider.
 
-A connected zone has its own ZoneClass, an identity of the same name, and a Secret. To connect one, set
+A connected zone has its own ZoneClass, an identity of the same name, and usually a Secret. To connect one, set
 `ZoneRequest.connection`, and pass the result of `build_zone` and that connection to `create_zone`.
 """
 
 from __future__ import annotations
 
+from base64 import b64encode
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from controllers.api.condition import Reason
 from controllers.api.group import SECRETS, ZONE_CLASSES
+from controllers.api.identities import IDENTITY_SECRET_REFS
+from controllers.api.meta import ProviderRef
+from controllers.api.zone_class import parse_zone_class
 from controllers.probe.address import parse_server
 from kube.client import Client
-from kube.errors import NotFound
-from kube.objects import Manifest, ObjectKey
+from kube.errors import Forbidden, NotFound
+from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.change.builder import DEDICATED_ANNOTATION
 from operations.output.errors import CommandError
-from operations.read.conditions import ConditionGoal
+from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.connection import RFC2136, RFC2136_IDENTITIES
-from operations.read.objects import StoredZone
-from operations.read.store import summarize_status
+from operations.read.installation import is_embedded_api
+from operations.read.objects import StoredZone, parse_each
+from operations.read.store import short_name, summarize_status
 from operations.read.tracking import choose_owner_id, track_ownership
 from operations.read.waiting import wait_for
 from operations.zones.tsig import (
@@ -33,7 +38,11 @@ from operations.zones.tsig import (
     store_generated,
 )
 
-# The provider's own modules are slow to import.
+if TYPE_CHECKING:
+    from controllers.providers.shared.zone_access import CloudAccount
+
+_ACCOUNT_CHECK_TIMEOUT_S: Final = 60
+_TOKEN_KEY: Final = "token"
 _KEY_LOAD_TIMEOUT_S: Final = 10
 _TURNED_AWAY: Final = (Reason.EXTERNAL_RESOURCE_NOT_FOUND, Reason.PROVIDER_ACCESS_DENIED, Reason.PROVIDER_UNAVAILABLE)
 
@@ -44,6 +53,74 @@ class ServerConnection:
 
     address: str
     key: PrimaryKey
+
+    @property
+    def provider(self) -> ProviderRef:
+        return RFC2136
+
+    @property
+    def location(self) -> str:
+        return f"the server {self.address}"
+
+    @property
+    def parameters(self) -> Manifest:
+        # This repeats the default for `verify` and `trace`, whose users may not be able to read the identity.
+        return {"nameServers": [self.address]}
+
+    @property
+    def tracks_ownership(self) -> bool:
+        return True
+
+
+@dataclass(frozen=True, slots=True)
+class CloudConnection:
+    """An account at a cloud provider. `adopts_zone` is whether the zone exists there already."""
+
+    provider: ProviderRef
+    account: CloudAccount
+    adopts_zone: bool
+
+    @property
+    def location(self) -> str:
+        return self.account.label
+
+    @property
+    def parameters(self) -> Manifest:
+        return {"zoneDeletionPolicy": "Retain", **self.account.parameters}
+
+    @property
+    def tracks_ownership(self) -> bool:
+        # Ownership tracking adds TXT records, and an import must not change the provider's records.
+        return not self.adopts_zone
+
+    def build_identity(self, zone: StoredZone) -> Manifest:
+        """Return the identity for the ZoneClass of a Zone. The identity only refers to the token's Secret."""
+        kind, spec = self.account.identity_kind, dict(self.account.identity_spec)
+        if self.account.token is not None:
+            reference: Manifest = {"name": _token_key_of(zone).name, "key": _TOKEN_KEY}
+            for name in reversed(IDENTITY_SECRET_REFS[kind]):
+                reference = {name: reference}
+            spec |= reference
+        return build_generated(kind, zone.class_key, zone.domain, spec=spec)
+
+
+Connection = ServerConnection | CloudConnection
+
+
+def describe_account(zone: StoredZone, connection: Connection | None) -> list[str]:
+    """Return the lines of a plan that name a newly connected cloud account, and say which credentials are stored."""
+    if not isinstance(connection, CloudConnection):
+        return []
+    account = connection.account
+    credentials = "your keys are not stored; the manager uses its own credentials for this account"
+    if account.token is not None:
+        credentials = f"your API token will be stored in Secret {short_name(_token_key_of(zone))}"
+    identity = f"{account.identity_kind.kind} {short_name(zone.class_key)}"
+    return [f"Account: {account.label}, through the new {identity}", f"Credentials: {credentials}"]
+
+
+def _token_key_of(zone: StoredZone) -> ObjectKey:
+    return ObjectKey(zone.class_key.namespace, f"{zone.class_key.name}-token")
 
 
 def parse_connection(address: str, key: PrimaryKey | None) -> ServerConnection:
@@ -60,27 +137,69 @@ def _parse_address(text: str) -> str:
         raise CommandError(f"the server {error}") from error
 
 
-async def build_connected_class(client: Client, key: ObjectKey, domain: str, connection: ServerConnection) -> Manifest:
+async def build_connected_class(client: Client, key: ObjectKey, domain: str, connection: Connection) -> Manifest:
     """Return the ZoneClass of a connected zone. Raises CommandError if the name is taken."""
     with suppress(NotFound):
         await client.get(ZONE_CLASSES, **key._asdict())
         raise CommandError(f"ZoneClass {key} already exists", "choose another name for the zone")
+    parameters = connection.parameters
+    if connection.tracks_ownership:
+        parameters["ownership"] = track_ownership(await choose_owner_id(client, key.namespace))
     spec = {
-        "provider": RFC2136.dump(),
-        "controllerName": f"{RFC2136.name}/controller",
+        "provider": connection.provider.dump(),
+        "controllerName": f"{connection.provider.name}/controller",
         "identityRef": {"name": key.name},
-        "parameters": {
-            # This repeats the default for `verify` and `trace`, whose users may not be able to read the identity.
-            "nameServers": [connection.address],
-            "ownership": track_ownership(await choose_owner_id(client, key.namespace)),
-        },
+        "parameters": parameters,
         "deletionProtection": True,
     }
     return build_generated(ZONE_CLASSES, key, domain, spec=spec)
 
 
-async def store_connection(client: Client, zone: StoredZone, connection: ServerConnection, *, dry_run: bool) -> None:
+async def store_connection(client: Client, zone: StoredZone, connection: Connection, *, dry_run: bool) -> None:
     """Write the Secret and the identity for the ZoneClass of a connected Zone. Raises CommandError or KubeError."""
+    if isinstance(connection, CloudConnection):
+        await _store_account(client, zone, connection, dry_run=dry_run)
+    else:
+        await _store_server(client, zone, connection, dry_run=dry_run)
+
+
+async def _store_account(client: Client, zone: StoredZone, connection: CloudConnection, *, dry_run: bool) -> None:
+    """Store the objects for a cloud account, and delete them again if the manager cannot use that account.
+
+    The user's own access proves little. The manager can have other AWS credentials, or no right to read the Secret.
+    """
+    account = connection.account
+    if account.token is not None:
+        data = {_TOKEN_KEY: b64encode(account.token.encode()).decode()}
+        secret = build_generated(SECRETS, _token_key_of(zone), zone.domain, data=data)
+        await store_generated(client, SECRETS, secret, dry_run=dry_run)
+    identity = await store_generated(client, account.identity_kind, connection.build_identity(zone), dry_run=dry_run)
+    if dry_run:
+        return
+    problems = await wait_for(client, account.identity_kind, [identity], _is_identity_ready, _ACCOUNT_CHECK_TIMEOUT_S)
+    if not problems:
+        return
+    await delete_connection(client, zone)
+    lines = [f"the manager cannot use {account.label}, so nothing was saved", *problems]
+    if account.token is None:
+        lines.append(await _advise_on_credentials(client))
+    raise CommandError("\n  ".join(lines))
+
+
+def _is_identity_ready(identity: Manifest | None) -> WaitState:
+    for condition in ("Accepted", "Ready"):
+        if ConditionGoal(condition, "False").evaluate(identity).reached:
+            return WaitState(False, ConditionGoal(condition).evaluate(identity).message, terminal=True)
+    return ConditionGoal("Ready").evaluate(identity)
+
+
+async def _advise_on_credentials(client: Client) -> str:
+    if await is_embedded_api(client):
+        return "your keys are never copied; start `dns-api up` with the same credentials as this command"
+    return "your keys are never copied; give the manager's ServiceAccount a role in that account"
+
+
+async def _store_server(client: Client, zone: StoredZone, connection: ServerConnection, *, dry_run: bool) -> None:
     key, domain = zone.class_key, zone.domain
     await store_generated(client, SECRETS, build_secret(key, domain, connection.key), dry_run=dry_run)
     spec = {"server": connection.address, "tsig": _build_tsig(key, connection.key)}
@@ -120,10 +239,34 @@ async def change_connection(
 
 async def delete_connection(client: Client, zone: StoredZone) -> None:
     """Delete the identity and the Secret that were generated for a Zone. Its ZoneClass must be gone."""
-    if uses_own_server(zone):
-        key, domain = zone.class_key, zone.domain
-        await delete_generated(client, RFC2136_IDENTITIES, key, domain)
-        await delete_generated(client, SECRETS, secret_key_of(key), domain)
+    objects = connection_objects(zone)
+    if objects and not await _is_identity_in_use(client, zone):
+        for ref, key in objects:
+            await delete_generated(client, ref, key, zone.domain)
+
+
+async def _is_identity_in_use(client: Client, zone: StoredZone) -> bool:
+    """Return whether a ZoneClass, such as one that the user wrote later, refers to the identity generated for a Zone."""
+    key, classes = zone.class_key, []
+    with suppress(Forbidden):
+        classes = parse_each(parse_zone_class, (await client.list(ZONE_CLASSES, namespace=key.namespace)).items)
+    for each in classes:
+        has_provider = each.spec.provider.name == zone.spec.provider.name
+        has_identity = each.spec.identity_ref is not None and each.spec.identity_ref.name == key.name
+        if has_provider and has_identity and not each.deleting:
+            return True
+    return False
+
+
+def connection_objects(zone: StoredZone) -> list[tuple[ResourceRef, ObjectKey]]:
+    """Return the identity and the Secret that may have been generated for a Zone's ZoneClass."""
+    kind = next((each for each in IDENTITY_SECRET_REFS if each.group == zone.spec.provider.name), None)
+    if kind is None:
+        return []
+    objects = [(kind, zone.class_key)]
+    if IDENTITY_SECRET_REFS[kind]:
+        objects.append((SECRETS, secret_key_of(zone.class_key) if uses_own_server(zone) else _token_key_of(zone)))
+    return objects
 
 
 def uses_own_server(zone: StoredZone) -> bool:

@@ -17,7 +17,7 @@ from operations.read.objects import StoredZone, parse_conditions, parse_required
 from operations.read.reader import fetch_zone
 from operations.read.store import format_keys
 from operations.read.waiting import wait_for
-from operations.zones.connection import is_turned_away
+from operations.zones.connection import CloudConnection, describe_account, is_turned_away
 from operations.zones.deletion import Deletion, delete_zone, finish_deletion, is_name_taken
 from operations.zones.lifecycle import ZoneRequest, build_zone, read_future_group
 from operations.zones.parent import wait_for_delegation, with_delegation
@@ -62,6 +62,10 @@ class CreateZone(Step):
     def creates_class(self) -> bool:
         return len(self.objects) > 1
 
+    @property
+    def account_notes(self) -> list[str]:
+        return describe_account(self.zone, self.request.connection)
+
     def __str__(self) -> str:
         name, class_name = format_keys([self.zone.key, self.zone.class_key])
         sharing = ", open to all namespaces like its parent" if allows_all_namespaces(self.zone) else ""
@@ -72,6 +76,8 @@ class CreateZone(Step):
         return [Effect(self.zone, fate=Fate.CREATED, server_group=self.server_group)]
 
     def manifests(self) -> Sequence[Manifest]:
+        if isinstance(connection := self.request.connection, CloudConnection):
+            return [connection.build_identity(self.zone), *self.objects]
         return self.objects
 
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:

@@ -10,7 +10,6 @@ from typing import Any, Final
 from controllers.api.group import GROUP, NAMESPACES, SECRETS, VERSION, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.server_group import SERVER_GROUP_FIELD, group_in, group_of_class
-from controllers.api.switches import provider_switch
 from controllers.api.traits import traits_of
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
@@ -43,10 +42,10 @@ from operations.read.selection import (
 )
 from operations.read.setting import NAME_SERVERS, edit_spec, validate_hosted
 from operations.read.store import choose_zone
-from operations.read.switches import read_switches
+from operations.read.switches import require_provider
 from operations.read.values import REVERSE_SUFFIXES
 from operations.read.views import server_group_of
-from operations.zones.connection import ServerConnection, build_connected_class, delete_connection, store_connection
+from operations.zones.connection import Connection, build_connected_class, delete_connection, store_connection
 from operations.zones.primaries import allow_list, find_disallowed, parse_primaries
 from operations.zones.tsig import delete_generated, secret_key_of
 from zonemodel.hosted_zone import group_selector
@@ -75,7 +74,7 @@ class ZoneRequest:
         primaries: ADDRESS[:PORT] entries. If there are any, the zone is a secondary.
         catalog: The zone is the catalog of its server group.
         server_group: The group of name servers. Empty selects the default group, unless `zone_class` names another.
-        connection: The existing server that has the zone, if the zone is to get its own RFC 2136 class.
+        connection: The server or cloud account that has the zone, if the zone is to get its own class for that place.
         derives_pointers: A new reverse zone gets automatic PTR records, unless it has its records elsewhere.
         adopted_id: The provider's ID of an existing zone to manage. Its records are left as they are.
     """
@@ -92,7 +91,7 @@ class ZoneRequest:
     primaries: Sequence[str] = ()
     catalog: bool = False
     server_group: str = ""
-    connection: ServerConnection | None = None
+    connection: Connection | None = None
     derives_pointers: bool = False
     adopted_id: str | None = None
 
@@ -174,6 +173,8 @@ async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
 
     Raises CommandError, or ZoneImportError if `request.apex` is needed and invalid.
     """
+    if request.provider is not None:  # Say this before asking for a class or credentials, which would not help.
+        await require_provider(client, request.provider.name)
     request = replace(request, primaries=parse_primaries(request.primaries))
     if request.connection:
         return await _build_connected(client, request, request.connection)
@@ -273,23 +274,24 @@ def _find_class_error(request: ZoneRequest, zone_class: ZoneClass) -> str | None
     return None
 
 
-async def _build_connected(client: Client, request: ZoneRequest, connection: ServerConnection) -> list[Manifest]:
+async def _build_connected(client: Client, request: ZoneRequest, connection: Connection) -> list[Manifest]:
     hosted_only = {
         "--name-server": request.name_servers,
         "--dnssec": request.dnssec,
         "--catalog": request.catalog,
         "--server-group": request.server_group,
         "--zone-class": request.zone_class,
+        "--primary": request.primaries,
     }
     for flag, is_set in hosted_only.items():
         if is_set:
             raise CommandError(
-                f"a zone on the server {connection.address} takes its settings from there",
+                f"a zone at {connection.location} takes its settings from there",
                 "clear the other options",
                 cli_fix=f"omit {flag}",
             )
     zone_class = await build_connected_class(client, request.class_key, request.domain, connection)
-    return [zone_class, *_build(request, request.class_key, RFC2136)]
+    return [zone_class, *_build(request, request.class_key, connection.provider)]
 
 
 def _build_with_unreadable_class(request: ZoneRequest) -> list[Manifest]:
@@ -323,11 +325,7 @@ async def _build_with_imported_class(client: Client, request: ZoneRequest) -> li
 
 async def _build_with_new_class(client: Client, request: ZoneRequest, classes: Sequence[ZoneClass]) -> list[Manifest]:
     if request.provider and request.provider.name != BINDING.provider.name:
-        problem = f"no ZoneClass of {request.provider.name} that you can read allows {request.domain}"
-        fix = "set --primary and --tsig-keys" if request.provider.name == RFC2136.name else "create one"
-        raise NoZoneClassError(
-            problem, "create one, or name one as NAMESPACE/NAME", cli_fix=f"{fix}, or set --zone-class NAMESPACE/NAME"
-        )
+        raise _no_class_error(request.provider.name, request.domain)
     if request.apex.parameters["nameServers"]:
         return _build(request, request.class_key, BINDING.provider, dict(request.apex.parameters))
     servers = [parse_name_server(each, request.domain) for each in request.name_servers]
@@ -346,6 +344,21 @@ async def _build_with_new_class(client: Client, request: ZoneRequest, classes: S
         return _build(request, request.class_key, BINDING.provider, {**request.apex.parameters, "nameServers": servers})
     except ZoneImportError as error:
         raise CommandError(f"invalid name server: {error.__cause__}") from error
+
+
+def _no_class_error(provider_name: str, domain: str) -> NoZoneClassError:
+    from operations.read.zone_access import find_cloud_access  # Slow to import.
+
+    fix = "create one"
+    if cloud := find_cloud_access(provider_name):
+        flag = f"--provider {provider_name.partition('.')[0]}"
+        fix = f"run `dns-api zone create {domain} {flag}` or `dns-api zone move {domain} {flag}` with your {cloud.title} credentials"
+    cli_fix = "set --primary and --tsig-keys" if provider_name == RFC2136.name else fix
+    return NoZoneClassError(
+        f"no ZoneClass of {provider_name} that you can read allows {domain}",
+        f"{fix}, or name a ZoneClass as NAMESPACE/NAME",
+        cli_fix=f"{cli_fix}, or set --zone-class NAMESPACE/NAME",
+    )
 
 
 def _build_with_signed_copy(request: ZoneRequest, original: ZoneClass) -> list[Manifest]:
@@ -401,10 +414,17 @@ def _is_eligible(zone_class: ZoneClass, request: ZoneRequest, namespace_labels: 
         return False
     if request.provider is None and traits_of(zone_class.spec.provider.name).creates_zones is False:
         return False  # A provider that cannot create a zone is never the default.
-    if DEDICATED_ANNOTATION in zone_class.meta.annotations and not is_dedicated(zone_class, request.domain):
+    if DEDICATED_ANNOTATION in zone_class.meta.annotations and not _is_own_class(zone_class, request):
         return False
     (zone,) = _build(request, zone_class.key, zone_class.spec.provider)
     return evaluate_zone_grant(parse_zone(zone), zone_class, namespace_labels).accepted
+
+
+def _is_own_class(generated: ZoneClass, request: ZoneRequest) -> bool:
+    """Return whether a class that a command has generated can serve the requested zone."""
+    # A second cloud zone of the domain can be private or in another account, so the first zone's class may not fit.
+    adopts_another_zone = bool(request.adopted_id) and generated.key != request.class_key
+    return is_dedicated(generated, request.domain) and not adopts_another_zone
 
 
 def _choose_class(request: ZoneRequest, candidates: Sequence[ZoneClass]) -> ZoneClass | None:
@@ -508,13 +528,11 @@ async def _added_name_servers(client: Client, classes: Sequence[ZoneClass], grou
 
 
 async def create_zone(
-    client: Client, manifests: Sequence[Manifest], connection: ServerConnection | None = None, *, dry_run: bool = False
+    client: Client, manifests: Sequence[Manifest], connection: Connection | None = None, *, dry_run: bool = False
 ) -> StoredZone:
     """Create the result of `build_zone` and return the stored Zone. `connection` is that of the request. Raises CommandError."""
     *classes, manifest = manifests
     zone = parse_required(StoredZone.parse, manifest)
-    if problem := (await read_switches(client)).explain(provider_switch(zone.spec.provider.name)):
-        raise CommandError(problem)
     async with AsyncExitStack() as on_failure:
         if connection:
             if not dry_run:

@@ -20,7 +20,7 @@ from operations.read.conditions import WaitState
 from operations.read.connection import RFC2136
 from operations.read.objects import StoredZone, parse_conditions, parse_required
 from operations.read.waiting import wait_for
-from operations.zones.connection import ServerConnection, parse_connection
+from operations.zones.connection import Connection, parse_connection
 from operations.zones.lifecycle import ZoneRequest, create_zone, delete_generated_secret, is_dedicated
 from operations.zones.primaries import allow_list, find_disallowed, parse_primaries
 from operations.zones.tsig import build_secret, parse_primary_key, store_generated
@@ -86,7 +86,7 @@ async def create_with_key(
     client: Client,
     manifests: Sequence[Manifest],
     key_text: str | None,
-    connection: ServerConnection | None = None,
+    connection: Connection | None = None,
     *,
     dry_run: bool = False,
 ) -> StoredZone:

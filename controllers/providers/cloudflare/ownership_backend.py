@@ -55,7 +55,7 @@ class CloudflareBackend:
         self.zone = zone
 
     async def list_all_records(self) -> tuple[CloudflareRecord, ...]:
-        with _translate_errors():
+        with translate_errors():
             return (await self._client.list_records(self._zone_id)).records
 
     async def read_zone(self) -> SourceZone:
@@ -73,7 +73,7 @@ class CloudflareBackend:
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
         self._listed = None
-        with _translate_errors(OutcomeUnknownError), suppress(AlreadyExistsError):
+        with translate_errors(OutcomeUnknownError), suppress(AlreadyExistsError):
             await self._client.submit_batch(self._zone_id, ApiChange(posts=(_build_body(name, value),)))
 
     async def edit_txts(self, edits: Sequence[TxtEdit]) -> bool:
@@ -87,7 +87,7 @@ class CloudflareBackend:
             deletes += [each.id for each in records if each.values[0] not in edit.new]
             posts += [_build_body(edit.name, value) for value in sorted(edit.new - edit.old)]
         self._listed = None
-        with _translate_errors(OutcomeUnknownError):
+        with translate_errors(OutcomeUnknownError):
             try:
                 await self._client.submit_batch(self._zone_id, ApiChange(deletes=tuple(deletes), posts=tuple(posts)))
             except (AlreadyExistsError, NotFoundError) as error:
@@ -102,7 +102,7 @@ class CloudflareBackend:
         if not record_ids:
             return
         listed, self._listed = self._listed, None
-        with _translate_errors(OutcomeUnknownError), suppress(NotFoundError):
+        with translate_errors(OutcomeUnknownError), suppress(NotFoundError):
             await self._client.submit_batch(self._zone_id, ApiChange(deletes=record_ids))
             # Cloudflare has confirmed the deletion of these very records. After any other outcome they are read again.
             if listed is not None:
@@ -116,7 +116,7 @@ class CloudflareBackend:
 
     async def _list(self) -> Sequence[CloudflareRecord]:
         if self._listed is None:
-            with _translate_errors():
+            with translate_errors():
                 self._listed = (await self._client.list_txt_records(self._zone_id, COMMON_PREFIX)).records
         return self._listed
 
@@ -132,7 +132,7 @@ def _extract_txt(records: Iterable[CloudflareRecord]) -> Iterator[TxtRecord]:
 
 
 @contextmanager
-def _translate_errors(on_outage: type[BackendError] = UnavailableError) -> Iterator[None]:
+def translate_errors(on_outage: type[BackendError] = UnavailableError) -> Iterator[None]:
     """Translate Cloudflare errors into ownership backend errors."""
     try:
         yield
@@ -151,10 +151,17 @@ async def open_cloudflare_backend(zone_id: str, token: str, url: str | None = No
 
     Raises UnavailableError or RejectedError if the zone cannot be read.
     """
-    client = CloudflareClient(token, ApiEndpoint(url), RateLimiter(DEFAULT_RATE_LIMIT))
-    try:
-        with _translate_errors():
+    async with open_user_client(token, url) as client:
+        with translate_errors():
             zone = await client.get_zone(zone_id)
         yield CloudflareBackend(client, zone.id, Fqdn(zone.name))
+
+
+@asynccontextmanager
+async def open_user_client(token: str, url: str | None = None) -> AsyncIterator[CloudflareClient]:
+    """Open a client with the token of whoever runs a command."""
+    client = CloudflareClient(token, ApiEndpoint(url), RateLimiter(DEFAULT_RATE_LIMIT))
+    try:
+        yield client
     finally:
         await client.close()

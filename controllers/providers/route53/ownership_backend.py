@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, contextmanager
 from typing import Final, cast
 
-from controllers.providers.route53.client import Route53Api
+from controllers.providers.route53.client import HostedZone, Route53Api
 from controllers.providers.route53.codec import (
     MAX_BATCH,
     ApiChange,
@@ -31,6 +31,7 @@ from controllers.providers.route53.config import REQUESTS_PER_S
 from controllers.providers.route53.errors import (
     BatchErrorKind,
     BatchRejectedError,
+    CredentialUnavailableError,
     PermissionDeniedError,
     Route53Error,
     ServiceUnavailableError,
@@ -267,13 +268,34 @@ def user_credentials() -> CredentialChain:
 @asynccontextmanager
 async def open_route53_backend(zone_id: str) -> AsyncIterator[Route53Backend]:
     """Open a backend for the CLI with the default AWS credentials. Raises UnavailableError or RejectedError."""
-    sessions = SessionCache(None, utc_now)
+    with open_user_client() as client:
+        with translate_user_errors():
+            zone = await read_hosted_zone(client, zone_id)
+        yield Route53Backend(client, zone.id, Fqdn(zone.name))
+
+
+@contextmanager
+def open_user_client() -> Iterator[Route53Api]:
+    """Open a client with the default AWS credentials of whoever runs a command."""
     limiter = RateLimiter(RateLimitPolicy(REQUESTS_PER_S))
     with ThreadPoolExecutor(1, thread_name_prefix="route53") as executor:
-        client = Route53Api(user_credentials(), sessions, limiter, executor)
-        with translate_read_errors():
-            try:
-                zone = await client.get_zone(zone_id)
-            except PermissionDeniedError:
-                zone = await client.find_listed_zone(strip_id_prefix(zone_id))
-        yield Route53Backend(client, zone.id, Fqdn(zone.name))
+        yield Route53Api(user_credentials(), SessionCache(None, utc_now), limiter, executor)
+
+
+@contextmanager
+def translate_user_errors() -> Iterator[None]:
+    """Like `translate_read_errors`, but tell the user of a command how to provide credentials."""
+    with translate_read_errors():
+        try:
+            yield
+        except CredentialUnavailableError as failure:
+            fix = "Set AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or sign in with the AWS CLI."
+            raise RejectedError(f"{failure.message} {fix}") from failure
+
+
+async def read_hosted_zone(client: Route53Api, zone_id: str) -> HostedZone:
+    """Read a hosted zone, even with a role that may only list zones. Raises Route53Error."""
+    try:
+        return await client.get_zone(zone_id)
+    except PermissionDeniedError:
+        return await client.find_listed_zone(strip_id_prefix(zone_id))

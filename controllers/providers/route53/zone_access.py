@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import AbstractAsyncContextManager
 from typing import Final
 
-from controllers.providers.shared.zone_access import ZoneAccess, ZoneBackend
+from controllers.providers.shared.zone_access import CloudAccess, CloudAccount, CloudZone, ZoneAccess, ZoneBackend
 
 
 def _open_zone(zone_id: str) -> AbstractAsyncContextManager[ZoneBackend]:
@@ -14,4 +14,20 @@ def _open_zone(zone_id: str) -> AbstractAsyncContextManager[ZoneBackend]:
     return open_route53_backend(zone_id)
 
 
-ZONE_ACCESS: Final = ZoneAccess("Route 53 hosted zone ID. Uses the default AWS credentials.", _open_zone)
+async def _list_zones() -> list[CloudZone]:
+    from controllers.providers.route53.user_account import list_zones  # needs the AWS SDK
+
+    return await list_zones()
+
+
+async def _read_account(zone_id: str | None) -> CloudAccount:
+    from controllers.providers.route53.user_account import read_account  # needs the AWS SDK
+
+    return await read_account(zone_id)
+
+
+ZONE_ACCESS: Final = ZoneAccess(
+    "Domain or ID of a Route 53 hosted zone. Uses the default AWS credentials.",
+    _open_zone,
+    CloudAccess("Route 53", _list_zones, _read_account),
+)

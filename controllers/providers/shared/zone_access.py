@@ -7,12 +7,13 @@ need.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from dataclasses import dataclass
-from typing import Protocol
+from dataclasses import dataclass, field
+from typing import Any, Protocol
 
 from controllers.providers.shared.source_zone import SourceZone
+from kube.objects import ResourceRef
 from ownership.backends.protocol import Backend
 
 
@@ -28,12 +29,53 @@ class ZoneBackend(Backend, Protocol):
 
 
 @dataclass(frozen=True, slots=True)
+class CloudZone:
+    """A zone in the user's account. `detail` tells zones with the same domain apart, such as `private`."""
+
+    id: str
+    domain: str
+    detail: str
+
+
+@dataclass(frozen=True, slots=True)
+class CloudAccount:
+    """The user's account, and the contents of an identity and a ZoneClass that lead to that account.
+
+    Attributes:
+        label: The account in a plan, such as `AWS account 123456789012`.
+        identity_spec: The identity's spec, without the reference to a Secret.
+        parameters: The ZoneClass parameters that the adopted zone requires.
+        token: The API token to store in a Secret. None if the manager uses its own credentials.
+    """
+
+    label: str
+    identity_kind: ResourceRef
+    identity_spec: Mapping[str, Any] = field(default_factory=dict)
+    parameters: Mapping[str, Any] = field(default_factory=dict)
+    token: str | None = field(default=None, repr=False)
+
+
+@dataclass(frozen=True, slots=True)
+class CloudAccess:
+    """How commands find a zone by its domain, and connect a zone that has no ZoneClass.
+
+    `read_account` takes the ID of the zone to adopt, if any. Both functions use the user's own credentials, and raise
+    MissingCredentialsError or BackendError.
+    """
+
+    title: str
+    list_zones: Callable[[], Awaitable[Sequence[CloudZone]]]
+    read_account: Callable[[str | None], Awaitable[CloudAccount]]
+
+
+@dataclass(frozen=True, slots=True)
 class ZoneAccess:
     """How the commands `zone import`, `migrate` and `ownership` reach a zone at one provider.
 
-    The commands get a flag `--<provider> ZONE_ID`, whose help text is `help`. `open` takes that ID and connects with
+    The commands get a flag `--<provider> ZONE`, whose help text is `help`. `open` takes a zone ID and connects with
     the user's own credentials. `open` raises MissingCredentialsError if the user has none.
     """
 
     help: str
     open: Callable[[str], AbstractAsyncContextManager[ZoneBackend]]
+    cloud: CloudAccess | None = None
