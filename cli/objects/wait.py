@@ -22,6 +22,7 @@ from kube.watch import ObjectChange, WatchScope, list_and_watch
 from operations.output.errors import CommandError
 from operations.read.conditions import ConditionGoal, DeletionGoal, Goal, WaitState, find_condition, is_current
 from operations.read.discovery import ResourceArg, ResourceMapper, complete_resource_type, parse_resource_args
+from zonemodel.field import Field
 
 FIRST_PROGRESS_S: Final = 1.0
 REPEATED_PROGRESS_S: Final = 30.0
@@ -65,7 +66,8 @@ async def resolve_objects(
 class WaitTracker:
     """The progress of a wait. `pending` and `failed` map each object to the reason it has not reached the goal.
 
-    `conflicts` has the pending RecordSets whose name another RecordSet holds.
+    `conflicts` has the pending RecordSets whose name another RecordSet holds. `providers` has the names of the
+    Providers of the objects that have been pending.
     """
 
     goal: Goal
@@ -73,6 +75,7 @@ class WaitTracker:
     uids: Mapping[ObjectRef, str] = field(default_factory=dict)
     failed: dict[ObjectRef, str] = field(default_factory=dict)
     conflicts: dict[ObjectRef, Mapping[str, Any]] = field(default_factory=dict)
+    providers: set[str] = field(default_factory=set)
     done: asyncio.Event = field(default_factory=asyncio.Event)
     api_error: str = ""
     _unprinted: deque[ObjectRef] = field(init=False)
@@ -120,6 +123,8 @@ class WaitTracker:
             self.finish(target, result)
             return
         self.pending[target] = result.message
+        if provider := Field("", obj).at("spec.provider.name").text:
+            self.providers.add(provider)
         if obj is not None and _is_in_conflict(obj):
             self.conflicts[target] = obj
         else:
@@ -186,6 +191,7 @@ async def wait_until(
     if goal.label.lower() == "programmed":
         watchers.append(asyncio.create_task(_finish_equal_requests(client, tracker)))
     progress = asyncio.create_task(_report_progress(tracker))
+    advice = asyncio.create_task(_warn_about_providers(client, tracker))
     ended = asyncio.create_task(tracker.done.wait())
     try:
         await asyncio.wait({ended, *watchers}, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
@@ -194,9 +200,9 @@ async def wait_until(
                 watcher.result()
     finally:
         tracker.print_remaining()
-        for task in (progress, ended, *watchers):
+        for task in (progress, advice, ended, *watchers):
             task.cancel()
-        await asyncio.gather(progress, ended, *watchers, return_exceptions=True)
+        await asyncio.gather(progress, advice, ended, *watchers, return_exceptions=True)
     suffix = f"; the API server is unavailable: {tracker.api_error}" if tracker.api_error else ""
     unmet = tracker.failed | {target: missing + suffix for target, missing in tracker.pending.items()}
     return {target: unmet[target] for target in targets if target in unmet}
@@ -234,6 +240,16 @@ async def _watch(client: Client, scope: WatchScope, kind: ApiResource, tracker: 
             if first:
                 tracker.observe_missing(kind, {key for key, _ in changes}, scope.namespace)
                 first = False
+
+
+async def _warn_about_providers(client: Client, tracker: WaitTracker) -> None:
+    """Name the providers that are off. The wait continues, because the user can turn them on in the meantime."""
+    await asyncio.sleep(FIRST_PROGRESS_S)
+    from operations.read.switches import explain_disabled_provider  # Slow to import, and most waits end sooner.
+
+    for name in sorted(tracker.providers):
+        if problem := await explain_disabled_provider(client, name):
+            typer.echo(f"warning: {problem}", err=True)
 
 
 async def _report_progress(tracker: WaitTracker, clock: Callable[[], float] = system.monotonic) -> None:

@@ -14,7 +14,7 @@ import typer
 from cli.change import run_change
 from cli.connection import AllNamespacesOption, run_with_client
 from cli.flags import OutputFormat, print_data
-from cli.record.faults import warn_about_faults
+from cli.record.faults import warn_about_faults, warn_about_providers
 from cli.write_flags import CommonFlags, ForceOption, WriteFlags, print_table
 from cli.zone.arguments import WholeClassOption, ZoneArgument, parse_object_name
 from cli.zone.secondary_command import SecondaryFlags, describe_transfer
@@ -298,6 +298,7 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
         counts = Counter(each.zone_key for each in records)
         rows = [_zone_row(each, counts[each.key], health) for each in zones]
         if flags.output is not OutputFormat.TABLE:
+            warn_about_providers(health)
             print_data(rows, flags.output)
             return 0
         table = _zone_table(rows, has_shared=not all(each.is_readable for each in zones))

@@ -12,7 +12,7 @@ import typer
 from cli.change import ask_always, run_change
 from cli.connection import SystemNamespaceOption, run_with_client
 from cli.flags import OutputFormat, print_data
-from cli.record.faults import warn_about_faults
+from cli.record.faults import warn_about_faults, warn_about_providers
 from cli.write_flags import CommonFlags, ForceOption, WriteFlags
 from cli.zone.arguments import ZONE_HELP, WholeClassOption, YesOption, ZoneArgument
 from cli.zone.secondary_command import SecondaryFlags, change_source
@@ -79,6 +79,7 @@ def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
         apex = await read_apex_records(client, zone, records)
         delegation = build_delegation(zone, apex, records)
         health = await read_health(CachingReader(client, connection.namespace), [zone], records)
+        warn_about_providers(health)
         summary = {
             "zone": str(zone.key),
             "domainName": zone.domain,

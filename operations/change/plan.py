@@ -22,6 +22,7 @@ from operations.change.waiting import wait_for_all
 from operations.output.errors import CommandError, StalePlanError
 from operations.output.notices import omit_repeats
 from operations.read.reader import Reader
+from operations.read.switches import find_disabled_providers
 from operations.read.warning_headers import defer_warnings, report_warnings
 
 
@@ -83,8 +84,11 @@ async def review(reader: Reader, proposal: Proposal, *, is_thorough: bool) -> Pl
     prediction, and waits for the manager's real result instead.
 
     Raises:
-        CommandError, KubeError: A write is invalid or forbidden.
+        CommandError, KubeError: A write is invalid or forbidden, or the provider of a zone is off.
     """
+    # No controller would publish the change, so the user would wait until the timeout.
+    if disabled := await find_disabled_providers(reader.client, (each.zone for each in proposal.effects)):
+        raise CommandError("\n  ".join(disabled.values()))
     validated: list[Change] = []
     with defer_warnings() as headers:
         for step in proposal.steps:

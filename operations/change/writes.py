@@ -35,6 +35,7 @@ from operations.read.selection import (
     using_classes,
 )
 from operations.read.store import Owner, Record, find_owner
+from operations.read.switches import find_disabled_providers
 
 
 async def check_writes(reader: Reader, writes: Sequence[Write], prediction: Prediction) -> list[Concern]:
@@ -51,7 +52,9 @@ async def check_writes(reader: Reader, writes: Sequence[Write], prediction: Pred
         return []
     except (KubeError, CommandError, ValueError, KeyError) as error:
         return [Concern(f"the effect on DNS was not checked: {error}")]
-    return list(dict.fromkeys(concerns))
+    # This is only a warning, because manifests are often applied before their provider is turned on.
+    disabled = await find_disabled_providers(reader.client, (each.zone for each in effects))
+    return list(dict.fromkeys([*map(Concern, disabled.values()), *concerns]))
 
 
 async def check_applied(client: Client, namespace: str, writes: Sequence[Write]) -> list[Concern]:

@@ -50,10 +50,6 @@ MAX_LISTED_SERVERS: Final = 16
 IMPORT_SAMPLE_SIZE: Final = 100
 
 
-class NoNameServersError(CommandError):
-    """No address of a name server was found, so no answers were compared."""
-
-
 @dataclass(frozen=True, slots=True)
 class VerifyRequest:
     zone: str
@@ -122,7 +118,7 @@ async def verify_zone(
     found = await Prober(_CountingClient(observer.client, len(claims), on_progress), ExternalConfig().port).probe(plan)
     if not found.servers:
         message = f"no name servers found for {zone.domain}; specify one with --server"
-        raise NoNameServersError("\n  ".join([message, *map(str, servers.unasked), *found.errors]))
+        raise CommandError("\n  ".join([message, *map(str, servers.unasked), *found.errors]))
 
     warnings = [*_warn_about_unknown_values(zone, published), *_warn_about_unasked(servers, found)]
     comparison = Comparison(

@@ -30,7 +30,7 @@ from operations.change.records import (
 )
 from operations.change.waiting import wait_error, wait_unless_blocked
 from operations.diagnose.comparison import Comparison
-from operations.diagnose.verify import NoNameServersError, VerifyRequest, relies_on_delegation, verify_zone
+from operations.diagnose.verify import VerifyRequest, relies_on_delegation, verify_zone
 from operations.diagnose.zone_servers import list_ready_servers
 from operations.imports.convergence import Convergence, format_glue, format_header, plan_records
 from operations.imports.fragment import merge_fragment
@@ -374,10 +374,16 @@ def _adopt(destination: _Destination, adoption: Manifest) -> _Destination:
         adopting = zone | {"spec": zone["spec"] | {"adoption": adoption}}
         creation = replace(destination.creation, objects=[*classes, adopting])
         return replace(destination, zone=creation.zone, creation=creation)
-    if destination.zone.spec.adoption != adoption:
+    if adoption not in (destination.zone.spec.adoption, _managed_zone(destination.zone)):
         problem = "exists and does not adopt the source"
         raise CommandError(f"Zone {destination.zone.key} {problem}; set its spec.adoption, or choose another --name")
     return destination
+
+
+def _managed_zone(zone: StoredZone) -> Manifest | None:
+    """Return the cloud zone in a Zone's status as an adoption. A Zone that has created its cloud zone adopts none."""
+    registration = find_registration(zone.spec.provider.name)
+    return registration.adoption_of(zone.provider_data) if registration else None
 
 
 def import_target(zone: StoredZone) -> ImportTarget:
@@ -539,11 +545,9 @@ async def verify_import(
         request = replace(request, servers=tuple(map(parse_server, zone.status.name_servers)))
     written = frozenset(each.record.key for each in imported.proposal.changes)
     request = replace(request, is_import=True, written=written)
-    try:
-        return await verify_zone(Reader(client, request.namespace), request, on_progress)
-    except NoNameServersError:
-        if not uses_cloud_servers:
-            raise
+    comparison = await verify_zone(Reader(client, request.namespace), request, on_progress)
+    if not uses_cloud_servers or any(each.addresses for each in comparison.round.servers):
+        return comparison
     # The provider's API has confirmed the records. A machine behind an HTTP proxy often cannot resolve outside names.
     warn("the records are live, but their answers were not compared, because the name servers' addresses are unknown")
     return None

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 _ACCOUNT_CHECK_TIMEOUT_S: Final = 60
 _TOKEN_KEY: Final = "token"
 _KEY_LOAD_TIMEOUT_S: Final = 10
-_TURNED_AWAY: Final = (Reason.EXTERNAL_RESOURCE_NOT_FOUND, Reason.PROVIDER_ACCESS_DENIED, Reason.PROVIDER_UNAVAILABLE)
+_TURNED_AWAY: Final = (Reason.EXTERNAL_RESOURCE_NOT_FOUND, Reason.PROVIDER_ACCESS_DENIED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -275,5 +275,12 @@ def uses_own_server(zone: StoredZone) -> bool:
 
 
 def is_turned_away(zone: StoredZone) -> bool:
-    """Return whether the server of a Zone is unreachable, refuses the key or does not have the zone."""
-    return uses_own_server(zone) and summarize_status(zone.manifest) in _TURNED_AWAY
+    """Return whether the server or cloud account of a new Zone refuses the credentials or does not have the zone.
+
+    An unreachable server counts too, because the user has just typed its address.
+    """
+    status = summarize_status(zone.manifest)
+    if uses_own_server(zone):
+        return status in (*_TURNED_AWAY, Reason.PROVIDER_UNAVAILABLE)
+    has_own_identity = zone.class_key == zone.key and bool(connection_objects(zone))
+    return has_own_identity and not zone.status.name_servers and status in _TURNED_AWAY

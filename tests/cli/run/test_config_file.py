@@ -81,6 +81,7 @@ def test_file_that_others_can_write_is_refused(
 
 def test_help_fits_on_one_screen() -> None:
     lines = Cli({}).ok("up", "--help").splitlines()
+    assert {"--route53", "--cloudflare"} <= set(" ".join(lines).split())
     assert len(lines) <= 24
     assert max(map(len, lines)) <= 80
 

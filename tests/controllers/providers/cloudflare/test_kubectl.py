@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import shutil
 import sys
-import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
+from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare, serving_in_thread
 from tests.controllers.providers.cloudflare.harness import (
     DOMAIN,
     TEAM,
@@ -49,18 +47,9 @@ LIFECYCLES: list[tuple[Object, set[tuple[str, str]]]] = [
 
 @pytest.fixture(scope="module")
 def cloudflare() -> Iterator[FakeCloudflare]:
-    """Run the fake in its own thread, because the tests block on subprocesses."""
-    loop = asyncio.new_event_loop()
-    thread = threading.Thread(target=loop.run_forever, name="cloudflare", daemon=True)
-    thread.start()
-    fake = FakeCloudflare()
-    asyncio.run_coroutine_threadsafe(fake.__aenter__(), loop).result()
-    fake.state.add_token(TOKEN, fake.state.add_account())
-    yield fake
-    asyncio.run_coroutine_threadsafe(fake.__aexit__(), loop).result()
-    loop.call_soon_threadsafe(loop.stop)
-    thread.join()
-    loop.close()
+    with serving_in_thread() as fake:
+        fake.state.add_token(TOKEN, fake.state.add_account())
+        yield fake
 
 
 @pytest.fixture(scope="module")

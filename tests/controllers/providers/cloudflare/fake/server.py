@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
-from collections.abc import Awaitable, Callable
+import threading
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from email.utils import format_datetime
 from typing import Any, List  # noqa: UP035 - the SDK's validator takes typing's own generics
 
@@ -246,3 +249,20 @@ def _corrupt_last_id(objects: list[dict[str, Any]], kind: FaultKind) -> list[dic
         return objects
     wrong = "not-an-identifier" if kind is FaultKind.MALFORMED_ID else objects[0]["id"]
     return [*objects[:-1], {**objects[-1], "id": wrong}]
+
+
+@contextmanager
+def serving_in_thread() -> Iterator[FakeCloudflare]:
+    """Run a fake in its own thread, for a test that blocks on subprocesses."""
+    loop = asyncio.new_event_loop()
+    thread = threading.Thread(target=loop.run_forever, name="cloudflare", daemon=True)
+    thread.start()
+    fake = FakeCloudflare()
+    asyncio.run_coroutine_threadsafe(fake.__aenter__(), loop).result()
+    try:
+        yield fake
+    finally:
+        asyncio.run_coroutine_threadsafe(fake.__aexit__(), loop).result()
+        loop.call_soon_threadsafe(loop.stop)
+        thread.join()
+        loop.close()

@@ -1,0 +1,236 @@
+"""Connecting an account at Route 53 or Cloudflare from the command line, without manifests."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from base64 import b64encode
+from collections.abc import Iterator
+from contextlib import AsyncExitStack
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from cli.zone.apply import EXIT_SKIPPED
+from kube import system
+from tests.cli.command import Cli, printed_restore
+from tests.controllers.providers.cloudflare.harness import TOKEN
+from tests.controllers.providers.route53.harness import ACCOUNT, KEY_ID, SECRET, foreign_zone
+from tests.simulator.backends import BACKENDS
+from tests.simulator.up import SimulatedUp
+from tests.simulator.world import TIMEOUT_S, active_world
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("virtual_time")]
+
+DOMAIN = "shop.example"
+WWW = f"www.{DOMAIN}"
+only_route53 = pytest.mark.parametrize("site", ["route53"], indirect=True)
+only_cloudflare = pytest.mark.parametrize("site", ["cloudflare"], indirect=True)
+
+
+@dataclass
+class Site:
+    provider: str
+    backend: Any
+    up: SimulatedUp
+    cli: Cli
+
+    def create(self, domain: str = DOMAIN) -> list[str]:
+        return ["zone", "create", domain, "--provider", self.provider]
+
+    def import_zone(self, zone: str = DOMAIN) -> list[str]:
+        return ["zone", "import", f"--{self.provider}", zone, "--apply"]
+
+    def objects(self) -> list[Any]:
+        kinds = ("zones", "zoneclasses", f"{self.provider}identities", "secrets")
+        return [each for kind in kinds for each in json.loads(self.cli.ok("get", kind, "-o", "json"))["items"]]
+
+    def addresses(self) -> set[str]:
+        return {address for _, address in self.backend.lookup(DOMAIN, WWW, "A")}
+
+    def with_environment(self, **variables: str) -> Cli:
+        return replace(self.cli, environment={**self.cli.environment, **variables})
+
+    def restart(self, *options: str) -> None:
+        self.up.stop()
+        self.up = SimulatedUp(self.up.world, self.up.data_dir.parent, options=options)
+        self.up.start()
+
+
+@pytest.fixture(params=["route53", "cloudflare"])
+def site(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+    world, provider, started = active_world(), request.param, asyncio.Event()
+    assert world is not None
+    backend: Any = BACKENDS[provider](asyncio.Runner(), None)  # type: ignore[arg-type]  # Clouds use no API client.
+
+    async def serve() -> None:
+        async with AsyncExitStack() as stack:
+            await backend.start(stack)
+            started.set()
+            await asyncio.Event().wait()
+
+    process = world.spawn(provider, serve())
+    assert world.run_until(started.is_set, TIMEOUT_S)
+    if provider == "route53":
+        monkeypatch.setenv("AWS_ENDPOINT_URL", backend._aws.url)
+    else:
+        monkeypatch.setenv("CLOUDFLARE_BASE_URL", backend._api.url)
+    up = SimulatedUp(world, tmp_path, options=[f"--{provider}"])
+    up.start()
+    cli = Cli({"KUBECONFIG": str(up.kubeconfig), "HOME": str(tmp_path), "CLOUDFLARE_API_TOKEN": TOKEN})
+    site = Site(provider, backend, up, cli)
+    yield site
+    site.up.stop()
+    process.stop()
+    assert site.up.logged_errors() == ""
+
+
+def reveals(text: str, *secrets: str) -> bool:
+    return any(each in text or b64encode(each.encode()).decode() in text for each in secrets)
+
+
+def test_zone_is_created_deleted_without_leftovers_and_restored(site: Site) -> None:
+    cli = site.cli
+    preview = cli.run(*site.create(), "--dry-run", "-o", "yaml")
+    assert (ACCOUNT if site.provider == "route53" else "Example Inc.") in preview.stderr
+    assert ("token will be stored" in preview.stderr) == (site.provider == "cloudflare")
+    assert "Identity\n" in preview.stdout
+    assert not reveals(preview.output, TOKEN, KEY_ID, SECRET)
+    assert "omit --dnssec" in cli.fails(*site.create(), "--dnssec")
+    assert site.objects() == []
+
+    cli.ok(*site.create())
+    assert "already exists" in cli.ok(*site.create())
+    cli.ok("record", "add", WWW, "A", "192.0.2.1")
+    assert site.addresses() == {"192.0.2.1"}
+    assert not reveals(str(site.objects()), KEY_ID, SECRET)
+
+    restore = printed_restore(cli.ok("zone", "delete", DOMAIN, "--yes"))
+    assert (site.objects(), site.addresses()) == ([], set())
+    cli.ok(*restore)
+    cli.ok("wait", "recordsets")
+    assert site.addresses() == {"192.0.2.1"}
+
+    site.backend.set_addresses(DOMAIN, f"dashboard.{DOMAIN}", "192.0.2.9")
+    cli.fails(*site.import_zone(), code=EXIT_SKIPPED)  # The TXT records of ownership tracking are skipped.
+    assert "192.0.2.9" in cli.ok("record", "list")
+    cli.ok("zone", "delete", DOMAIN, "--keep-records", "--yes")
+    cli.fails(*site.import_zone(), code=EXIT_SKIPPED)
+    cli.ok("record", "set", WWW, "A", "192.0.2.2")
+    assert site.addresses() == {"192.0.2.2"}
+
+
+def test_import_changes_no_record_and_deletion_keeps_the_zone(site: Site) -> None:
+    cli, backend = site.cli, site.backend
+    backend.create_zone(DOMAIN)
+    backend.set_addresses(DOMAIN, WWW, "192.0.2.1")
+    before = list(backend.zones())
+    assert f"zone import --{site.provider}" in cli.fails(*site.create())
+    assert f"can read {DOMAIN}" in cli.fails(*site.import_zone("typo.example"))
+    assert "Account: " in cli.ok(*site.import_zone(), "--dry-run")
+    assert site.objects() == []
+
+    imported = cli.run(*site.import_zone("Shop.Example."))
+    assert (imported.code, "NS records" in imported.output) == (0, False), imported.output
+    assert "0 to create, 0 to change" in cli.ok(*site.import_zone())
+    site.up.world.sleep(600)
+    assert list(backend.zones()) == before
+    cli.ok("zone", "delete", DOMAIN, "--keep-records", "--yes")
+    assert (site.objects(), list(backend.zones())) == ([], before)
+
+    cli.ok(*site.create(), "--adopt-zone", DOMAIN)
+    cli.ok(*site.import_zone())
+    cli.ok("zone", "set", DOMAIN, "--owner-id", "prod", "--yes")
+    cli.ok("zone", "delete", DOMAIN, "--yes")
+    assert backend.has_zone(DOMAIN)
+
+
+def test_zone_file_and_hosted_zone_reach_the_provider(site: Site, tmp_path: Path) -> None:
+    file = tmp_path / "zone"
+    file.write_text(
+        f"$ORIGIN {DOMAIN}.\n$TTL 300\n@ SOA ns.test. a.test. 1 3600 600 864000 300\n@ NS ns.test.\nwww A 192.0.2.1\n"
+    )
+    site.cli.ok("zone", "import", str(file), "--provider", site.provider, "--apply")
+    assert site.addresses() == {"192.0.2.1"}
+
+    site.cli.ok("zone", "create", "home.example")
+    moved = site.cli.run("zone", "move", "home.example", "--provider", site.provider, "--yes")
+    assert "Account: " in moved.stdout, moved
+    assert site.backend.has_zone("home.example"), moved
+    site.cli.ok("zone", "move", "home.example", "--cancel", "--yes")
+    assert not [each for each in site.objects() if each["metadata"]["name"].startswith("home.example-")]
+
+
+def test_commands_name_the_flag_after_a_restart_without_it(site: Site) -> None:
+    cli, flag = site.cli, f"dns-api up --{site.provider}"
+    cli.ok(*site.create())
+    addition = ("record", "add", WWW, "A", "192.0.2.1")
+    manifest = cli.ok(*addition, "--dry-run", "-o", "yaml")
+    site.restart()
+
+    start = system.monotonic()
+    for command in (addition, site.create("other.example"), site.import_zone(), ("zone", "delete", DOMAIN, "--yes")):
+        assert flag in cli.fails(*command), command
+    for command in (("zone", "list"), ("zone", "show", DOMAIN), ("record", "list"), ("apply", "-f", "-")):
+        result = cli.run(*command, stdin=manifest)
+        assert (result.code, flag in result.stderr) == (0, True), result
+    assert "ProviderOff" in cli.ok("zone", "list")
+    assert system.monotonic() - start < 5
+    assert flag in cli.fails("wait", "recordsets", "--timeout=5s")
+
+    site.restart(f"--{site.provider}")
+    cli.ok("wait", "recordsets")
+    assert site.addresses() == {"192.0.2.1"}
+
+
+@only_route53
+def test_domain_of_a_public_and_a_private_zone_is_refused(site: Site) -> None:
+    public, private = (foreign_zone(site.backend._aws, DOMAIN, private=each) for each in (False, True))
+    for command in (site.import_zone(), [*site.create(), "--adopt-zone", DOMAIN]):
+        refusal = site.cli.fails(*command)
+        assert f"{public.id} (public)" in refusal
+        assert f"{private.id} (private)" in refusal
+    site.cli.ok(*site.import_zone(public.id))
+    site.cli.ok(*site.import_zone(private.id), "--name", "internal")
+    assert site.cli.object("zoneclass/internal")["spec"]["parameters"]["zoneType"] == "Private"
+
+
+@only_route53
+def test_account_that_the_manager_cannot_use_is_not_saved(site: Site) -> None:
+    assert "Set AWS_PROFILE" in site.with_environment(AWS_ACCESS_KEY_ID="").fails(*site.create())
+    site.restart("--route53", "--route53-allowed-accounts=999999999999")
+    assert "DeniedByPolicy" in site.cli.fails(*site.create())
+    assert site.objects() == []
+
+
+@only_cloudflare
+def test_unusable_token_is_neither_printed_nor_stored(site: Site) -> None:
+    state = site.backend._state
+    site.backend.create_zone("other.example")
+    state.add_token("secret-of-two", site.backend._account, state.add_account("Other"))
+    state.add_token("secret-for-dns", site.backend._account).zone_read_and_dns_edit_only = True
+    problems = {
+        "": "CLOUDFLARE_API_TOKEN must be set",
+        "Bearer secret-\nvalue": "only the token",
+        "secret-revoked": "cannot connect",
+        "secret-of-two": "Restrict it to one",
+        "secret-for-dns": "was rejected",
+    }
+    for token, problem in problems.items():
+        refusal = site.with_environment(CLOUDFLARE_API_TOKEN=token).fails(*site.create())
+        assert problem in refusal
+        assert "secret-" not in refusal
+        assert site.objects() == [], refusal
+    site.with_environment(CLOUDFLARE_API_TOKEN="secret-for-dns\n").ok(*site.import_zone("other.example"))
+
+
+@only_cloudflare
+def test_shared_class_needs_no_token_and_keeps_a_generated_identity(site: Site) -> None:
+    site.cli.ok(*site.create())
+    generated = site.cli.object("zoneclass", DOMAIN)
+    shared = {key: generated[key] for key in ("apiVersion", "kind", "spec")} | {"metadata": {"name": "shared"}}
+    site.cli.ok("apply", "-f", "-", stdin=json.dumps(shared))
+    site.cli.ok("zone", "delete", DOMAIN)
+    assert "with ZoneClass shared" in site.with_environment(CLOUDFLARE_API_TOKEN="").ok(*site.create("other.example"))
