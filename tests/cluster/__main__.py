@@ -56,6 +56,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         f"--deselect={LARGE_DELETION}",
         "tests/controllers/providers/route53/test_kubectl.py",
         "tests/controllers/providers/cloudflare/test_kubectl.py",
+        "tests/cluster/test_cloud_account.py",
         "tests/cluster/test_controller_objects.py",
         "tests/cluster/test_lifecycle.py",
         "tests/cluster/test_doctor.py",

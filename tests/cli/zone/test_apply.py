@@ -78,7 +78,8 @@ def test_nothing_is_written_if_the_import_cannot_succeed(cli: Cli, run_import: I
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone_class("shared")))
     for flags, message in (
         (["--zone-class=missing"], "does not exist"),
-        (["--provider=route53.dns.appthrust.io/v1alpha1"], "no ZoneClass of route53"),
+        (["--provider=route53.dns.appthrust.io/v1alpha1"], "dns-api up --route53"),
+        (["--provider=webhook"], "no ZoneClass of webhook"),
         (["--with-zone-class", "--zone-class=shared"], "already exists"),
     ):
         result = run_import("www A 192.0.2.1", *flags)

@@ -176,7 +176,7 @@ async def test_source_with_an_unreadable_name_is_not_pruned(api: FakeApi, client
         ([zone()], {"with_class": True}, "readable hosted class"),
         ([zone(), zone_class(meta=GITOPS)], {"with_class": True}, "managed by Flux"),
         ([zone(), zone_class(), zone("y", domainName="y.test")], {"with_class": True}, "also used by Zone own/y"),
-        ([], {"provider": parse_provider("route53")}, "no ZoneClass of route53"),
+        ([], {"provider": parse_provider("webhook")}, "no ZoneClass of webhook"),
     ],
 )
 async def test_flags_that_the_zone_cannot_follow_are_refused(
