@@ -88,12 +88,22 @@ async def explain_disabled_provider(client: Client, name: str) -> str:
     switch = provider_switch(name)
     try:
         provider = await client.get(PROVIDERS, name=name)  # Every role of `dns-api up` may read this.
-    except NotFound:  # The chart installs only the Providers that are enabled.
-        return (await read_switches(client)).explain(switch)
+    except NotFound:
+        return f"{switch.title} is off; {switch.advice(None)}" if await _is_omitted_by_chart(client, name) else ""
     except KubeError:
         return ""
     advice = provider["metadata"].get("annotations", {}).get(DISABLED_ANNOTATION)
     return escape_line(f"{switch.title} is off; {advice}") if advice else ""
+
+
+async def _is_omitted_by_chart(client: Client, name: str) -> bool:
+    """Return whether a missing Provider is built in, and others exist. The chart installs only the enabled ones."""
+    with suppress(KubeError):
+        if (await client.list(PROVIDERS)).items:
+            from operations.read.providers import find_registration  # Loads the controllers.
+
+            return find_registration(name) is not None
+    return False
 
 
 async def find_disabled_providers(client: Client, zones: Iterable[StoredZone]) -> dict[str, str]:

@@ -28,3 +28,7 @@ def test_zone_is_connected_only_to_an_account_that_the_manager_can_use(tmp_path:
             cli.ok("record", "add", f"www.{provider}.example", "A", "192.0.2.1")
             cli.ok("zone", "delete", f"{provider}.example", "--yes")
         assert cli.object("zoneclasses,route53identities,cloudflareidentities,secrets")["items"] == []
+
+        cluster.kubectl.ok("delete", "provider", "cloudflare.dns.appthrust.io")  # Helm does this when it is disabled.
+        assert "providers.cloudflare.enabled" in cli.fails("zone", "create", "off.example", "--provider=cloudflare")
+        assert "is off" not in cli.fails("zone", "create", "typo.example", "--provider=cloudfare")

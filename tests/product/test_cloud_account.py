@@ -173,8 +173,8 @@ def test_commands_name_the_flag_after_a_restart_without_it(site: Site) -> None:
     start = system.monotonic()
     for command in (addition, site.create("other.example"), site.import_zone(), ("zone", "delete", DOMAIN, "--yes")):
         assert flag in cli.fails(*command), command
-    for command in (("zone", "list"), ("zone", "show", DOMAIN), ("record", "list"), ("apply", "-f", "-")):
-        result = cli.run(*command, stdin=manifest)
+    for tolerated in (("zone", "list"), ("zone", "show", DOMAIN), ("record", "list"), ("apply", "-f", "-")):
+        result = cli.run(*tolerated, stdin=manifest)
         assert (result.code, flag in result.stderr) == (0, True), result
     assert "ProviderOff" in cli.ok("zone", "list")
     assert system.monotonic() - start < 5
