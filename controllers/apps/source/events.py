@@ -176,6 +176,8 @@ class HostnameEvents:
 
         Every ordinary change passes through Waiting, so that state gets an Event only after ORDINARY_CHANGE_S.
         """
+        if publication.reason == EndpointReason.AWAITING_HANDOVER:
+            return 0.0  # This wait does not end by itself, and the user who added the source is looking for the cause.
         # SourceUnknown is delayed like Waiting. After a Zone's selector is edited, every source object has that reason
         # until it has been matched against the new selector.
         if publication.state is not HostnameState.WAITING and publication.reason != EndpointReason.SOURCE_UNKNOWN:
