@@ -110,7 +110,7 @@ def test_record_of_a_service_names_its_source(cli: Cli, namespace: str, served_z
 def test_dry_run_prints_manifests_that_apply_accepts(cli: Cli, up: Up) -> None:
     for kind, *args in (("zone", "create", "10.77.1.0/24"), ("record", "add", "10.77.1.5", "PTR", "nas.test")):
         manifests = cli.ok(kind, *args, "--dry-run", "-o", "yaml")
-        assert json.loads(cli.ok(kind, "list", "-o", "json", *["--objects"] * (kind == "record")))["items"] == []
+        assert json.loads(cli.ok("get", "zones" if kind == "zone" else "recordsets", "-o", "json"))["items"] == []
         cli.ok("apply", "-f", "-", stdin=manifests)
         cli.ok("wait", "zones,recordsets")
     assert resolve(up, "5.1.77.10.in-addr.arpa", "PTR") == ["300 nas.test."]
