@@ -127,7 +127,12 @@ def test_rollback_after_a_refused_upgrade_needs_no_confirmation(release: Release
     refused(release.upgrade_without_files())
     assert not find_confirmations(release.helm("rollback", "1"))
     succeeds(release.upgrade())
-    assert release.objects() == before
+    after = release.objects()
+    if release.apply_flag == "--server-side=false":
+        # Helm 4 then patches against the live Service, and the API server allocates another node port for UDP.
+        for objects in (before, after):
+            del objects["Service/dns-api-server"]["spec"]["ports"][0]["nodePort"]
+    assert after == before
 
 
 def test_name_server_keeps_its_name_when_the_domains_change(release: Release) -> None:
