@@ -148,7 +148,7 @@ def list_records(run: Run, _dice: Dice) -> None:
         is_rightly_broken = (state, rdtype) == ("Broken", "CNAME") and _leads_nowhere(run, value.removesuffix("."))
         if state == "Live" or is_rightly_broken:
             listed.add((main.relative(name), rdtype))
-    wanted = {each.key for each in tenancy.published if tenancy.is_allowed(each) and not _is_hidden(main, each.key)}
+    wanted = {each.key for each in tenancy.published if tenancy.is_allowed(each) and not is_hidden(main, each.key)}
     declared = {each.key for each in tenancy.claims}
     if listed & declared != wanted:
         raise BrokenPromiseError(f"copy_equals_the_zone: {sorted(wanted)} are live, but the list has {sorted(listed)}")
@@ -159,7 +159,7 @@ def _leads_nowhere(run: Run, target: str) -> bool:
     return is_in_known_zone and not run.model.resolve(target)
 
 
-def _is_hidden(zone: Zone, key: Key) -> bool:
+def is_hidden(zone: Zone, key: Key) -> bool:
     """Return whether a delegation answers in place of a record set."""
     name, rdtype = key
     cut = cut_above(zone.content, name)
