@@ -114,7 +114,7 @@ async def apply_import(
         save(replace(result, zone_manifests=zone_manifests), imported.zone.spec.zone_class_ref)
 
     exit_code = EXIT_SKIPPED if result.skipped else 0
-    with omit_repeats(result.warnings):
+    with omit_repeats([*result.warnings, *result.relative_warnings]):
         plan = await review(reader, imported.proposal, is_thorough=options.dry_run)
         typer.echo(format_plan(plan, None if options.dry_run else MAX_PLAN_LINES))
         report.problems += (f"warning: {escape_line(each)}" for each in plan.warnings)

@@ -11,8 +11,10 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from controllers.api.condition import AdvisoryType, Reason
-from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding
+from controllers.api.traits import traits_of
+from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding, format_command
 from controllers.audit.findings import Directory as AuditIndex
+from controllers.audit.records import read_manifest
 from kube.errors import Forbidden
 from kube.objects import ObjectKey
 from operations.diagnose.audit import read_audited_record, read_empty_zones
@@ -201,7 +203,7 @@ def _explain(
             fault = explain_barrier(record, barrier, zones[record.zone_key], directory)
         elif found := result.broken.get(record.key):
             fault = report_broken(found)
-        elif unproxied := _report_unproxied_tunnel(record):
+        elif unproxied := _report_unproxied_tunnel(record, zones):
             fault = unproxied
         else:
             continue
@@ -210,13 +212,18 @@ def _explain(
     return faults
 
 
-def _report_unproxied_tunnel(record: Record) -> Finding | None:
+def _report_unproxied_tunnel(record: Record, zones: Mapping[ObjectKey, StoredZone]) -> Finding | None:
     warning = record.conditions.find(AdvisoryType.WARNING)
     if warning is None or warning.reason != Reason.TUNNEL_NOT_PROXIED:
         return None
-    message = "The CNAME leads to a Cloudflare Tunnel, which works only if Cloudflare proxies it."
-    fix = "Proxy the record if the Zone is at Cloudflare. Otherwise, use the application's address."
-    owner, subject = f"RecordSet {record.key}", f"{record.name} {record.type}"
+    message = "the target is a Cloudflare Tunnel, which works only if Cloudflare proxies the record"
+    zone = zones.get(record.zone_key)
+    if traits_of(zone.spec.provider.name if zone else record.provider_name).has_proxy:
+        command = format_command("set", record.zone_key, read_manifest(record.manifest, record.domain), "--proxied")
+        fix = f"turn the proxy on: `{command}`"
+    else:
+        fix = "use the application's address in this zone"
+    owner, subject = f"RecordSet {record.key}", str(record)
     return Finding(Status.PROBLEM, message, owner, fix, subject=subject, cause=Reason.TUNNEL_NOT_PROXIED)
 
 

@@ -105,6 +105,16 @@ class ZoneImport:
         return self.record_sets if self.is_fragment else self.zone_manifests + self.record_sets
 
     @property
+    def relative_warnings(self) -> list[str]:
+        """The warnings about records, with relative names. Admission uses that form if the Zone does not exist yet."""
+        reworded = []
+        for warning in self.warnings:
+            name, _, rest = warning.partition(" ")
+            if relative := relative_to(Fqdn(name), self.domain):
+                reworded.append(f"{relative} {rest}")
+        return reworded
+
+    @property
     def is_exact(self) -> bool:
         """Whether no record set was skipped or changed, and nothing was guessed."""
         return not (self.skipped or self.changed or self.assumptions)

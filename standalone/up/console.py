@@ -89,9 +89,12 @@ class UpConsole:
             self._print_line(f"  dig @{dns.host} -p {dns.port} nas.home.example A")
         self._print_line("Stop with Ctrl-C.")
 
+    def print_warning(self, problem: str) -> None:
+        self._print_line(f"warning: {problem}")
+
     def print_example_problems(self, problems: Sequence[DocumentError]) -> None:
         for problem in problems:
-            self._print_line(f"warning: The example is incomplete until the next start: {problem}")
+            self.print_warning(f"The example is incomplete until the next start: {problem}")
 
     def print_pruning(self, messages: Sequence[str]) -> None:
         for message in messages:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Coroutine, Iterable
-from contextlib import AsyncExitStack, asynccontextmanager
+from collections.abc import AsyncIterator, Coroutine, Iterable, Iterator, Mapping
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from typing import Any, Final
 
 import orjson
@@ -21,6 +21,7 @@ from controllers.api.switches import (
     provider_switch,
     source_switch,
 )
+from controllers.api.zone import parse_zone
 from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.apps.registry import SOURCES, AppsConfig
 from controllers.apps.update.dyndns_server import DyndnsListenError, serve_dyndns
@@ -155,6 +156,19 @@ async def publish_switches(client: Client, config: UpConfig) -> None:
     settings = orjson.dumps({"configFile": file, "off": [each.key for each in off], "values": values}).decode()
     annotations = {UP_SETTINGS_ANNOTATION: settings}
     await client.patch_merge(NAMESPACES, {"metadata": {"annotations": annotations}}, name=SYSTEM_NAMESPACE)
+
+
+def explain_disabled_providers(zones: Iterable[Mapping[str, Any]], config: UpConfig) -> Iterator[str]:
+    """Say how to turn on each built-in provider that is off although one of the Zone manifests in `zones` uses it."""
+    used = set()
+    for zone in zones:
+        with suppress(ValueError):  # A malformed Zone must not prevent the start.
+            used.add(parse_zone(zone).spec.provider.name)
+    enabled = {each.name for each in config.providers}
+    for registration in REGISTRATIONS:
+        if registration.binding.provider_name in used and registration.name not in enabled:
+            switch = provider_switch(registration.name)
+            yield f"{switch.title} is off, so its zones are not updated; {switch.advice(str(config.config_file))}"
 
 
 def serve_conversions(api: ApiServer, conversions: Iterable[ConversionApi]) -> None:

@@ -23,7 +23,7 @@ from standalone.apiserver.server import ApiServer
 from standalone.store.errors import DatabaseDamagedError, DataDirUnusableError
 from standalone.up.config import Reload, ReloadError, UpConfig
 from standalone.up.console import SampleQuery, UpConsole, find_sample_query
-from standalone.up.controllers import Controllers, publish_switches, run_in_background
+from standalone.up.controllers import Controllers, explain_disabled_providers, publish_switches, run_in_background
 from standalone.up.degraded import DegradedMode
 from standalone.up.example import Example
 from standalone.up.install import install, other_family_annotation, publish_server_endpoint, query_address
@@ -219,9 +219,11 @@ async def run_components(config: UpConfig, servers: NameServers, console: UpCons
         console.print_ready(
             api.url, web_console, name_server.addresses, config.kubeconfig, applied, problems, dyndns_url, groups
         )
-        has_zones = bool((await client.list(ZONES)).items)
+        zones = (await client.list(ZONES)).items
+        for problem in explain_disabled_providers(zones, config):
+            console.print_warning(problem)
         console.print_examples(
-            query_address(name_server.addresses[0], api.url), config.kubeconfig, sample, has_zones=has_zones
+            query_address(name_server.addresses[0], api.url), config.kubeconfig, sample, has_zones=bool(zones)
         )
         await stack.enter_async_context(
             run_in_background(source.watch(console.print_apply_result, console.print_pruning))

@@ -100,6 +100,23 @@ def test_replaced_token_is_deleted_with_its_zone(tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("cloudflare")
+def test_unproxied_tunnel_is_reported_once_with_a_command_that_fixes_it(tmp_path: Path) -> None:
+    (tmp_path / "shop.zone").write_text(
+        "$ORIGIN shop.example.\n$TTL 300\n@ SOA ns.test. admin.test. 1 600 120 1209600 300\n@ NS ns.test.\n"
+        "app CNAME id.cfargotunnel.com.\n"
+    )
+    with run_up(tmp_path, "--cloudflare") as (shell, _):
+        plan = shell.ok("dns-api zone import shop.zone --provider cloudflare --apply --dry-run 2>&1")
+        assert plan.count("Cloudflare Tunnel") == 1
+        shell.ok("dns-api zone create shop.example --provider cloudflare")
+        shell.ok("dns-api record add app.shop.example CNAME id.cfargotunnel.com")
+        listing = shell.ok("dns-api zone list 2>&1")
+        assert "warning: app.shop.example CNAME: " in listing
+        shell.ok(listing.split("`")[1])
+        assert "Live" in shell.ok("dns-api zone list")
+
+
+@pytest.mark.usefixtures("cloudflare")
 def test_console_names_the_command_and_the_missing_flag(tmp_path: Path) -> None:
     async def visit(banner: str, path: str, form: dict[str, str] | None = None) -> str:
         url = next(line.split()[1] for line in banner.splitlines() if line.startswith("  console "))
@@ -112,5 +129,9 @@ def test_console_names_the_command_and_the_missing_flag(tmp_path: Path) -> None:
         # The token is in the environment of `dns-api up` too, but the console must not lend it to its users.
         assert "zone create other.example --provider cloudflare" in asyncio.run(visit(up.banner, "/zones/new", form))
     with run_product(tmp_path, "--console=127.0.0.1:0") as up:
+        (warning,) = (line for line in up.banner.splitlines() if "provider is off" in line)
+        assert "dns-api up --cloudflare" in warning
         for path, sent in (("/", None), ("/zones/default/shop.example", None), ("/zones/new", form)):
             assert "dns-api up --cloudflare" in asyncio.run(visit(up.banner, path, sent)), path
+    with run_product(tmp_path, "--cloudflare") as up:
+        assert "provider is off" not in up.banner
