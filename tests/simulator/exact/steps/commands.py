@@ -282,9 +282,7 @@ def restore_backup(run: Run, dice: Dice) -> None:
 def import_earlier_export(run: Run, dice: Dice) -> None:
     """An import returns the records of the Zone's namespace."""
     require(copies.can_import(run), dice)
-    own = [each for each in _current_claims(run) if each.author == OWNER]
-    # An import does not bring back a record that a delegation hides. It reports the record as skipped.
-    chosen = _choose_reversible(run, dice, [each for each in own if not copies.is_hidden(run.main, each.key)])
+    chosen = _choose_reversible(run, dice, [each for each in _current_claims(run) if each.author == OWNER])
     text = copies.export(run, dice)
     before = _lines(run, chosen)
     mistakes = _make_mistakes(run, dice, chosen)

@@ -114,6 +114,8 @@ def can_import(run: Run) -> bool:
     """Return whether an export can be imported with `--prune`, which would delete the owner's rejected RecordSets."""
     if run.main.provider != HOSTED:  # An import queries the name servers, and the providers' fakes have none.
         return False
+    if any(_is_hidden(run.main, each.key) for each in run.main.tenancy.published):
+        return False  # An import reports a record below a delegation as skipped, and exits with 3.
     return all(each.published for each in run.main.tenancy.claims if each.author == OWNER)
 
 
@@ -148,7 +150,7 @@ def list_records(run: Run, _dice: Dice) -> None:
         is_rightly_broken = (state, rdtype) == ("Broken", "CNAME") and _leads_nowhere(run, value.removesuffix("."))
         if state == "Live" or is_rightly_broken:
             listed.add((main.relative(name), rdtype))
-    wanted = {each.key for each in tenancy.published if tenancy.is_allowed(each) and not is_hidden(main, each.key)}
+    wanted = {each.key for each in tenancy.published if tenancy.is_allowed(each) and not _is_hidden(main, each.key)}
     declared = {each.key for each in tenancy.claims}
     if listed & declared != wanted:
         raise BrokenPromiseError(f"copy_equals_the_zone: {sorted(wanted)} are live, but the list has {sorted(listed)}")
@@ -159,7 +161,7 @@ def _leads_nowhere(run: Run, target: str) -> bool:
     return is_in_known_zone and not run.model.resolve(target)
 
 
-def is_hidden(zone: Zone, key: Key) -> bool:
+def _is_hidden(zone: Zone, key: Key) -> bool:
     """Return whether a delegation answers in place of a record set."""
     name, rdtype = key
     cut = cut_above(zone.content, name)
