@@ -268,6 +268,24 @@ def test_rejected_requests_keep_no_entries_of_deleted_records(are_deleted: bool,
     assert (cluster.condition().reason, cluster.condition("v6").reason) == (reason, reason)
 
 
+@pytest.mark.parametrize("syncs", [1, 2])
+@pytest.mark.parametrize("listed", [0, 1])
+def test_records_that_listings_miss_do_not_pass_to_another_tenant(syncs: int, listed: int) -> None:
+    cluster = rebuild(tracked(a(**SHOP), aaaa(**SHOP)))
+    records = cluster.service.records
+    cluster.service.records = records[:listed]
+    cluster.declare(a(**OTHER_TEAM), aaaa(**OTHER_TEAM))
+    cluster.restart()
+    for _ in range(syncs):
+        cluster.reconcile()
+    assert cluster.service.records == records[:listed]
+
+    cluster.service.records = list(records)
+    run_for(cluster, 120)
+    assert cluster.service.records == records
+    assert (cluster.condition().reason, cluster.condition("v6").reason) == (CONFLICT, CONFLICT)
+
+
 def test_entry_reserves_its_hostname_although_a_listing_misses_the_record() -> None:
     old = tracked(cname(**SHOP))
     missed, old.service.records = old.service.records, []
