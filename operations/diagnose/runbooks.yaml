@@ -303,7 +303,7 @@ NotSelected:
   action: Change the class, Gateway, labels or annotations of the source, or spec.sources in a Zone.
 AwaitingHandover:
   meaning: A route and another kind of source in one namespace request the hostname with different targets. The object that the message names was published first, and keeps all traffic.
-  action: None while you test the new source. To move the hostname, annotate the named object with `external-dns.alpha.kubernetes.io/controller=none`, and delete it once the TTL has passed. To split the traffic, give both a weight and different set identifiers.
+  action: None while you test the new source. When every hostname of the named object has a new source, annotate the object with `external-dns.kubernetes.io/controller=none`, and remove its `endpoint.dns.appthrust.io/hostnames` annotation, if any. Keep the object until the TTL has passed. To split the traffic, give both a weight and different set identifiers.
 AddressesExcluded:
   meaning: Every address of the source is in a network that the Zone excludes.
   action: Give the source a public address or a target annotation, or publish it in an internal Zone.

@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from controllers.api.condition import ORDINARY_CHANGE_S
+from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from tests.simulation.competing_requests import LABEL, request
-from tests.simulation.hostnames import ANNOTATION, WEB, WWW, create, events, findings, run_route53_site, states
+from tests.simulation.hostnames import WEB, WWW, create, events, findings, run_route53_site, states
 from tests.simulation.zone_edits import SETTLE_S, run_shared_site
 from tests.simulator.monitors import count_warnings
 from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, Change, only
@@ -15,11 +16,13 @@ from tests.support.gateway_move import NEW_ADDRESS, OLD_ADDRESS, gateway, ingres
 pytestmark = pytest.mark.slow
 
 BALANCER = "one-1.us-east-1.elb.amazonaws.com"
+CONTROLLER = "external-dns.kubernetes.io/controller"
 
 
-def test_waiting_route_says_how_to_move_the_name() -> None:
+@pytest.mark.parametrize("annotations", [{}, {HOSTNAMES_ANNOTATION: WWW}])
+def test_waiting_route_says_how_to_move_the_name(annotations: dict[str, str]) -> None:
     with run_route53_site() as site:
-        old = ingress({"namespace": SHOP, "name": "old"}, WWW)
+        old = ingress({"namespace": SHOP, "name": "old", "annotations": annotations}, WWW)
         create(site, gateway(NEW_ADDRESS), old)
         site.public.wait_for("www", OLD_ADDRESS)
         create(site, route(WEB, WWW))
@@ -28,11 +31,11 @@ def test_waiting_route_says_how_to_move_the_name() -> None:
         (event,) = events(site, SHOP)
         assert event["type"] == "Normal"
         assert f"Ingress {SHOP}/old" in event["message"]
-        assert f"{ANNOTATION}controller=none" in event["message"]
+        assert f"{CONTROLLER}=none, and remove its {HOSTNAMES_ANNOTATION}" in event["message"]
         assert [each["result"] for each in findings(site)] == ["warning"]
         assert site.public.answers("www") == only(OLD_ADDRESS)
 
-        site.cluster.patch(old, {"metadata": {"annotations": {f"{ANNOTATION}controller": "none"}}})
+        site.cluster.patch(old, {"metadata": {"annotations": {CONTROLLER: "none", HOSTNAMES_ANNOTATION: None}}})
         site.public.wait_for("www", NEW_ADDRESS)
 
 
