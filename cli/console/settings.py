@@ -126,6 +126,9 @@ async def delete(request: Request, *, keep_records: bool = False) -> Page | Redi
     records = await request.cluster.records(zone)
     proposal = await propose_deletion(client, zone, records, keep_records=keep_records, force=True)
     (deletion,) = proposal.steps_of(Deletion)
+    if deletion.can_keep_zone and deletion.erasure is not Erasure.NOTHING:
+        hint = 'To only stop managing the zone, choose "Delete, but keep the records" in its settings.'
+        proposal = replace(proposal, notes=[*proposal.notes, hint])
     done = Redirect("/", f"Deleted {deletion.subject}.")
     heading = f"Delete {deletion.subject}"
     download = Download(backup_name(zone), f"{zone_path(zone)}/backup?erasure={deletion.erasure}")

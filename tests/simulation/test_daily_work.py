@@ -19,6 +19,7 @@ from operations.zones.history import read_history
 from tests.simulation.console_pages import request
 from tests.simulator.backends import CloudflareBackend
 from tests.simulator.cluster import Features, Object, run_cluster
+from tests.simulator.paths import PATHS, UpdatePath
 from tests.simulator.site import (
     FOREIGN,
     FOREIGN_ADDRESS,
@@ -219,3 +220,30 @@ def test_records_keep_their_meaning(view: View, interface: type[Commands | Conso
     assert proxied_at_provider(view) == proxied
     if view.provider != HOSTED:
         assert view.answers(FOREIGN) == only(FOREIGN_ADDRESS)
+
+
+@pytest.mark.parametrize("view", ["cloudflare"], indirect=True)
+def test_console_says_how_to_keep_the_records_of_a_deleted_zone(view: View) -> None:
+    for page, has_hint in (("/delete", True), ("/release", False)):
+        assert ("To only stop managing the zone" in Console(view).open(page, {})) == has_hint
+
+
+@pytest.mark.parametrize("protocol", ["update", "dyndns", "powerdns", "change of type"])
+def test_dynamic_update_keeps_the_proxy(protocol: str) -> None:
+    with run_cluster(Features(providers={"cloudflare"}, gateway=True)) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "daily", "cloudflare")
+        site.create()
+        path, first = PATHS.get(protocol, PATHS["update"]), Change(PLATFORM, "home", "192.0.2.7")
+        assert isinstance(path, UpdatePath)
+        assert path.publish(site, first)
+        Commands(site.public).run("record", "set", "home.daily.test", "A", "--proxied", "--force")
+
+        if protocol in PATHS:
+            assert path.publish(site, Change(PLATFORM, "home", ORIGIN))
+            site.public.wait_for("home", ORIGIN)
+        else:
+            assert path._send(site, first, "delete home A", "add home 300 AAAA 2001:db8::7")
+            site.public.wait_for("home")
+            site.public.wait_for("home", "2001:db8::7", rdtype="AAAA")
+        assert proxied_at_provider(site.public) == {"home.daily.test"}

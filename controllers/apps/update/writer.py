@@ -7,7 +7,7 @@ publishes none of the changes. A log that is found later belongs to a failed upd
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from itertools import count
@@ -20,6 +20,7 @@ from controllers.api.condition import ConditionStatus
 from controllers.api.group import API_VERSION, CORE_FINALIZER, RECORD_SETS
 from controllers.api.managed_by import find_adoption_obstacle
 from controllers.api.meta import ProviderRef
+from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.update_key import (
     ADOPTED_ANNOTATION,
@@ -63,6 +64,10 @@ def read_undo_log(claim: RecordSet) -> Changes:
     return {(each.name, each.code): each.to_content() for each in entries}
 
 
+def _is_proxied(claim: RecordSet) -> bool:
+    return bool((claim.spec.options or {}).get("proxied"))
+
+
 class PendingError(RejectedError):
     """The Zone is waiting for a controller, for example just after its ZoneClass was edited or restored."""
 
@@ -75,10 +80,16 @@ class Transaction:
     """
 
     def __init__(
-        self, context: UpdateContext, scope: Scope, provider: ProviderRef, claims: Iterable[RecordSet], changes: Changes
+        self,
+        context: UpdateContext,
+        scope: Scope,
+        provider: ProviderRef,
+        claims: Collection[RecordSet],
+        changes: Changes,
     ) -> None:
         self._context, self._client, self._scope, self._provider = context, context.client, scope, provider
         self._live = {(each.spec.name, each.spec.type.code): each for each in claims if not each.deleting}
+        self._proxied_names = {each.spec.name for each in claims if _is_proxied(each) and not each.spec.disabled}
         stored = {key: read_content(self._live[key]) if key in self._live else EMPTY for key in changes}
         self._changes = {key: content for key, content in changes.items() if content != stored[key]}
         self.before = {key: stored[key] for key in self._changes}
@@ -188,6 +199,19 @@ class Transaction:
         annotations = {**annotations, ADOPTED_ANNOTATION: meta.name}
         return {"uid": meta.uid, "labels": {DYNAMIC_LABEL: "true"}, "annotations": annotations}
 
+    def _choose_ttl_and_proxy(self, key: RRsetKey) -> dict[str, Any]:
+        """Return the `ttl` of a RecordSet's spec, or the `options` that replace that field at Cloudflare.
+
+        A user can turn on the proxy for a name that a router updates. An update cannot express that setting or the
+        automatic TTL, so both stay. A new type at a proxied name is proxied too, or the origin would become public.
+        """
+        (name, code), old = key, self._live.get(key)
+        if old is not None and (old.spec.options or {}).get("ttl") == "Auto":
+            return {"options": old.spec.options}
+        if old is None and name in self._proxied_names and RecordType.from_code(code) in PROXIABLE_TYPES:
+            return {"options": {"proxied": True, "ttl": "Auto"}}
+        return {"ttl": self._changes[key].ttl}
+
     def _build_manifest(self, key: RRsetKey) -> dict[str, Any]:
         (name, code), content, (namespace, zone) = key, self._changes[key], self._scope
         kind = type_name(code)
@@ -215,6 +239,6 @@ class Transaction:
             "provider": provider.dump(),
             "name": name,
             "type": kind,
-            "ttl": content.ttl,
+            **self._choose_ttl_and_proxy(key),
         }
         return {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": spec | body}
