@@ -36,12 +36,14 @@ from operations.diagnose.rules import evaluate
 from operations.diagnose.rules.servers import CHECK as SERVERS
 from operations.diagnose.zone_servers import Target, Verdict, ZoneServers
 from operations.output.errors import CommandError
+from operations.output.notices import warn
 from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.connection import RFC2136
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader, fetch_zone
 from operations.read.routing import members_of, routing_of
 from operations.read.store import list_records
+from operations.read.switches import explain_disabled_provider
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordBodies
@@ -100,6 +102,8 @@ async def verify_zone(
 ) -> Comparison:
     """Ask a Zone's servers for each of its RecordSets. Raises CommandError or KubeError."""
     zone = await _get_zone(reader.client, request)
+    if problem := await explain_disabled_provider(reader.client, zone.spec.provider.name):
+        warn(f"changes are not published, because {problem}")
     listed = await reader.list_record_sets([zone.key], complete=True)
     selected = sample_record_sets(listed, request.written) if request.is_import else listed
     published = _select_published(selected)

@@ -38,6 +38,7 @@ from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.search import has_value
 from operations.read.store import Record, get_zone
+from operations.read.switches import explain_disabled_provider
 from operations.read.values import InputError, parse_name, parse_type
 from server.service import NAMESPACE
 from zonemodel.name import is_at_or_below
@@ -90,6 +91,7 @@ async def trace_name(reader: Reader, request: TraceRequest, on_progress: Progres
 
     walks = await asyncio.gather(*(_walk(known, view, name, kind) for view in views))
     walks = await _add_policy_findings(reader, walks)
+    walks = [await _note_disabled_provider(reader, each) for each in walks]
     if len(walks) == 1:
         walks = [_note_other_views(walks[0], observer.directory, name, kind)]
 
@@ -204,6 +206,12 @@ async def _walk(known: KnownZones, view: StoredZone | None, name: str, kind: str
     return walk.with_findings(
         Finding(status, f"the trace stopped after {TIME_LIMIT_S:.0f} seconds of waiting for servers")
     )
+
+
+async def _note_disabled_provider(reader: Reader, walk: Walk) -> Walk:
+    if walk.view and (problem := await explain_disabled_provider(reader.client, walk.view.spec.provider.name)):
+        return walk.with_findings(Finding(Status.WARNING, f"changes are not published, because {problem}"))
+    return walk
 
 
 async def _add_policy_findings(reader: Reader, walks: Sequence[Walk]) -> list[Walk]:
