@@ -11,7 +11,14 @@ from typing import Annotated, Final
 import typer
 
 from cli.allow_read import AllowReadOption
-from cli.connection import ContextOption, KubeconfigOption, SystemNamespaceOption, connect, run_with_client
+from cli.connection import (
+    ContextOption,
+    KubeconfigOption,
+    SystemNamespaceOption,
+    connect,
+    print_notice,
+    run_with_client,
+)
 from cli.flags import parse_duration
 from cli.remote import RemoteFlags
 from cli.server_options import parse_server_option
@@ -41,6 +48,7 @@ from operations.imports.importer import (
 )
 from operations.imports.sources import FoundZones, read_zones
 from operations.output.errors import CommandError, format_api_error
+from operations.output.notices import listen
 from operations.read.connection import RFC2136
 from operations.read.manifests import ManifestFormat, dump_manifests
 from operations.read.providers import find_registration
@@ -329,7 +337,8 @@ def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, 
         raise typer.BadParameter("cannot be combined with --limit", param_hint="--prune")
     target.check_server_group(applies=flags.apply)
     target = target.with_adopted_id()
-    found = source.read()
+    with listen(print_notice):
+        found = source.read()
     target.require_one_zone(len(found.zones))
     report = ImportReport([*(f"warning: {each}" for each in found.notes), *(f"error: {each}" for each in found.errors)])
     if found.errors and (output.strict or not found.zones):
@@ -398,7 +407,7 @@ def _convert_zones(
             summaries.append(f"Zone {zone.label}:")
         summaries += (*format_apex(result, names.zone_class), *format_summary(result, "converted"))
         if not (names.with_class or target.zone_class or zone.is_fragment):
-            summaries.append(f"ZoneClass {names.zone_class.name} must exist; to use another, set --zone-class")
+            summaries.append(f"the manifests need ZoneClass {names.zone_class.name}; to use another, set --zone-class")
         writer.add(result, names.zone_class)
         is_incomplete = not result.is_exact if output.strict else result.skipped
         codes.append(EXIT_SKIPPED if is_incomplete else 0)

@@ -44,7 +44,7 @@ from operations.read.store import describe_delegation, dnssec_status, get_zone, 
 from operations.read.values import InputError, parse_domain
 from operations.read.views import server_group_of
 from operations.zones.creation import CreateZone, describe_network
-from operations.zones.deletion import Deletion, propose_deletion
+from operations.zones.deletion import Deletion, Erasure, propose_deletion
 from operations.zones.lifecycle import ZoneRequest, is_requested_zone, parse_provider
 from operations.zones.reverse import describe_forward_zones
 from operations.zones.secondary import secondary_status, with_primaries
@@ -354,8 +354,9 @@ def _format_cell(row: Mapping[str, object], field: str) -> str:
 
 def delete_command(
     name: ZoneArgument,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask if the zone has records.")] = False,
     with_records: Annotated[
-        bool, typer.Option("--with-records", "--yes", "-y", help="Do not ask if the zone has records.")
+        bool, typer.Option("--with-records", help="Like --yes, but also erase the records of an imported cloud zone.")
     ] = False,
     keep_records: Annotated[
         bool,
@@ -376,14 +377,29 @@ def delete_command(
         flags.require_namespace(zone.manifest, f"zone {zone.domain}")
         records = await list_records(reader.client, [zone], reader.namespace)
         proposal = await propose_deletion(reader.client, zone, records, keep_records=keep_records, force=force)
+        if yes and not with_records:
+            _refuse_erasing_adopted_zone(proposal)
         return with_backup(proposal, zone, reader.namespace)
 
-    plan = run_change(flags, propose, ask=None if with_records else _ask_to_delete)
+    plan = run_change(flags, propose, ask=None if yes or with_records else _ask_to_delete)
     (deletion,) = plan.proposal.steps_of(Deletion)
     verb = "deleted" if flags.wait else "deleting"
     flags.report(f"{'would delete' if flags.dry_run else verb} {_describe_deleted(deletion)}")
     if not flags.dry_run:
         flags.report(f"an administrator can get it back with `{_format_restore_command(deletion.zone, flags)}`")
+
+
+def _refuse_erasing_adopted_zone(proposal: Proposal) -> None:
+    """Raise CommandError if a deletion would erase records in a zone that existed before its Zone.
+
+    A user who undoes an import expects the provider's zone to stay, and --yes skips the question that says otherwise.
+    """
+    (deletion,) = proposal.steps_of(Deletion)
+    if deletion.zone.spec.adoption and deletion.records and deletion.erasure is not Erasure.NOTHING:
+        raise CommandError(
+            f"{deletion.subject} was imported or adopted, and deleting it would erase records at its provider",
+            "set --keep-records to only stop managing the zone, or --with-records to erase the records",
+        )
 
 
 def _format_restore_command(zone: StoredZone, flags: WriteFlags) -> str:

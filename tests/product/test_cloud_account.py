@@ -18,6 +18,7 @@ from kube import system
 from tests.cli.command import Cli, printed_restore
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.controllers.providers.route53.harness import ACCOUNT, KEY_ID, SECRET, foreign_zone
+from tests.operations.zone_files import HEAD
 from tests.simulator.backends import BACKENDS
 from tests.simulator.up import SimulatedUp
 from tests.simulator.world import TIMEOUT_S, active_world
@@ -135,6 +136,9 @@ def test_import_changes_no_record_and_deletion_keeps_the_zone(site: Site) -> Non
     imported = cli.run(*site.import_zone("Shop.Example."))
     assert (imported.code, "NS records" in imported.output) == (0, False), imported.output
     assert "0 to create, 0 to change" in cli.ok(*site.import_zone())
+    for unclear in (("zone", "delete", DOMAIN), ("zone", "delete", DOMAIN, "--yes"), ("delete", "zone", DOMAIN)):
+        result = cli.run(*unclear)
+        assert (result.code, "--keep-records" in result.output) == (1, True), result
     site.up.world.sleep(600)
     assert list(backend.zones()) == before
     cli.ok("zone", "delete", DOMAIN, "--keep-records", "--yes")
@@ -143,8 +147,8 @@ def test_import_changes_no_record_and_deletion_keeps_the_zone(site: Site) -> Non
     cli.ok(*site.create(), "--adopt-zone", DOMAIN)
     cli.ok(*site.import_zone())
     cli.ok("zone", "set", DOMAIN, "--owner-id", "prod", "--yes")
-    cli.ok("zone", "delete", DOMAIN, "--yes")
-    assert backend.has_zone(DOMAIN)
+    cli.ok("zone", "delete", DOMAIN, "--with-records")
+    assert (backend.has_zone(DOMAIN), site.addresses()) == (True, set())
 
 
 def test_zone_file_and_hosted_zone_reach_the_provider(site: Site, tmp_path: Path) -> None:
@@ -163,6 +167,15 @@ def test_zone_file_and_hosted_zone_reach_the_provider(site: Site, tmp_path: Path
     assert not [each for each in site.objects() if each["metadata"]["name"].startswith("home.example-")]
 
 
+@only_cloudflare
+def test_unquoted_policy_in_a_zone_file_is_reported_first(site: Site, tmp_path: Path) -> None:
+    file = tmp_path / "zone"
+    file.write_text(f"{HEAD}_dmarc TXT v=DMARC1; p=reject\n")
+    first_line = site.cli.run("zone", "import", str(file), "--apply").stderr.splitlines()[0]
+    assert first_line.startswith("warning: ")
+    assert first_line.endswith('write it as "v=DMARC1; p=reject"')
+
+
 def test_commands_name_the_flag_after_a_restart_without_it(site: Site) -> None:
     cli, flag = site.cli, f"dns-api up --{site.provider}"
     cli.ok(*site.create())
@@ -178,6 +191,8 @@ def test_commands_name_the_flag_after_a_restart_without_it(site: Site) -> None:
         assert (result.code, flag in result.stderr) == (0, True), result
     assert "ProviderOff" in cli.ok("zone", "list")
     assert system.monotonic() - start < 5
+    for diagnosis in (("trace", WWW), ("verify", DOMAIN)):
+        assert flag in " ".join(cli.run(*diagnosis).output.split()), diagnosis
     assert flag in cli.fails("wait", "recordsets", "--timeout=5s")
 
     site.restart(f"--{site.provider}")

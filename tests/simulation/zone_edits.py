@@ -59,7 +59,7 @@ def run_shared_site(provider: str = HOSTED, *, tracking: bool = False) -> Iterat
 def delete_zone(site: Site, *options: str) -> list[str]:
     """Delete the zone, and return the arguments of the command that restores it."""
     site.cluster.world.sleep(SETTLE_S)
-    return printed_restore(site.cluster.cli.ok("zone", "delete", ZONE, "--yes", "--force", *options))
+    return printed_restore(site.cluster.cli.ok("zone", "delete", ZONE, "--with-records", "--force", *options))
 
 
 def publish(site: Site, path: str, change: Change) -> Change:

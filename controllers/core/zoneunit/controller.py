@@ -864,6 +864,10 @@ def _deletion_advice(zone: Zone, inputs: ZoneInputs, composition: Composition) -
             f"To keep the zone, run `dns-api zone undelete {zone.key}`, or annotate the Zone with "
             f"{UNDELETE}: {zone.meta.uid} and apply its manifests again."
         )
+        if zone.spec.adoption and inputs.can_keep_records:
+            sentences.append(
+                f"To leave the records at the provider, run `dns-api zone delete {zone.key} --keep-records`."
+            )
     if (blocked := composition.blocked_change) is not None:
         sentences.append(blocked.with_instructions())
     return " ".join(filter(None, sentences))

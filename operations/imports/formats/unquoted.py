@@ -8,10 +8,11 @@ policy.
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from typing import Final
 
 from zonemodel.policies import SPF_LOOKALIKE, policy_kind
-from zonemodel.zonefile.reader import Location
+from zonemodel.zonefile.reader import Location, ZoneFileError
 
 _MAX_STRING_OCTETS: Final = 255
 _UNQUOTED_TEXT: Final = re.compile(
@@ -31,8 +32,8 @@ _TAG_LIST: Final = re.compile(r"v=\w+\s*;", re.IGNORECASE)
 """The start of the policies that have the syntax of DMARC, such as MTA-STS, TLS-RPT and BIMI."""
 
 
-def require_quoted_policies(text: str, name: str) -> None:
-    """Raise ZoneFileError, with the quoted form, if the text called `name` has a policy that needs quotes."""
+def find_unquoted_policies(text: str, name: str) -> Iterator[ZoneFileError]:
+    """Yield an error, with the quoted form, for each policy that needs quotes in the text called `name`."""
     for match in _UNQUOTED_TEXT.finditer(text):
         written = _COMMENT.sub("", match["group"] or match["line"]).strip()
         value = " ".join(written.strip(f'"{_FALSE_QUOTES}').split())
@@ -40,7 +41,7 @@ def require_quoted_policies(text: str, name: str) -> None:
         if _SEPARATOR.search(written) and _is_policy(value):
             location = Location(name, text.count("\n", 0, match.start()) + 1)
             problem = "without double quotes, this value loses its spaces and ends at the first semicolon"
-            raise location.error(f"{problem}; write it as {_quote(value)}")
+            yield location.error(f"{problem}; write it as {_quote(value)}")
 
 
 def _is_policy(value: str) -> bool:

@@ -129,7 +129,7 @@ def test_manifests_include_a_class_only_for_a_hosted_zone_that_names_none() -> N
     assert documents(run_import(ZONES / "small.zone", "--zone-class", "existing"))[0]["kind"] == "Zone"
     at_provider = run_import(ZONES / "small.zone", "--provider", "route53")
     assert documents(at_provider)[0]["kind"] == "Zone"
-    assert "ZoneClass route53 must exist" in at_provider.stderr
+    assert "the manifests need ZoneClass route53" in at_provider.stderr
 
 
 def test_with_zone_class_requires_the_hosted_provider() -> None:
