@@ -154,7 +154,7 @@ def test_rollback_asks_only_if_it_removes_a_delegation(release: Release) -> None
     succeeds(upgrade("providers.hosted.server.replicas=3", delegate=True))
     succeeds(release.helm("rollback"))
 
-    refusal = refused(release.helm("rollback", "2"), "delegate: true")
+    refusal = refused(release.helm("rollback", "2"), "delegate: true", "a rollback by its number")
     if release.apply_flag == "--server-side=false":
         # Helm would otherwise compare revision 2 with the refused copy of revision 2, and send no patch.
         succeeds(upgrade(delegate=True))

@@ -10,7 +10,7 @@ from dataclasses import replace
 from tests.standalone.kubectl.command import Command, Result
 from tools.polling import poll_until
 
-_COMMAND = re.compile(r"try again: kubectl (delete \w+ [\w-]+|-n [^']+'[^']+')")
+_COMMAND = re.compile(r"retry \(a rollback by its number\): kubectl (delete \w+ [\w-]+|-n [^']+'[^']+')")
 
 
 def find_confirmations(result: Result) -> list[list[str]]:

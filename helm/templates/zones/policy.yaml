@@ -103,7 +103,7 @@ spec:
     message: >-
       These values delete the running name servers of the hosted provider.
       To keep them, pass the same -f files as at the installation, with providers.hosted.enabled.
-      To confirm the removal, run this and try again: kubectl delete validatingadmissionpolicybinding {{ $prefix }}-keep-name-servers
+      To confirm, run this and retry (a rollback by its number): kubectl delete validatingadmissionpolicybinding {{ $prefix }}-keep-name-servers
   - expression: >-
       oldObject == null || !oldObject.metadata.?labels[?'dns.appthrust.io/confirm-removals'].hasValue()
       || size(variables.removed) == 0 || variables.isConfirmed
@@ -111,7 +111,7 @@ spec:
     messageExpression: >-
       'This change removes what resolvers may still use: ' + variables.removed.join(', ')
       + '. To keep that, pass all of your -f files, and ' + variables.advice
-      + '. To confirm the removal, run this and try again: kubectl -n ' + request.namespace + ' annotate --overwrite '
+      + '. To confirm, run this and retry (a rollback by its number): kubectl -n ' + request.namespace + ' annotate --overwrite '
       + request.resource.resource + (request.resource.group == '' ? '' : '.' + request.resource.group) + ' ' + request.name
       + " 'dns.appthrust.io/confirmed-removal=" + variables.confirmation.join(' ') + "'"
     # The API server uses this text if the other exceeds 5 KiB.
