@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import replace
 from enum import StrEnum
+from functools import cached_property
 from typing import Annotated, Any, Final
 
 from pydantic import ConfigDict, Field, PrivateAttr
@@ -364,7 +365,11 @@ class ZoneSpec(Model):
         """
         if record_type not in HOSTNAMES.types:
             return False
-        return any((each.name, each.namespace) == (name, namespace) for each in self.takeovers or ())
+        return (name, namespace) in self._takeover_keys
+
+    @cached_property
+    def _takeover_keys(self) -> frozenset[tuple[str, str]]:
+        return frozenset((each.name, each.namespace) for each in self.takeovers or ())
 
     @property
     def places(self) -> tuple[Place, ...]:
