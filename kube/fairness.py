@@ -64,6 +64,11 @@ class Turn:
         finally:
             self._started_s += system.cpu_time() - paused_s
 
+    async def give_way(self) -> None:
+        """Wait in line again. Call this between computations that are each as long as a turn may be."""
+        async with self.pause():
+            pass
+
 
 class FairScheduler:
     """Turns on the event loop for many concurrent computations, each of bounded cost.

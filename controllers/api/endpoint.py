@@ -64,6 +64,7 @@ class EndpointReason(StrEnum):
     HOSTNAMES_NOT_RESOLVED = "HostnamesNotResolved"
     INVALID_HOSTNAME = "InvalidHostname"
     TOO_MANY_HOSTNAMES = "TooManyHostnames"
+    HOSTNAME_TOO_LARGE = "HostnameTooLarge"
     ROUTE_NOT_ACCEPTED = "RouteNotAccepted"
     NO_MATCHING_LISTENER = "NoMatchingListener"
     UNSUPPORTED_ANNOTATION = "UnsupportedAnnotation"
@@ -121,6 +122,7 @@ class PlacementReason(StrEnum):
     AMBIGUOUS = "Ambiguous"
     UNSUPPORTED_ANNOTATION = "UnsupportedAnnotation"
     SOURCE_UNKNOWN = "SourceUnknown"
+    HOSTNAME_TOO_LARGE = "HostnameTooLarge"
 
 
 class EndpointTarget(CompactModel):
@@ -565,16 +567,18 @@ class EndpointRecordSetSpec(CompactModel):
 
     @cached_property
     def by_hostname(self) -> Mapping[str, HostnameSpec]:
-        """The settings of each hostname. `spec.targets` and `spec.origins` apply unless an override replaces them."""
-        overrides = {each.hostname: each for each in self.overrides or ()}
+        """The settings of each hostname. To read only one, use `settings_of`, which does not build the others."""
+        return {name: self.settings_of(name) for name in self.hostnames}
+
+    def settings_of(self, hostname: str) -> HostnameSpec:
+        """Return a listed hostname's settings. `spec.targets` and `spec.origins` apply unless an override has its own."""
+        own = self._overrides_by_hostname.get(hostname) or HostnameSpec(hostname=hostname)
         shared = {"targets": self.targets, "origins": self.origins}
-        found = {}
-        for name in self.hostnames:
-            own = overrides.get(name) or HostnameSpec(hostname=name)
-            found[name] = own.model_copy(
-                update={key: each for key, each in shared.items() if getattr(own, key) is None}
-            )
-        return found
+        return own.model_copy(update={key: each for key, each in shared.items() if getattr(own, key) is None})
+
+    @cached_property
+    def _overrides_by_hostname(self) -> Mapping[str, HostnameSpec]:
+        return {each.hostname: each for each in self.overrides or ()}
 
 
 class HostnameZone(Model):

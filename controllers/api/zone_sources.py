@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Mapping
+from contextlib import suppress
 from enum import StrEnum
 from functools import cached_property, lru_cache
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
@@ -159,6 +160,17 @@ class HostnameFilter(Model):
         Field(description="Patterns of the hostnames to leave out, even if included.", json_schema_extra=_ATOMIC),
     ] = None
 
+    @cached_property
+    def program_sizes(self) -> tuple[int, ...]:
+        """The number of RE2 instructions in each valid pattern."""
+        from controllers.api.pattern import PatternError
+
+        sizes = []
+        for text in (*(self.include or ()), *(self.exclude or ())):
+            with suppress(PatternError):
+                sizes.append(_compile(text).size)
+        return tuple(sizes)
+
 
 class SourceDefaults(Model):
     """A Zone's default settings for generated records. A source can override a setting with an annotation."""
@@ -253,7 +265,12 @@ class ZoneSources(Model):
 
     def excludes(self, address: str) -> bool:
         """Return whether an IP address is in an excluded network. Raises ValueError if a network is invalid."""
-        return is_in_networks(address, self._networks)
+        return bool(self._networks) and is_in_networks(address, self._networks)
+
+    @cached_property
+    def selector_chars(self) -> int:
+        """The length of all selectors as JSON, which determines the work of applying them to a source."""
+        return sum(len(encode_canonical(each.dump())) for each in self.selectors)
 
     @cached_property
     def _networks(self) -> tuple[Network, ...]:
@@ -339,8 +356,12 @@ def _compile(text: str) -> Pattern:
     return Pattern(text)
 
 
+@lru_cache(maxsize=64)
 def allows_hostname(patterns: HostnameFilter | None, hostname: str) -> bool:
-    """Return whether a hostname is included and not excluded. Raises PatternError."""
+    """Return whether a hostname is included and not excluded. Raises PatternError.
+
+    The result is cached, because matching can take milliseconds and is repeated for every source of the hostname.
+    """
     if patterns is None:
         return True
     if any(_compile(each).fullmatch(hostname) for each in patterns.exclude or ()):

@@ -613,6 +613,7 @@ spec:
                             - Ambiguous
                             - UnsupportedAnnotation
                             - SourceUnknown
+                            - HostnameTooLarge
                           message:
                             type: string
                             description: Explanation of the reason.

@@ -116,6 +116,9 @@ HiddenByDelegation:
 HostnamesNotResolved:
   meaning: Several of the endpoint's hostnames failed for different reasons.
   action: Read `status.hostnames[].conditions` in `dns-api get endpointrecordset NAME -o yaml`.
+HostnameTooLarge:
+  meaning: One namespace requests the hostname with so many sources, Gateways and targets that comparing them with its Zones would stall the manager. Its RecordSets stay as they are.
+  action: Request the hostname from fewer objects or Gateways, or with fewer targets. One source is enough to publish it. Fewer views, selectors and patterns in the Zones also make room.
 IdentityNotResolved:
   meaning: The ZoneClass's identity does not exist or has not been reconciled yet.
   action: Create the identity, or check its conditions.

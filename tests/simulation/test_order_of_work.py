@@ -13,7 +13,6 @@ import pytest
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, HOSTNAME_ANNOTATION
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS
 from controllers.apps.endpoint import decide, selection
-from controllers.apps.endpoint import inputs as endpoint_inputs
 from controllers.apps.registry import AppsConfig
 from controllers.core.zoneunit import cache as core_cache
 from controllers.core.zoneunit import controller as core_controller
@@ -69,7 +68,7 @@ def work(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
 
     count("planned", decide, "plan_hostname")
     count("read", selection.SourceRequest, "of")
-    count("placed", endpoint_inputs, "place")
+    count("placed", selection, "place")
     count("evaluated", core_cache, "evaluate_record_set")
     count("composed", core_controller, "compose", lambda inputs: len(inputs.record_sets))
     return counts
@@ -333,6 +332,27 @@ def test_sources_that_share_a_hostname_get_the_last_places(monkeypatch: pytest.M
         assert generated_names(site) == ["old"]
         cluster.delete(ingress("old"))
         wait_for_records(site, "www", f"A {OLD}", timeout_s=2 * SETTLE_S)
+
+
+def test_hostname_that_is_too_large_keeps_its_records_and_recovers(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.apps.endpoint.budget.MAX_STEPS", 100)
+    with run_tracked_zone("route53") as (site, _):
+        cluster = site.cluster
+        expose(site, "www", OLD)
+        wait_for_records(site, "www", f"A {OLD}", timeout_s=SETTLE_S)
+        share_www(site, "large", addresses(50))
+        cluster.world.sleep(SETTLE_S)
+        assert {each["status"]["reason"] for each in cluster.list(ENDPOINT_RECORD_SETS)} == {"HostnameTooLarge"}
+
+        cluster.remove_managers()
+        expose(site, "www", NEW)
+        expose(site, "api", NEW)
+        cluster.restore_managers()
+        cluster.world.sleep(SETTLE_S)
+        assert (records_at(site, "www"), records_at(site, "api")) == ({f"A {OLD}"}, {f"A {NEW}"})
+
+        cluster.delete(ingress("large"))
+        wait_for_records(site, "www", f"A {NEW}", timeout_s=SETTLE_S)
 
 
 def test_published_hostnames_grow_only_into_free_room(work: Counter[str], monkeypatch: pytest.MonkeyPatch) -> None:

@@ -17,21 +17,28 @@ from controllers.apps.endpoint.plan import (
 )
 from controllers.apps.endpoint.portable import Converter, convert_for_all_places
 from controllers.apps.endpoint.retention import Decision
-from controllers.apps.endpoint.weights import add_other_members
+from controllers.apps.endpoint.weights import Pause, add_other_members
 from controllers.apps.shared.deletion_delay import DeletionDelay
 
 
-async def decide(inputs: HostnameInputs, convert: Converter, delay: DeletionDelay) -> Decision:
+async def _no_pause() -> None:
+    pass
+
+
+async def decide(
+    inputs: HostnameInputs, convert: Converter, delay: DeletionDelay, pause: Pause = _no_pause
+) -> Decision:
     """Plan a hostname's RecordSets in every Zone, and decide which of the unplanned RecordSets are kept.
 
-    The only I/O is in `convert`, which calls the providers' conversion APIs.
+    The only I/O is in `convert`, which calls the providers' conversion APIs. `pause` is awaited before the sources of
+    each other namespace are evaluated.
     """
     if not inputs.sources:
         return Decision.from_plans(inputs, [], delay)
-    first, *others = [await _plan(each, inputs, convert) for each in build_requests(inputs)]
+    first, *others = [await _plan(each, inputs, convert, pause) for each in build_requests(inputs)]
     previous: list[GeneratedRecordSet] = []
     for zone in previous_zones(first, inputs):
-        old = await _plan(build_request(inputs.placement(zone), inputs), inputs, convert)
+        old = await _plan(build_request(inputs.placement(zone), inputs), inputs, convert, pause)
         # In a Zone that the hostname is leaving, normally only existing RecordSets are updated. But a parent answers
         # for its child until the child is delegated, which may never happen. Such a parent also gets new RecordSets,
         # for example when the source gains an IPv6 address.
@@ -41,10 +48,10 @@ async def decide(inputs: HostnameInputs, convert: Converter, delay: DeletionDela
 
 
 async def _plan(
-    request: EndpointConversionRequest | HostnamePlan, inputs: HostnameInputs, convert: Converter
+    request: EndpointConversionRequest | HostnamePlan, inputs: HostnameInputs, convert: Converter, pause: Pause
 ) -> HostnamePlan:
     if isinstance(request, EndpointConversionRequest):
-        request = await add_other_members(request, convert, inputs)
+        request = await add_other_members(request, convert, inputs, pause)
     if isinstance(request, HostnamePlan):
         return request
     chosen, converted = await convert_for_all_places(request, convert, inputs)

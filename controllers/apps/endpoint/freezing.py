@@ -26,7 +26,7 @@ from controllers.api.zone import Zone, is_usable
 from controllers.api.zone_sources import SourceSettings, ZoneSources
 from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.plan import Plans, is_replaced
-from controllers.apps.endpoint.selection import PUBLISHED, Placement, deciding_zones, place
+from controllers.apps.endpoint.selection import PUBLISHED, Placement, deciding_zones
 from kube.objects import ObjectKey
 from zonemodel.records import RecordType
 
@@ -88,6 +88,10 @@ def find_frozen(existing: RecordSet, plans: Plans, inputs: HostnameInputs) -> Fr
     earlier = current.selecting if has_same_settings else find_settings(zone, selected_by(existing))
     if not _is_removed(existing, zone, earlier, plans, inputs):
         return None
+    # Do not freeze a RecordSet that has no records, for example because another namespace holds the name. If it stayed,
+    # it could get the name later, although the Zone now leaves its source out.
+    if not inputs.is_published(existing) or inputs.context.is_refused(existing):
+        return None
 
     before = _place_with(earlier, zone, inputs) if earlier is not None else None
     if before is None or before.blocked_by is not None:
@@ -97,10 +101,6 @@ def find_frozen(existing: RecordSet, plans: Plans, inputs: HostnameInputs) -> Fr
     elif _would_keep(before, inputs.placement(zone), existing):
         endpoints = frozenset(key for key, each in before.verdicts.items() if each.reason in PUBLISHED)
     else:
-        return None
-    # Do not freeze a RecordSet that has no records, for example because another namespace holds the name. If it stayed,
-    # it could get the name later, although the Zone now leaves its source out.
-    if not inputs.is_published(existing) or inputs.context.is_refused(existing):
         return None
     return FrozenRecordSet(existing, inputs.hostname, zone, current, endpoints)
 
@@ -149,7 +149,7 @@ def _place_with(settings: SourceSettings, zone: Zone, inputs: HostnameInputs) ->
     views = [_with_sources(zone, settings.sources)]
     if settings.selected_elsewhere:
         views.append(_with_sources(zone, ZoneSources(select=settings.selected_elsewhere)))
-    return place(views[0], views, inputs.source_requests(), inputs.served_by(zone))
+    return inputs.placer.place(views[0], views, inputs.served_by(zone))
 
 
 def _with_sources(zone: Zone, sources: ZoneSources | None) -> Zone:

@@ -129,7 +129,7 @@ class HostnameController:
                 self._prioritize_sources(key.namespace)
                 return Requeue(BACKLOG_RETRY_S)
             else:
-                decision = await decide(inputs, partial(self._convert, turn, delays_s), self._delay)
+                decision = await decide(inputs, partial(self._convert, turn, delays_s), self._delay, turn.give_way)
 
         if decision.delay_s:
             self._prioritize_sources(key.namespace)
@@ -165,7 +165,7 @@ class HostnameController:
         if inputs.record_sets or not inputs.sources:
             return False
         ingresses = (each for each in self._context.backlogs if each.kind == SourceKind.INGRESS)
-        has_only_routes = all(each.is_route for each in inputs.source_requests())
+        has_only_routes = all(each.is_route for each in inputs.placer.requests)
         if has_only_routes and any(each.may_request(inputs.key.namespace, [inputs.hostname]) for each in ingresses):
             return True
         zones = deciding_zones(inputs.hostname, inputs.zones_for_domain)

@@ -35,11 +35,10 @@ from controllers.api.zone_tree import Servers
 from controllers.apps.endpoint.handover import ServedBy, read_served_by
 from controllers.apps.endpoint.selection import (
     Placement,
-    SourceRequest,
+    Placer,
     deciding_zones,
     domain_suffixes,
     leave_to_child,
-    place,
 )
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, read_skipped_hostnames
@@ -116,6 +115,7 @@ class HostnameInputs:
     context: AppContext
     informers: EndpointInformers
     placed: dict[ObjectKey, Placement] = field(default_factory=dict)
+    placers: dict[str, Placer] = field(default_factory=dict)
     seen_zones: dict[ObjectKey, Zone | None] = field(default_factory=dict)
     seen_domains: dict[str, list[Zone]] = field(default_factory=dict)
     seen_children: dict[ObjectKey, Sequence[Zone]] = field(default_factory=dict)
@@ -162,7 +162,8 @@ class HostnameInputs:
 
         A hostname also counts if the source controller had to skip it, for example because the source has no address.
         """
-        for owner in filter(None, map(self.labeled_owner, self.record_sets)):
+        owners = {each.key: each for each in filter(None, map(self.labeled_owner, self.record_sets))}
+        for owner in owners.values():
             if not owner.deleting and len(read_skipped_hostnames(owner)) == MAX_SKIPPED_HOSTNAMES:
                 # The annotation that lists the skipped hostnames is full, so this hostname may have been cut off.
                 return True
@@ -185,11 +186,10 @@ class HostnameInputs:
         """Return what a Zone publishes for the hostname. The result stays the same for the whole reconcile."""
         if zone.key not in self.placed:
             if (child := self.find_child_in_other_view(zone)) is not None:
-                self.placed[zone.key] = leave_to_child(zone, child, self.source_requests())
+                self.placed[zone.key] = leave_to_child(zone, child, self.placer.requests)
             else:
-                self.placed[zone.key] = place(
-                    zone, self.zones_for_domain(zone.spec.domain_name), self.source_requests(), self.served_by(zone)
-                )
+                views = self.zones_for_domain(zone.spec.domain_name)
+                self.placed[zone.key] = self.placer.place(zone, views, self.served_by(zone))
         return self.placed[zone.key]
 
     def served_by(self, zone: Zone) -> ServedBy:
@@ -223,8 +223,15 @@ class HostnameInputs:
             self.seen_children[zone.key] = self.context.children_in_other_views(zone)
         return self.seen_children[zone.key]
 
-    def source_requests(self) -> list[SourceRequest]:
-        return [SourceRequest.of(each, self.hostname) for each in self.sources]
+    @property
+    def placer(self) -> Placer:
+        return self._placer_of(self.key.namespace, self.sources)
+
+    def _placer_of(self, namespace: str, sources: Sequence[EndpointRecordSet]) -> Placer:
+        """Return this reconcile's only Placer for a namespace, so that all evaluations of its sources share a budget."""
+        if namespace not in self.placers:
+            self.placers[namespace] = Placer(sources, self.hostname)
+        return self.placers[namespace]
 
     def settings_of(self, zone: Zone) -> SourceSettings:
         """Return the settings that decide which sources a Zone publishes.
@@ -250,11 +257,11 @@ class HostnameInputs:
         """Return what a Zone would publish for the hostname if only the sources of another namespace requested it."""
         endpoints = self.informers.endpoints.by_index(HOSTNAME_INDEX, (namespace, self.hostname))
         oldest_first = sorted(endpoints, key=lambda each: (each.meta.creation_timestamp, each.key))
-        requests = [SourceRequest.of(each, self.hostname) for each in oldest_first]
+        placer = self._placer_of(namespace, oldest_first)
         labeled = self.context.record_sets.by_index(HOSTNAME_INDEX, (namespace, self.hostname))
         shared_namespace = self.namespace if self.namespace != self.key.namespace else None
         generated = (each for each in labeled if each.meta.namespace in (namespace, shared_namespace))
-        return place(zone, self.zones_for_domain(zone.spec.domain_name), requests, read_served_by(generated, zone.key))
+        return placer.place(zone, self.zones_for_domain(zone.spec.domain_name), read_served_by(generated, zone.key))
 
     def is_unwanted(self, record_set: RecordSet) -> bool:
         """Return whether this namespace certainly needs no records for the hostname in a RecordSet's Zone.

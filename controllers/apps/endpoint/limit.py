@@ -15,9 +15,10 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from controllers.api.endpoint import EndpointReason, EndpointRecordSet, EndpointRouting, HostnameStatus
+from controllers.api.endpoint import EndpointReason, HostnameStatus
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import ROUTING
+from controllers.apps.endpoint.budget import count_values
 from controllers.apps.endpoint.conversion_client import EndpointFailure
 from controllers.apps.endpoint.inputs import HostnameInputs, HostnameKey, record_key
 from kube.objects import ObjectKey
@@ -65,7 +66,7 @@ class HostnameLimit:
         key, counted = inputs.key, self._counts[inputs.key]
         for refused in self._refused.get(key.namespace, {}).values():
             refused.discard(key)
-        requested = _count([_requested_values(each, key.name) for each in inputs.sources])
+        requested = _count([count_values(each.spec.settings_of(key.name)) for each in inputs.sources])
         if requested - counted > self._remaining(key.namespace):
             self._refused.setdefault(key.namespace, {}).setdefault(requested - counted, set()).add(key)
             return False
@@ -111,7 +112,7 @@ def _count_before_restart(inputs: HostnameInputs, admitted_by: dict[ObjectKey, s
         if source.key not in admitted_by:
             admitted_by[source.key] = {each.hostname for each in source.status.hostnames if not _is_excess(each)}
         if inputs.hostname in admitted_by[source.key]:
-            requested = _requested_values(source, inputs.hostname)
+            requested = count_values(source.spec.settings_of(inputs.hostname))
             may_have_grown = source.status.observed_generation != source.meta.generation
             values.append(min(requested, generated * VALUES_PER_HOSTNAME) if may_have_grown else requested)
     return max(generated, _count(values))
@@ -119,14 +120,6 @@ def _count_before_restart(inputs: HostnameInputs, admitted_by: dict[ObjectKey, s
 
 def _is_excess(entry: HostnameStatus) -> bool:
     return any(each.reason == EndpointReason.TOO_MANY_HOSTNAMES for each in entry.conditions)
-
-
-def _requested_values(source: EndpointRecordSet, hostname: str) -> int:
-    spec = source.spec.by_hostname[hostname]
-    targets, routing = spec.targets or (), spec.options.routing or EndpointRouting()
-    in_sets = sum(len(each.targets or targets) for each in routing.sets or ())
-    records = sum(len(each.rdata) for each in spec.records)
-    return max(len(targets), in_sets) + len(routing.backup or ()) + records
 
 
 def _count_generated(inputs: HostnameInputs) -> int:

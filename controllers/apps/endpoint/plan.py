@@ -205,6 +205,7 @@ If no Zone does, there is a single failed plan without a Zone. If no source list
 _FAILURE_REASONS: Final = {
     PlacementReason.AMBIGUOUS: EndpointReason.AMBIGUOUS_ZONE,
     PlacementReason.UNSUPPORTED_ANNOTATION: EndpointReason.UNSUPPORTED_ANNOTATION,
+    PlacementReason.HOSTNAME_TOO_LARGE: EndpointReason.HOSTNAME_TOO_LARGE,
     PlacementReason.SOURCE_UNKNOWN: EndpointReason.SOURCE_UNKNOWN,
 }
 
@@ -399,8 +400,8 @@ def _parse_literal_records(spec: HostnameSpec, inputs: HostnameInputs) -> dict[R
         return {}
     # Admission limits the size of the records in each EndpointRecordSet. Check again, because an object may have been
     # stored without admission, and because the merged records of several objects can exceed the limit.
-    any_member_too_large = any(each.spec.has_oversized_records for each in inputs.sources)
-    if any_member_too_large or are_too_large(spec.records):
+    # Check the records of other hostnames only in the owner, because that takes milliseconds for each object.
+    if inputs.owner.spec.has_oversized_records or are_too_large(spec.records):
         raise ValueError(f"expected {EXPECTED_RECORDS_SIZE}")
     texts: dict[RecordType, set[str]] = {}
     for each in spec.records:

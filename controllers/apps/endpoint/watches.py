@@ -162,8 +162,8 @@ class AffectedHostnames:
             # override that source's members or make them invalid.
             namespaces = {key.namespace for key in self.endpoints.keys_by_index(WEIGHTED_INDEX, hostname)}
             if hostname in own or source.meta.namespace in namespaces:
-                for key in self.endpoints.keys_by_index(REQUEST_INDEX, hostname):
-                    yield HostnameKey(key.namespace, hostname)
+                requesting = {key.namespace for key in self.endpoints.keys_by_index(REQUEST_INDEX, hostname)}
+                yield from (HostnameKey(each, hostname) for each in sorted(requesting))
 
     def _frozen_above(self, domain: str) -> Iterator[HostnameKey]:
         """Yield the hostnames that have frozen RecordSets in the Zones above a domain.

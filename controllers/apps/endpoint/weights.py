@@ -13,7 +13,7 @@ health check, the member of `shop` is left out, although `shop` is the holder.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -43,6 +43,8 @@ from kube.objects import ObjectKey
 from zonemodel.records import RecordType
 
 _MEMBER_FIELDS: Final = ("weight", "values")
+Pause = Callable[[], Awaitable[None]]
+"""Lets other tasks use the event loop."""
 _Form = frozenset[tuple[bool, str]]
 
 
@@ -73,7 +75,7 @@ class _Member:
 
 
 async def add_other_members(
-    request: EndpointConversionRequest, convert: Converter, inputs: HostnameInputs
+    request: EndpointConversionRequest, convert: Converter, inputs: HostnameInputs, pause: Pause
 ) -> EndpointConversionRequest | HostnamePlan:
     """Add to a conversion request the weighted members that other namespaces request for the same hostname.
 
@@ -81,14 +83,18 @@ async def add_other_members(
     """
     own = inputs.key.namespace
     specs = {}
-    for namespace, placement in _find_other_placements(request, inputs).items():
+    for namespace in _find_other_namespaces(request, inputs):
+        # Each namespace has its own budget, so that a large request cannot use up the budget of the others. Nothing
+        # bounds the sum of those budgets, so other tasks must be able to run in between.
+        await pause()
+        placement = inputs.placement_for(namespace, request.zone)
         if placement.blocked_by is not None and placement.blocked_by.reason in UNDECIDED:
             # The other namespace's members cannot be determined. For example, just after an edit of a label selector,
             # it is unknown whether the Zone selects that namespace's source. Fail instead of leaving those members out,
             # which would shift their traffic to the remaining members.
             message = "A weighted source in another namespace has not been compared with the Zone's selectors."
             return HostnamePlan(request.zone).with_failure(EndpointReason.SOURCE_UNKNOWN, message)
-        # A placement that an invalid annotation blocks has no spec, so only that namespace's members are left out.
+        # A request that is too large or has an invalid annotation has no spec, so only its own members are left out.
         if placement.spec is not None and placement.spec.options.is_weighted:
             specs[namespace] = placement.spec
     if not specs:
@@ -119,8 +125,8 @@ async def add_other_members(
     return replace(joined, omits_own_targets=is_left_out)
 
 
-def _find_other_placements(request: EndpointConversionRequest, inputs: HostnameInputs) -> dict[str, Placement]:
-    """Return what each other namespace with weighted members requests for the hostname in the request's Zone.
+def _find_other_namespaces(request: EndpointConversionRequest, inputs: HostnameInputs) -> list[str]:
+    """Return the other namespaces that request weighted members for the hostname in the request's Zone.
 
     A namespace is included only if both that namespace and this namespace have a grant that lists the name.
     """
@@ -132,8 +138,8 @@ def _find_other_placements(request: EndpointConversionRequest, inputs: HostnameI
 
     others = inputs.weighted_namespaces() - {own}
     if not others or not may_share(own):
-        return {}
-    return {each: inputs.placement_for(each, request.zone) for each in filter(may_share, sorted(others))}
+        return []
+    return sorted(filter(may_share, others))
 
 
 def _is_listed(namespace: str, request: EndpointConversionRequest, kind: RecordType, inputs: HostnameInputs) -> bool:

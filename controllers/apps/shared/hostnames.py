@@ -56,18 +56,19 @@ def encode_skipped(skipped: Iterable[SkippedHostname]) -> str:
 def read_skipped_hostnames(endpoint: EndpointRecordSet) -> list[SkippedHostname]:
     """Parse the annotation that lists skipped hostnames, ignoring duplicate and malformed entries.
 
-    The annotation is untrusted: anyone who can write the EndpointRecordSet can set it.
+    The annotation is untrusted: anyone who can write the EndpointRecordSet can set it. So only the first
+    MAX_SKIPPED_HOSTNAMES entries are read, whether they are valid or not.
     """
     try:
         listed = orjson.loads(endpoint.meta.annotations.get(OMITTED_HOSTNAMES_ANNOTATION) or "[]")
     except orjson.JSONDecodeError:
         return []
     found: dict[str, SkippedHostname] = {}
-    for each in listed if isinstance(listed, list) else ():
+    for each in listed[:MAX_SKIPPED_HOSTNAMES] if isinstance(listed, list) else ():
         skipped = _parse_skipped(each)
         if skipped is not None:
             found.setdefault(skipped.hostname, skipped)
-    return list(found.values())[:MAX_SKIPPED_HOSTNAMES]
+    return list(found.values())
 
 
 def _parse_skipped(item: object) -> SkippedHostname | None:

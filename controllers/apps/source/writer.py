@@ -32,6 +32,7 @@ from controllers.api.endpoint_group import (
     SOURCE_UID_ANNOTATION,
 )
 from controllers.api.reverse import PTR_ANNOTATION
+from controllers.apps.endpoint.budget import Budget
 from controllers.apps.endpoint.status.report import PRIVATE_ADDRESS_EVENT, find_private_addresses
 from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, Hostnames, SkippedHostname, encode_skipped
@@ -251,7 +252,7 @@ class EndpointWriter:
         previous = (existing.spec.selector_results if existing is not None else None) or {}
         periods = GracePeriods(
             zones=self._zones,
-            find_replaced=partial(self._zones.find_replaced_parents, owner, desired.selectable, previous),
+            find_replaced=partial(self._zones.find_replaced_parents, owner, desired.selectable, previous, Budget()),
             skipped={each.hostname: each for each in hostnames.skipped},
             grace_s=self._grace_s,
             now=self._context.clock(),

@@ -15,6 +15,7 @@ from controllers.api.meta import selector_matches
 from controllers.api.source_history import stored_settings
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import ALL_SOURCES, NO_DEFAULTS, SourceSettings
+from controllers.apps.endpoint.budget import Budget, RequestSize
 from controllers.apps.endpoint.inputs import DOMAIN_INDEX
 from controllers.apps.endpoint.matching import SourceMetadata, label_selectors, result_key
 from controllers.apps.endpoint.selection import (
@@ -57,17 +58,27 @@ class SourceZones:
         return any((each.spec.sources or ALL_SOURCES).ignore_target_annotations for each in zones)
 
     def find_replaced_parents(
-        self, source: ObjectKey, selectable: Selectable, previous: Mapping[str, bool], spec: HostnameSpec
+        self,
+        source: ObjectKey,
+        selectable: Selectable,
+        previous: Mapping[str, bool],
+        budget: Budget,
+        spec: HostnameSpec,
     ) -> list[Origin]:
         """Return the lost Gateways or ListenerSets of a route's hostname that other parents replace in every Zone.
 
-        The route need not keep the addresses of such a parent for the rest of the grace period.
+        The route need not keep the addresses of such a parent for the rest of the grace period. All hostnames of
+        the route must share one `budget`. Beyond that budget nothing is returned, so the grace period runs to its end.
         """
+        zones = deciding_zones(spec.hostname, self._of_domain)
+        size = RequestSize.of([spec])
+        if not zones or not all(budget.spend(size, each, self._of_domain(each.spec.domain_name)) for each in zones):
+            return []
         origins = spec.origins or ()
         gateways = [each.gateway for each in origins if each.gateway]
         results = self.evaluate_selectors([spec.hostname], gateways, selectable, previous)
         request = SourceRequest(source, spec, origins, SourceMetadata(source.namespace, results), is_tls_only=False)
-        return find_replaced_origins(deciding_zones(spec.hostname, self._of_domain), self._of_domain, request)
+        return find_replaced_origins(zones, self._of_domain, request)
 
     def evaluate_selectors(
         self, hostnames: Iterable[str], gateways: Iterable[str], selectable: Selectable, previous: Mapping[str, bool]
@@ -100,7 +111,8 @@ class SourceZones:
         """
         inside = [each for each in hostnames if candidate_zones(each, self._of_domain)]
         requests = (SourceRequest.from_spec(endpoint, spec, each) for each in inside)
-        return bool(inside) and all(explain_left_out(each, self._of_domain) for each in requests)
+        budget = Budget()
+        return bool(inside) and all(explain_left_out(each, self._of_domain, budget) for each in requests)
 
     def _settings_for(self, hostnames: Iterable[str]) -> Iterator[SourceSettings]:
         """Yield the current source settings of the Zones that contain the hostnames, and then their earlier settings.

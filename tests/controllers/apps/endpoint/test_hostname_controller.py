@@ -349,6 +349,6 @@ async def test_skipped_hostnames_are_deduplicated_and_capped_in_status(harness: 
     await harness.annotate(ENDPOINT_RECORD_SETS, "one", {OMITTED_HOSTNAMES_ANNOTATION: text})
     await harness.until_reason("one", "left.example.test", "False/InvalidHostname")
     status = (await harness.get(ENDPOINT_RECORD_SETS, "one"))["status"]["hostnames"]
-    assert len(status) == 100
-    assert len({each["hostname"] for each in status}) == 100
+    assert len(status) == 98, "only the first 100 entries are read, including the two that are ignored"
+    assert len({each["hostname"] for each in status}) == len(status)
     assert await harness.reason("one", "app.example.test") == "True/Resolved"
