@@ -28,11 +28,10 @@ from aiohttp import web
 from aiohttp.http_exceptions import HttpProcessingError
 
 from kube import system
+from kube.remote_client import client_key, limit_kernel_buffers
 
 _ACCEPT_BATCH: Final = 4
 """Connections accepted per event loop iteration. A small batch lets a handshake finish before a flood can displace it."""
-_RECEIVE_BUFFER_BYTES: Final = 64 * 1024
-"""Bounds kernel memory, and how much a connection delivers per event loop iteration: an eviction frees memory only in a later one."""
 _REUSE_BYTES: Final = 128 * 1024
 """aiohttp retains the last request of an idle connection, so a connection is closed after a request larger than this."""
 _STALLED_S: Final = 3.0
@@ -78,6 +77,7 @@ class _Connection(web.RequestHandler):
         loop = asyncio.get_running_loop()
         super().__init__(server, loop=loop, keepalive_timeout=_IDLE_S, logger=_protocol_log, auto_decompress=False)
         self.address = address
+        self.client = client_key(address)
         self.buffered_bytes = 0
         self.lines = 0
         self.since_s = system.monotonic()
@@ -178,7 +178,7 @@ class HttpListener:
             server = cast(web.Server, self._runner.server)
             server.request_handler = partial(self._handle, server.request_handler)
         bound.setblocking(False)
-        bound.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _RECEIVE_BUFFER_BYTES)
+        limit_kernel_buffers(bound)
         bound.listen(socket.SOMAXCONN)
         # An asyncio server would hide each connection until its TLS handshake is complete.
         asyncio.get_running_loop().add_reader(bound.fileno(), self._accept, bound, server)
@@ -268,16 +268,16 @@ class HttpListener:
         self._evict(dict.fromkeys(waiting or self._connections, 1))
 
     def _evict(self, usage: Mapping[_Connection, int]) -> None:
-        """Abort the costliest connection of the costliest address, where cost is usage multiplied by age.
+        """Abort the costliest connection of the costliest client, where cost is usage multiplied by age.
 
-        Grouping by address protects slow clients from one attacker. Age protects prompt clients from an attacker that has many
+        Grouping by client protects slow clients from one attacker. Age protects prompt clients from an attacker that has many
         addresses or shares theirs through source NAT.
         """
         now_s = system.monotonic()
-        by_address: defaultdict[str, dict[_Connection, float]] = defaultdict(dict)
+        by_client: defaultdict[str, dict[_Connection, float]] = defaultdict(dict)
         for item, used in usage.items():
-            by_address[item.address][item] = used * min(now_s - item.since_s, _STALLED_S)
-        costs = max(by_address.values(), key=lambda group: sum(group.values()))
+            by_client[item.client][item] = used * min(now_s - item.since_s, _STALLED_S)
+        costs = max(by_client.values(), key=lambda group: sum(group.values()))
         victim = max(costs, key=costs.__getitem__)
         self._remove(victim)
         victim.abort()

@@ -15,6 +15,7 @@ from dns.rcode import Rcode
 
 from kube import system
 from kube.ratelimit import TokenBucket
+from kube.remote_client import client_key
 from server.answer.query import Query
 from server.protocol.keyring import KeyStore
 from server.protocol.wire import ForwardedReply
@@ -29,7 +30,7 @@ MAX_PENDING_PER_CLIENT: Final = 128
 UDP_RATE_PER_S: Final = 100
 UDP_CLIENT_RATE_PER_S: Final = 50
 UDP_VERIFIED_RATE_PER_S: Final = 200
-"""The separate rate of each address and key that the gateway has accepted a request from."""
+"""The separate rate of each client and key that the gateway has accepted a request from."""
 REJECTED_BYTES_PER_S: Final = 32 * 1024
 """Above this rate, rejections over TCP are delayed. That stalls only the connections that cause them."""
 MAX_REJECTION_DELAY_S: Final = 5.0
@@ -97,10 +98,11 @@ class UpdateForwarder:
 
     def _allow_datagram(self, query: Query, signed: bool) -> bool:
         name = _read_key_name(query)
-        if bucket := self._verified.get((query.client, name)):
+        client = client_key(query.client)
+        if bucket := self._verified.get((client, name)):
             return bucket.try_acquire(system.monotonic())
-        client = (signed, hash(query.client) % _CLIENT_BUCKETS)
-        return self._allow(client, UDP_CLIENT_RATE_PER_S) and self._allow(signed, UDP_RATE_PER_S)
+        client_bucket = (signed, hash(client) % _CLIENT_BUCKETS)
+        return self._allow(client_bucket, UDP_CLIENT_RATE_PER_S) and self._allow(signed, UDP_RATE_PER_S)
 
     def _allow(self, bucket: object, rate_per_s: int) -> bool:
         if bucket not in self._buckets:
@@ -117,7 +119,7 @@ class UpdateForwarder:
         return max(delay_s, 0.0)
 
     def _record_result(self, query: Query, rcode: int) -> None:
-        sender = (query.client, _read_key_name(query))
+        sender = (client_key(query.client), _read_key_name(query))
         if rcode in _PROCESSED and sender[1] is not None:
             self._verified[sender] = self._verified.pop(sender, _new_bucket(UDP_VERIFIED_RATE_PER_S))
         elif rcode == Rcode.NOTAUTH:
@@ -126,8 +128,9 @@ class UpdateForwarder:
     async def _relay(self, query: Query, fallback: bytes, limit_bytes: int) -> AsyncGenerator[bytes]:
         signed, answered, rejection = query.tsig_offset is not None, False, fallback
         group = (signed, query.transport)
-        if self._pending[group] < MAX_PENDING and self._pending[group, query.client] < MAX_PENDING_PER_CLIENT:
-            slots = Counter[object]((group, (group, query.client)))
+        client = client_key(query.client)
+        if self._pending[group] < MAX_PENDING and self._pending[group, client] < MAX_PENDING_PER_CLIENT:
+            slots = Counter[object]((group, (group, client)))
             self._pending += slots
             self._is_idle.clear()
             try:

@@ -15,6 +15,7 @@ from typing import Final
 import structlog
 
 from kube import system
+from kube.remote_client import client_key
 from server.answer.query import Query
 from server.answer.responder import DECLINED, Declined
 from server.answer.response import (
@@ -283,8 +284,9 @@ class TransferSender:
     async def _stream(self, request: TransferRequest, serial: int | None) -> AsyncGenerator[bytes]:
         """Yield the messages of a transfer. `serial` is the client's serial for IXFR, or None for AXFR."""
         signer = None if request.signed is None else request.signed.stream_signer()
+        client = client_key(request.query.client)
         try:
-            async with self._quota.acquire(request.query.client), aclosing(self._messages(request, serial)) as messages:
+            async with self._quota.acquire(client), aclosing(self._messages(request, serial)) as messages:
                 async for message in messages:
                     yield message if signer is None else signer.sign(message, system.time())
         except QuotaExceededError:

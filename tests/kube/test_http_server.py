@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import gzip
+import socket
 import tracemalloc
 from collections.abc import AsyncIterator
 from contextlib import suppress
@@ -144,6 +145,22 @@ async def test_stalled_handshakes_displace_neither_watches_nor_new_clients(harne
         assert await stalled[0][0].read() == b""
     harness.end_watches.set()
     assert await status(watch) == 200
+
+
+async def test_kernel_queues_little_for_a_client_that_does_not_read(harness: Harness) -> None:
+    await harness.send(b"")
+    (connection,) = harness.listener._connections
+    assert connection._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT) == 16 * 1024
+
+
+async def test_ipv6_network_is_evicted_as_one_client(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    accept = socket.socket.accept
+    hosts = iter(["2001:db8:0:1::1", *(f"2001:db8::{number}" for number in range(LIMITS.connections))])
+    monkeypatch.setattr(socket.socket, "accept", lambda bound: (accept(bound)[0], (next(hosts), 1024)))
+    monkeypatch.setattr("kube.http_server._STALLED_S", 1e-9)  # All connections have the same age.
+    oldest, *_ = [await harness.send(b"") for _ in range(LIMITS.connections + 1)]
+    assert harness.listener.evictions == 1
+    assert await status(oldest, post(1)) == 200
 
 
 async def test_answered_requests_return_their_budget(harness: Harness) -> None:

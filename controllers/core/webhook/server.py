@@ -20,6 +20,7 @@ from controllers.core.webhook.handler import AdmissionHook, AdmissionRequest, Re
 from kube.decoding import decode_document
 from kube.fairness import FairScheduler
 from kube.http_server import HttpLimits, HttpListener
+from kube.remote_client import client_key
 from kube.tls import file_stamp
 from kube.untrusted import count_encoded_values
 
@@ -261,9 +262,10 @@ class WebhookServer:
 
     async def _handle_review(self, hook: AdmissionHook, request: web.Request) -> web.Response:
         body = await self._read(request)
-        # Anyone can reach this port, so callers are grouped by address first. Behind the API server's address, a
+        # Anyone can reach this port, so callers are grouped by client first. Behind the API server's address, a
         # tenant's expensive requests slow down only the hook that they use, and other users take turns with them.
-        async with self._scheduler.turn(group=(request.remote, hook.path), member=_identify_requester(body)):
+        client = client_key(request.remote or "")
+        async with self._scheduler.turn(group=(client, hook.path), member=_identify_requester(body)):
             return await self._validate(hook, body)
 
     async def _validate(self, hook: AdmissionHook, body: bytes) -> web.Response:

@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections.abc import AsyncGenerator
-from contextlib import aclosing, closing
+from contextlib import AsyncExitStack, aclosing, closing
 from functools import partial
 from pathlib import Path
+from unittest.mock import Mock
 
 import dns.message
 import dns.query
@@ -17,9 +18,12 @@ import pytest
 
 from kube.ratelimit import TokenBucket
 from kube.udp import open_udp_socket
+from server.answer.forward import UpdateForwarder
 from server.answer.gateway_client import exchange
+from server.answer.query import Query
 from server.app import NameServer
 from server.config import Address, Limits, ServerConfig, TlsConfig
+from server.protocol.wire import ForwardedReply, Transport
 from tests.product.update.client import Updater
 from tests.server.async_server import ANY_PORT, query_rdata, run_server
 from tests.server.certificate import write_certificate
@@ -52,6 +56,23 @@ async def test_stalled_gateway_gets_a_bounded_number_of_signed_updates(monkeypat
         assert await query_rdata(server, "example.test") == "REFUSED"
         resume.set()
         assert [*await stalled, await updater.send()] == ["NOERROR"] * 4
+
+
+async def test_ipv6_network_shares_the_limit_on_pending_requests(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("server.answer.forward.MAX_PENDING_PER_CLIENT", 1)
+    forwarded = []
+
+    async def gateway(packet: bytes, client: str) -> AsyncGenerator[bytes]:
+        forwarded.append(client)
+        yield packet
+
+    forwarder = UpdateForwarder(gateway, Mock())
+    async with AsyncExitStack() as stack:
+        for host in ("2001:db8::1", "2001:db8::2", "2001:db8:0:1::1"):
+            reply = forwarder.forward(Query(bytes(12), host, Transport.TCP), bytes(12), 512)
+            assert isinstance(reply, ForwardedReply)
+            await anext(await stack.enter_async_context(aclosing(reply.messages)))
+    assert forwarded == ["2001:db8::1", "2001:db8:0:1::1"]
 
 
 async def test_unreachable_gateway_fails_only_updates(monkeypatch: pytest.MonkeyPatch) -> None:
