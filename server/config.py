@@ -33,7 +33,7 @@ class Limits:
     Attributes:
         udp_payload_bytes: Maximum UDP response size. The default avoids IP fragmentation.
         tcp_idle_s: Timeout for a connection that neither sends queries nor reads responses.
-        tcp_connections: Limit across all listeners. At the limit, the longest-idle connection is evicted.
+        tcp_connections: Limit across all listeners. At the limit, a new connection evicts another.
         tcp_buffered_bytes: Total buffer limit for connections that buffer more than a few KiB each.
         linger_s: How long a stopping server keeps answering after it reports not ready.
         drain_s: How long it then waits for TCP clients to read their responses.

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import errno
+import fcntl
 import socket
+import struct
+import termios
+from contextlib import suppress
 from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Final
 
 from kube import system
+from kube.remote_client import limit_kernel_buffers
 from server.config import Address
 
 _RECEIVE_BUFFER_BYTES: Final = 4 * 1024 * 1024
@@ -94,6 +99,21 @@ def open_tcp(address: Address) -> socket.socket:
     return _open(address, socket.SOCK_STREAM)
 
 
+def send_queue_bytes(sock: socket.socket) -> int:
+    """Return the unsent and unacknowledged bytes in the kernel, or 0 if it does not report them (SIOCOUTQ in tcp(7))."""
+    try:
+        (size_bytes,) = struct.unpack("i", fcntl.ioctl(sock.fileno(), termios.TIOCOUTQ, bytes(4)))
+    except (OSError, ValueError):
+        return 0
+    return int(size_bytes)
+
+
+def reset_on_close(sock: socket.socket) -> None:
+    """Make the kernel discard the send queue when the socket is closed, instead of retrying for minutes."""
+    with suppress(OSError):
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+
+
 def is_wildcard(address: Address) -> bool:
     return ip_address(address.host.partition("%")[0]).is_unspecified
 
@@ -123,6 +143,7 @@ def _open(address: Address, kind: socket.SocketKind, *, reuse_port: bool = False
             sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
         if kind == socket.SOCK_STREAM:
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            limit_kernel_buffers(sock)
         else:
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _RECEIVE_BUFFER_BYTES)
             if reuse_port:

@@ -11,16 +11,17 @@ from typing import Final, TypeVar, cast
 
 import structlog
 
+from kube.remote_client import client_key
 from kube.system import monotonic
 from server.config import Address
 from server.listening.connection_limit import BUFFER_THRESHOLD_BYTES
 from server.listening.context import ListenerContext
 from server.listening.proxy import ProxyError, decode_proxy_header
-from server.listening.sockets import BACKLOG
+from server.listening.sockets import BACKLOG, reset_on_close, send_queue_bytes
 from server.listening.tls import CertificateStore, TlsChannel
-from server.listening.turns import TIME_SLICE_S, client_key
+from server.listening.turns import TIME_SLICE_S
 from server.observe.query_log import Endpoint, Exchange
-from server.protocol.wire import DeferredReply, Reply, StreamedReply, Transport, read_rcode
+from server.protocol.wire import DeferredReply, ForwardedReply, Reply, StreamedReply, Transport, read_rcode
 
 _MIN_MESSAGE_BYTES: Final = 12
 _WRITE_HIGH_WATER_BYTES: Final = 128 * 1024
@@ -31,6 +32,9 @@ _MAX_BATCH_QUERIES: Final = 32
 
 _MAX_STREAMS: Final = 8
 """Maximum number of concurrent streamed or deferred replies per connection."""
+
+_STREAM_OVERHEAD_BYTES: Final = 3072
+"""The approximate memory of the task and generators of such a reply."""
 
 _DRAIN_IDLE_TIMEOUT_S: Final = 0.1
 """Idle timeout during shutdown."""
@@ -53,6 +57,7 @@ class Connection(asyncio.Protocol):
         loop = asyncio.get_running_loop()
         self.closed: asyncio.Future[None] = loop.create_future()
         self.last_activity_s = loop.time()
+        self.running_transfers = 0
         self._loop = loop
         self._context = context
         self._server = server
@@ -73,7 +78,11 @@ class Connection(asyncio.Protocol):
         self._is_reading = True
         self._has_backlog = False
         self._over_buffer_threshold = False
-        self._streams: set[asyncio.Task[None]] = set()
+        self._streams: dict[asyncio.Task[None], int] = {}
+        """The replies in progress, each with the bytes that it keeps in memory."""
+        self._largest_write_bytes = len(unsent)
+        self._unconfirmed_bytes = len(unsent)
+        """The bytes written that the client is not known to have received."""
         self._idle_timeout_s = context.limits.tcp_idle_s
         self._idle_timer: asyncio.TimerHandle | None = None
 
@@ -82,11 +91,10 @@ class Connection(asyncio.Protocol):
         peer = self._transport.get_extra_info("peername")
         self._client = (peer[0], peer[1]) if peer else ("", 0)
         self._awaits_proxy = self._client[0] in self._context.proxies
-        limiter = self._context.connection_limiter
-        if not limiter.acquire(self):
+        if not self._context.connection_limiter.acquire(self):
             self._transport.abort()
             return
-        if not self._awaits_proxy and not limiter.assign_client(self, self._client[0]):
+        if not self._awaits_proxy and not self._assign_client():
             self._transport.abort()
             return
         self._transport.set_write_buffer_limits(high=_WRITE_HIGH_WATER_BYTES)
@@ -96,12 +104,16 @@ class Connection(asyncio.Protocol):
             self._unsent = b""
             self._wait_for_turn()
 
+    def _assign_client(self) -> bool:
+        self._client_key = client_key(self._client[0])
+        return self._context.connection_limiter.assign_client(self, self._client_key)
+
     def connection_lost(self, exc: Exception | None) -> None:
         if self._idle_timer is not None:
             self._idle_timer.cancel()
         for stream in self._streams:
             stream.cancel()
-        self._buffer.clear()  # A turn can keep this object alive after the limiter has stopped counting it.
+        self._free_buffers()  # A turn can keep this object alive after the limiter has stopped counting it.
         self._can_write.set()
         self._context.connection_limiter.release(self)
         if not self.closed.done():
@@ -109,6 +121,7 @@ class Connection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         if self._awaits_proxy and (data := self._consume_proxy_header(data)) == b"":
+            self._report_buffer_size()
             return
         if self._channel is not None:
             try:
@@ -166,7 +179,15 @@ class Connection(asyncio.Protocol):
             self._idle_timer = self._loop.call_later(self._idle_timeout_s, self._transport.abort)
 
     def evict(self) -> None:
+        if self._kernel_bytes():
+            reset_on_close(self._transport.get_extra_info("socket"))
         self._transport.abort()
+        self._free_buffers()  # The event loop can read thousands of other sockets before it calls `connection_lost`.
+
+    def _free_buffers(self) -> None:
+        self._buffer.clear()
+        self._proxy_buffer.clear()
+        self._channel = None
 
     def _consume_proxy_header(self, data: bytes) -> bytes:
         """Parse the PROXY header and return the data after it, which is empty until the header is complete."""
@@ -182,10 +203,12 @@ class Connection(asyncio.Protocol):
             return b""
         self._awaits_proxy = False
         self._client = header.client or self._client
-        if not self._context.connection_limiter.assign_client(self, self._client[0]):
+        if not self._assign_client():
             self._transport.abort()
             return b""
-        return bytes(self._proxy_buffer[header.size :])
+        data = bytes(self._proxy_buffer[header.size :])
+        self._proxy_buffer.clear()
+        return data
 
     @property
     def _is_backpressured(self) -> bool:
@@ -209,9 +232,9 @@ class Connection(asyncio.Protocol):
             answered += 1
             reply = self._answer(message)
             if isinstance(reply, StreamedReply):
-                self._start_task(self._send_stream(reply))
+                self._start_task(message, self._send_stream(reply))
             elif isinstance(reply, DeferredReply):
-                self._start_task(self._send_deferred(message, reply))
+                self._start_task(message, self._send_deferred(message, reply))
             elif reply is not None:
                 replies += len(reply).to_bytes(2, "big") + reply
         if answered:
@@ -245,7 +268,6 @@ class Connection(asyncio.Protocol):
 
     def _wait_for_turn(self) -> None:
         self._has_backlog = True
-        self._client_key = self._client_key or client_key(self._client[0])
         self._context.turns.add(self._client_key, self._process_backlog)
 
     def _process_backlog(self) -> None:
@@ -278,14 +300,14 @@ class Connection(asyncio.Protocol):
             for observer in context.observers:
                 observer.observe(exchange)
 
-    def _start_task(self, coroutine: Coroutine[None, None, None]) -> None:
+    def _start_task(self, message: bytes, coroutine: Coroutine[None, None, None]) -> None:
         """Send a streamed or deferred reply in the background."""
         task = self._loop.create_task(coroutine)
-        self._streams.add(task)
+        self._streams[task] = len(message) + _STREAM_OVERHEAD_BYTES
         task.add_done_callback(self._on_task_done)
 
     def _on_task_done(self, task: asyncio.Task[None]) -> None:
-        self._streams.discard(task)
+        del self._streams[task]
         if not task.cancelled() and task.exception() is not None:
             log.error(
                 "Cannot complete the response; aborting the connection.",
@@ -297,15 +319,31 @@ class Connection(asyncio.Protocol):
             self._schedule_next()
 
     async def _send_stream(self, streamed: StreamedReply) -> None:
-        async with aclosing(streamed.messages) as messages:  # Do not leave cleanup to the garbage collector.
-            async for message in messages:
-                await self._can_write.wait()
-                if self._transport.is_closing():
-                    return
-                self._write(len(message).to_bytes(2, "big") + message)
-                self._rcode_counts[read_rcode(message)] += 1
-                self._record_activity()
-                self._report_buffer_size()
+        # Anyone can cause a forwarded reply, and many transfers can wait for the quota. The connection is therefore
+        # protected from eviction only by a transfer, and only from the first message.
+        is_transfer = not isinstance(streamed, ForwardedReply)
+        is_protected = False
+        try:
+            async with aclosing(streamed.messages) as messages:  # Do not leave cleanup to the garbage collector.
+                async for message in messages:
+                    await self._can_write.wait()
+                    if self._transport.is_closing():
+                        return
+                    if is_transfer and not is_protected:
+                        is_protected = True
+                        self.running_transfers += 1
+                    self._write(len(message).to_bytes(2, "big") + message)
+                    self._rcode_counts[read_rcode(message)] += 1
+                    self._record_activity()
+                    self._report_buffer_size()
+        finally:
+            if is_protected:
+                self._end_transfer()
+
+    def _end_transfer(self) -> None:
+        self.running_transfers -= 1
+        if self._transport.get_write_buffer_size() or self._kernel_bytes():
+            self._context.connection_limiter.protect_until_flushed(self)
 
     async def _send_deferred(self, message: bytes, deferred: DeferredReply) -> None:
         reply = await self._loop.run_in_executor(self._context.executor, self._call_safely, message, deferred.compute)
@@ -317,12 +355,32 @@ class Connection(asyncio.Protocol):
             self._record_activity()
 
     def _write(self, octets: bytes) -> None:
+        if len(octets) > self._largest_write_bytes:
+            self._largest_write_bytes = len(octets)
+        self._unconfirmed_bytes += len(octets)
         self._transport.write(octets if self._channel is None else self._channel.encrypt(octets))
 
     @property
     def buffered_bytes(self) -> int:
-        size_bytes = len(self._buffer) + self._transport.get_write_buffer_size()
+        size_bytes = len(self._buffer)
+        if unsent_bytes := self._transport.get_write_buffer_size():
+            # The transport keeps all the data of a write until the last byte is sent.
+            size_bytes += max(unsent_bytes, self._largest_write_bytes)
+        if self._unconfirmed_bytes > BUFFER_THRESHOLD_BYTES:
+            size_bytes += self._kernel_bytes()
+        if self._streams:
+            size_bytes += sum(self._streams.values())
+        if self._awaits_proxy:
+            size_bytes += len(self._proxy_buffer)
         return size_bytes if self._channel is None else size_bytes + self._channel.buffered_bytes
+
+    def _kernel_bytes(self) -> int:
+        """Return the size of the kernel's send queue. To save system calls, a queue that must be small counts as 0."""
+        if self._unconfirmed_bytes <= BUFFER_THRESHOLD_BYTES or self._transport.is_closing():
+            return 0
+        size_bytes = send_queue_bytes(self._transport.get_extra_info("socket"))
+        self._unconfirmed_bytes = size_bytes + self._transport.get_write_buffer_size()
+        return size_bytes
 
     def _report_buffer_size(self) -> None:
         """Report the buffer size to the connection limiter if it is, or just was, above the threshold."""

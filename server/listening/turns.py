@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections import OrderedDict, deque
 from collections.abc import Callable
-from ipaddress import IPv6Address
 from typing import Final
 
 from kube.system import monotonic
@@ -13,14 +12,6 @@ from kube.system import monotonic
 TIME_SLICE_S: Final = 0.002
 """The time after which a batch ends, and after which no more batches start in an iteration of the event loop."""
 MAX_BATCHES_PER_ITERATION: Final = 64
-
-
-def client_key(host: str) -> str:
-    """Return what identifies a client. One IPv6 host can use all addresses of its /64 (RFC 8981)."""
-    if ":" not in host:
-        return host
-    address = IPv6Address(host)
-    return str(address.ipv4_mapped or address.packed[:8].hex())
 
 
 class ClientTurns:

@@ -236,7 +236,6 @@ def test_longest_idle_connection_is_evicted_at_limit() -> None:
             server.wait_until(lambda: server.server.counters.tcp_open == 3, "three connections")
             clients[0].sendall(framed(query()))
             ids(clients[0], 1)
-            server.read(lambda: _age(server))
             with server.target.connect() as fourth:
                 fourth.sendall(framed(query(id_=9)))
                 assert ids(fourth, 1) == [9]
@@ -245,26 +244,6 @@ def test_longest_idle_connection_is_evicted_at_limit() -> None:
                     alive.sendall(framed(query()))
                     ids(alive, 1)
         assert server.read(lambda: server.server.counters.tcp_evicted) == 1
-
-
-def _age(server: ThreadedServer) -> None:
-    """Make all connections idle for long enough to be evicted."""
-    for connection in server.server.listeners.connections:
-        connection.last_activity_s -= 2
-
-
-def test_active_connections_are_not_evicted() -> None:
-    with run_in_thread(config(limits=Limits(tcp_connections=2, tcp_idle_s=60))) as server:
-        with idle(server.target, 2) as clients:
-            for client in clients:
-                client.sendall(framed(query()))
-                ids(client, 1)
-            with server.target.connect() as third:
-                assert closed(third)
-            for client in clients:
-                client.sendall(framed(query()))
-                ids(client, 1)
-        assert server.read(lambda: server.server.counters.tcp_refused) == 1
 
 
 @pytest.mark.parametrize(
@@ -288,12 +267,29 @@ def test_connections_are_evicted_at_total_buffer_limit(octets: bytes) -> None:
         assert ids(clients[0], 1) == [9]
 
 
+def test_responses_in_the_kernel_count_and_are_discarded_on_eviction() -> None:
+    limits = Limits(tcp_buffered_bytes=14_000, tcp_idle_s=60)
+    with run_in_thread(config(limits=limits)) as server, socket.socket() as client:
+        listener = server.server.listeners._sockets[0].tcp
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, 1 << 20)  # The kernel takes every response.
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
+        client.settimeout(WAIT_TIMEOUT_S)
+        client.connect((server.target.host, server.target.port))
+        client.sendall(framed(query(kind="SOA")) * 120)
+        until_open(server, 1)
+        client.sendall(framed(query(kind="SOA")) * 120)
+        server.wait_until(lambda: server.server.counters.tcp_evicted == 1, "the eviction")
+        with pytest.raises(ConnectionResetError), client.makefile("rb") as stream:
+            stream.read()
+
+
 @dataclass(eq=False)
 class FakeConnection:
     """A connection with a configurable buffer size."""
 
     buffered_bytes: int
-    last_activity_s: float = 0.0
+    running_transfers: int = 0
     is_closed: bool = False
 
     def evict(self) -> None:
@@ -319,7 +315,6 @@ def test_connection_limit_reserves_file_descriptors(monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(resource, "getrlimit", lambda _: (8, 8))
     with run_in_thread(config(limits=Limits(tcp_idle_s=60))) as server, idle(server.target, 6) as clients:
         until_open(server, 6)
-        server.read(lambda: _age(server))
         with server.target.connect() as seventh:
             seventh.sendall(framed(query(id_=9)))
             assert ids(seventh, 1) == [9]

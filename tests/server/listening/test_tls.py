@@ -141,14 +141,14 @@ def test_stalled_handshake_times_out(files: tuple[Path, Path]) -> None:
         server.wait_until(lambda: server.server.counters.tcp_open == 0, "the connection to close")
 
 
-def test_partial_tls_records_count_towards_buffer_limit(files: tuple[Path, Path]) -> None:
-    limits = Limits(tcp_buffered_bytes=30_000, tcp_idle_s=60)
+def test_partial_handshakes_count_towards_buffer_limit(files: tuple[Path, Path]) -> None:
+    limits = Limits(tcp_buffered_bytes=500_000, tcp_idle_s=60)
     with (
         run_in_thread(config(tls=TlsConfig((ANY_PORT,), *files), limits=limits)) as server,
         contextlib.ExitStack() as stack,
     ):
         for _ in range(4):
-            stack.enter_context(server.tls_target.connect()).sendall(b"\x16\x03\x01\x3f\xff\x01" + bytes(12_000))
+            stack.enter_context(server.tls_target.connect()).sendall(b"\x16\x03\x01\x00\x04\x01\x02\x00\x00")
         server.wait_until(lambda: server.server.counters.tcp_evicted == 2, "two evictions")
 
 
