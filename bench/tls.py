@@ -60,7 +60,8 @@ def _bind(command: Sequence[str], directory: Path, port: int, files: TlsFiles) -
     return command
 
 
-_SERVERS: Final = (TlsServer(DNS_API, _dns_api), TlsServer(NSD, _nsd), TlsServer(BIND, _bind))
+DNS_API_TLS: Final = TlsServer(DNS_API, _dns_api)
+_SERVERS: Final = (DNS_API_TLS, TlsServer(NSD, _nsd), TlsServer(BIND, _bind))
 
 
 def _run_dnsperf(port: int, queries: Path) -> float:

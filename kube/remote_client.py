@@ -29,8 +29,8 @@ def client_key(host: str) -> str:
 def limit_kernel_buffers(listener: socket.socket) -> None:
     """Bound what the kernel queues for each accepted connection.
 
-    By default, each queue grows to several MiB. The container's memory limit counts that data, but the listener's buffer
-    limit cannot see it. Data in flight is not restricted, so that a transfer to a distant secondary stays fast.
+    By default, each queue grows to several MiB, which count towards the container's memory limit. Data in flight is not
+    restricted, so that a transfer to a distant secondary stays fast.
     """
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _RECEIVE_BUFFER_BYTES)
     with suppress(OSError):  # A sandbox's network stack can lack this option.
