@@ -108,6 +108,12 @@ def send_queue_bytes(sock: socket.socket) -> int:
     return int(size_bytes)
 
 
+def allow_long_send_queue(sock: socket.socket) -> None:
+    """Remove the bound of `limit_kernel_buffers` on unsent data, which makes a zone transfer take a quarter longer."""
+    with suppress(OSError):
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, 0)  # Selects the system's default.
+
+
 def reset_on_close(sock: socket.socket) -> None:
     """Make the kernel discard the send queue when the socket is closed, instead of retrying for minutes."""
     with suppress(OSError):

@@ -17,7 +17,7 @@ from server.config import Address
 from server.listening.connection_limit import BUFFER_THRESHOLD_BYTES
 from server.listening.context import ListenerContext
 from server.listening.proxy import ProxyError, decode_proxy_header
-from server.listening.sockets import BACKLOG, reset_on_close, send_queue_bytes
+from server.listening.sockets import BACKLOG, allow_long_send_queue, reset_on_close, send_queue_bytes
 from server.listening.tls import CertificateStore, TlsChannel
 from server.listening.turns import TIME_SLICE_S
 from server.observe.query_log import Endpoint, Exchange
@@ -331,14 +331,20 @@ class Connection(asyncio.Protocol):
                         return
                     if is_transfer and not is_protected:
                         is_protected = True
-                        self.running_transfers += 1
+                        self._begin_transfer()
                     self._write(len(message).to_bytes(2, "big") + message)
                     self._rcode_counts[read_rcode(message)] += 1
                     self._record_activity()
-                    self._report_buffer_size()
+                    if not is_transfer:  # The buffer limit does not count a running transfer.
+                        self._report_buffer_size()
         finally:
             if is_protected:
                 self._end_transfer()
+
+    def _begin_transfer(self) -> None:
+        self.running_transfers += 1
+        self._report_buffer_size()
+        allow_long_send_queue(self._transport.get_extra_info("socket"))
 
     def _end_transfer(self) -> None:
         self.running_transfers -= 1
