@@ -10,23 +10,25 @@
 //! plus 16 if an answer is expected. With `QUERIES,FLOOD`, half of the UDP sockets send FLOOD, and their responses are
 //! not counted. Results are printed as one JSON line.
 
-#[path = "../../../server/native/src/query/batch.rs"]
-mod batch;
+#[path = "../../../server/native/src/sys/udp/mod.rs"]
+#[allow(dead_code)] // Only the name server reads the addresses of a datagram.
+mod udp;
 
-use std::io::{self, BufReader, Read, Write};
+use std::io::{self, BufReader, IoSlice, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
-use std::os::fd::AsRawFd;
+use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
-use batch::{Batch, EventFd, BATCH_SIZE};
-use socket2::{Domain, Socket, Type};
+use rustix::event::{poll, PollFd, PollFlags};
+use rustix::net::{self, sockopt, AddressFamily, MMsgHdr, SendAncillaryBuffer, SendFlags, SocketType};
+use udp::{Batch, BATCH_SIZE};
 
 const CAPACITY: usize = 4096;
 const SOCKETS: usize = 16;
 const WARM_UP: Duration = Duration::from_millis(100);
 const PIPELINE_DEPTH: usize = 12;
 const TIMEOUT: Duration = Duration::from_millis(200);
-const BUFFER_BYTES: i32 = 4 << 20;
+const BUFFER_BYTES: usize = 4 << 20;
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -59,22 +61,28 @@ fn parse_port(text: &str) -> u16 {
 /// Sends every packet back with the header of the expected response.
 fn echo(port: u16) {
     let socket = UdpSocket::bind(("127.0.0.1", port)).expect("cannot bind PORT");
-    batch::set_receive_buffer(socket.as_raw_fd(), BUFFER_BYTES);
-    let signal = EventFd::new().expect("cannot create an eventfd");
+    sockopt::set_socket_recv_buffer_size(&socket, BUFFER_BYTES).expect("cannot set the receive buffer");
     let mut batch = Batch::new(CAPACITY, false);
     let mut received = 0;
     loop {
         if received < 8 {
-            batch::wait(socket.as_raw_fd(), &signal, 1000);
+            _ = poll(&mut [PollFd::new(&socket, PollFlags::IN)], None);
         }
-        received = batch.receive(socket.as_raw_fd()).unwrap_or(0);
+        received = batch.receive(socket.as_fd()).unwrap_or(0);
         for index in 0..received {
             let (buffer, length) = batch.datagram(index);
             (buffer[2], buffer[3], buffer[7]) = (0x80, buffer[1] & 0xF, buffer[1] >> 4);
             batch.reply(index, length);
         }
-        batch.send(socket.as_raw_fd());
+        batch.send(socket.as_fd());
     }
+}
+
+/// Sends queries on a connected socket with one system call. A query that is not sent is later counted as lost.
+fn send_queries<'a>(socket: &UdpSocket, queries: impl Iterator<Item = &'a [u8]>) {
+    let mut parts: Vec<_> = queries.map(|query| ([IoSlice::new(query)], SendAncillaryBuffer::default())).collect();
+    let mut headers: Vec<_> = parts.iter_mut().map(|(data, control)| MMsgHdr::new(data, control)).collect();
+    _ = net::sendmmsg(socket, &mut headers, SendFlags::DONTWAIT);
 }
 
 /// Returns whether a response is complete and has the outcome that its ID asks for.
@@ -109,7 +117,7 @@ impl Load {
             let socket = UdpSocket::bind("127.0.0.1:0").expect("cannot bind a client socket");
             socket.connect(("127.0.0.1", port)).expect("cannot connect to 127.0.0.1");
             socket.set_nonblocking(true).expect("cannot make the socket non-blocking");
-            batch::set_receive_buffer(socket.as_raw_fd(), BUFFER_BYTES);
+            sockopt::set_socket_recv_buffer_size(&socket, BUFFER_BYTES).expect("cannot set the receive buffer");
             socket
         };
         Load { sockets: (0..SOCKETS).map(connect).collect(), queries, flood, duration }
@@ -120,7 +128,6 @@ impl Load {
         let per_socket = (outstanding / SOCKETS).max(1);
         let mut in_flight = [0; SOCKETS];
         let mut last = [Instant::now(); SOCKETS];
-        let mut sending = Batch::new(CAPACITY, false);
         let mut receiving = Batch::new(CAPACITY, false);
         let mut next = 0;
         let (mut warm_up_replies, mut received, mut lost, mut sent) = (0u64, 0u64, 0u64, 0u64);
@@ -137,10 +144,9 @@ impl Load {
                 break;
             }
             for (index, socket) in self.sockets.iter().enumerate() {
-                let fd = socket.as_raw_fd();
                 let flood = self.flood.as_ref().filter(|_| index % 2 == 1);
                 let queries = flood.unwrap_or(&self.queries);
-                let count = receiving.receive(fd).unwrap_or(0);
+                let count = receiving.receive(socket.as_fd()).unwrap_or(0);
                 for reply in 0..count {
                     let (buffer, length) = receiving.datagram(reply);
                     received += u64::from(flood.is_none());
@@ -160,13 +166,8 @@ impl Load {
                 if in_flight[index] == 0 {
                     last[index] = now;
                 }
-                sending.begin();
-                for slot in 0..to_send {
-                    let query = &queries[next % queries.len()];
-                    sending.put(slot, query, u16::from_be_bytes([query[0], query[1]]));
-                    next += 1;
-                }
-                sending.send(fd);
+                send_queries(socket, (next..next + to_send).map(|number| &queries[number % queries.len()][..]));
+                next += to_send;
                 in_flight[index] += to_send;
                 sent += to_send as u64;
             }
@@ -192,18 +193,18 @@ impl Load {
 
     /// Returns the number of responses, and the number of wrong ones.
     fn run_tcp_client(&self, client: usize, is_persistent: bool, begin: Instant) -> io::Result<(u32, u32)> {
-        let server = self.sockets[0].peer_addr()?.into();
+        let server = self.sockets[0].peer_addr()?;
         let mut queries = self.queries.iter().cycle().skip(client * self.queries.len() / SOCKETS);
         let (mut received, mut wrong, mut reply) = (0, 0, [0; CAPACITY]);
         while begin.elapsed() < self.duration {
             // Vary the source address, because connections in TIME-WAIT would use up the ports of a single one.
             let source = Ipv4Addr::new(127, 1 + client as u8, std::process::id() as u8, received as u8);
-            let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
-            socket.bind(&SocketAddr::from((source, 0)).into())?;
+            let socket = TcpStream::from(net::socket(AddressFamily::INET, SocketType::STREAM, None)?);
+            net::bind(&socket, &SocketAddr::from((source, 0)))?;
             socket.set_read_timeout(Some(Duration::from_secs(10)))?;
-            socket.set_tcp_nodelay(true)?;
-            socket.connect(&server)?;
-            let mut stream = BufReader::new(TcpStream::from(socket));
+            socket.set_nodelay(true)?;
+            net::connect(&socket, &server)?;
+            let mut stream = BufReader::new(socket);
             let mut to_send = if is_persistent { PIPELINE_DEPTH } else { 1 };
             while to_send > 0 && begin.elapsed() < self.duration {
                 if stream.buffer().is_empty() {

@@ -1,12 +1,13 @@
 //! The name server's native data plane, built as the Python extension `server._native`.
 //!
 //! `zonefile` parses records, `table` groups and stores them as RRsets, and `query` assembles responses from those.
-//! `ffi` contains the Python bindings.
+//! `ffi` contains the Python bindings, and `sys` the system calls.
 
 mod ffi;
 mod name;
 mod query;
 mod record;
+mod sys;
 mod table;
 mod transfer;
 mod zonefile;

@@ -9,9 +9,11 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::fd::{AsRawFd, RawFd};
 
-use crate::query::batch::{self, Epoll, BATCH_SIZE};
+use crate::sys::{self, event::Epoll};
 
 const READ_LEN: usize = 1024;
+/// Maximum connections that one call of `Acceptor::poll` accepts.
+const MAX_ACCEPTS: usize = 64;
 
 /// Returns the response to a query, or `None` if Python must handle it.
 pub type Answerer<'a> = dyn FnMut(&[u8], SocketAddr) -> Option<Vec<u8>> + 'a;
@@ -61,26 +63,26 @@ pub struct Acceptor {
 impl Acceptor {
     /// Duplicates a non-blocking listening socket.
     pub fn new(socket: RawFd) -> io::Result<Self> {
-        let (epoll, listener) = (Epoll::new()?, TcpListener::from(batch::duplicate(socket)?));
-        epoll.watch(listener.as_raw_fd(), true)?;
+        let (epoll, listener) = (Epoll::new()?, TcpListener::from(sys::duplicate(socket)?));
+        epoll.watch(&listener)?;
         Ok(Acceptor { epoll, open: HashMap::new(), handovers: Vec::new(), closed: 0, accepted: 0, listener })
     }
 
     /// Serves the readable connections and accepts a batch of new ones. Beyond `room`, all are handed over.
     pub fn poll(&mut self, room: usize, answer: &mut Answerer<'_>) -> io::Result<()> {
         let mut can_accept = false;
-        for fd in self.epoll.ready() {
+        for fd in self.epoll.ready()? {
             can_accept |= fd == self.listener.as_raw_fd();
             self.advance(fd, answer);
         }
-        for _ in (0..BATCH_SIZE).take_while(|_| can_accept) {
+        for _ in (0..MAX_ACCEPTS).take_while(|_| can_accept) {
             let (stream, peer) = match self.listener.accept() {
                 Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::ConnectionAborted) => break,
                 accepted => accepted?,
             };
             let (fd, number) = (stream.as_raw_fd(), self.accepted);
             stream.set_nonblocking(true)?;
-            self.epoll.watch(fd, true)?;
+            self.epoll.watch(&stream)?;
             self.open
                 .insert(fd, Connection { stream, received: vec![], unsent: vec![], peer, is_answered: false, number });
             self.accepted += 1;
@@ -104,8 +106,9 @@ impl Acceptor {
     }
 
     fn hand_over(&mut self, fd: RawFd) {
-        _ = self.epoll.watch(fd, false);
-        self.handovers.extend(self.open.remove(&fd));
+        let Some(connection) = self.open.remove(&fd) else { return };
+        _ = self.epoll.unwatch(&connection.stream);
+        self.handovers.push(connection);
     }
 
     /// Hands over every connection, oldest first, so that the connection limits apply in order of arrival.

@@ -3,6 +3,8 @@
 
 use std::net::IpAddr;
 
+use siphasher::sip::SipHasher24;
+
 pub const SECRET_LEN: usize = 16;
 pub const CLIENT_COOKIE_LEN: usize = 8;
 /// Length of a client cookie plus a version 1 server cookie.
@@ -83,61 +85,12 @@ fn hash(secret: &[u8; SECRET_LEN], cookie: &[u8; COOKIE_LEN], client: Client) ->
             32
         }
     };
-    siphash(secret, &message[..length]).to_le_bytes()
-}
-
-/// SipHash-2-4 (Aumasson and Bernstein, 2012).
-fn siphash(key: &[u8; SECRET_LEN], message: &[u8]) -> u64 {
-    let word = |bytes: &[u8]| {
-        let mut word = [0; 8];
-        word[..bytes.len()].copy_from_slice(bytes);
-        u64::from_le_bytes(word)
-    };
-    let (low, high) = (word(&key[..8]), word(&key[8..]));
-    let mut state = [
-        low ^ 0x736f_6d65_7073_6575,
-        high ^ 0x646f_7261_6e64_6f6d,
-        low ^ 0x6c79_6765_6e65_7261,
-        high ^ 0x7465_6462_7974_6573,
-    ];
-    let chunks = message.chunks_exact(8);
-    let last = word(chunks.remainder()) | (message.len() as u64) << 56;
-    for block in chunks.map(word).chain([last]) {
-        state[3] ^= block;
-        round(&mut state);
-        round(&mut state);
-        state[0] ^= block;
-    }
-    state[2] ^= 0xFF;
-    (0..4).for_each(|_| round(&mut state));
-    state[0] ^ state[1] ^ state[2] ^ state[3]
-}
-
-fn round(state: &mut [u64; 4]) {
-    let [mut a, mut b, mut c, mut d] = *state;
-    a = a.wrapping_add(b);
-    b = b.rotate_left(13) ^ a;
-    a = a.rotate_left(32);
-    c = c.wrapping_add(d);
-    d = d.rotate_left(16) ^ c;
-    a = a.wrapping_add(d);
-    d = d.rotate_left(21) ^ a;
-    c = c.wrapping_add(b);
-    b = b.rotate_left(17) ^ c;
-    c = c.rotate_left(32);
-    *state = [a, b, c, d];
+    SipHasher24::new_with_key(secret).hash(&message[..length]).to_le_bytes()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{siphash, Client, Cookies};
-
-    #[test]
-    fn siphash_matches_reference_vector() {
-        let key: [u8; 16] = std::array::from_fn(|index| index as u8);
-        let message: Vec<u8> = (0..15).collect();
-        assert_eq!(siphash(&key, &message), 0xa129_ca61_49be_45e5);
-    }
+    use super::{Client, Cookies};
 
     #[test]
     fn cookie_matches_first_rfc_9018_example() {

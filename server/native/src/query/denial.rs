@@ -2,9 +2,9 @@
 #![forbid(unsafe_code)]
 
 use crate::name::{descend, is_same, parent, suffixes, wildcard};
-use crate::query::batch::prefetch;
 use crate::query::lookup::{Match, Step};
 use crate::record::{DS, NSEC, NSEC3};
+use crate::sys::cache::prefetch;
 use crate::table::nodes::Node;
 use crate::table::zone::Zone;
 

@@ -7,11 +7,12 @@
 use std::sync::Arc;
 
 use crate::name::{is_within, leading_name, MAX_NAME_LEN};
-use crate::query::batch::{prefetch, Batch};
 use crate::query::cookie::{Client, Cookies, COOKIE_LEN};
 use crate::query::lookup::{Lookup, TRUNCATED};
 use crate::query::writer::Writer;
 use crate::record::{A, AAAA, OPT, SOA};
+use crate::sys::cache::prefetch;
+use crate::sys::udp::Batch;
 use crate::table::weights::Random;
 use crate::table::{Catalog, QueryCounters, ServedZone, ThreadCounters};
 

@@ -1,7 +1,6 @@
 //! Query handling: socket I/O, answer lookup, cookies and response rate limiting.
 
 pub mod acceptor;
-pub mod batch;
 pub mod cookie;
 mod denial;
 mod lookup;

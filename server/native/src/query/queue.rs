@@ -11,8 +11,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use crate::name::leading_name;
-use crate::query::batch::EventFd;
 use crate::query::matcher::{NOTIFY, UPDATE};
+use crate::sys::event::EventFd;
 use crate::table::rcu::lock;
 
 /// Number of queues for slow-path queries. The observers' queues follow them.

@@ -2,19 +2,21 @@
 #![forbid(unsafe_code)]
 
 use std::io;
-use std::os::fd::RawFd;
+use std::os::fd::{AsFd, BorrowedFd, RawFd};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant, SystemTime};
 
-use crate::query::batch::{self, Batch, EventFd, BATCH_SIZE};
 use crate::query::cookie::Client;
 use crate::query::matcher::{rcode, Matcher, Response, BADCOOKIE, CAPACITY};
 use crate::query::proxy;
 use crate::query::queue::{miss_queue, Event, Queues, MISS_QUEUES};
 use crate::query::rrl::{Limiter, Network, RrlAction};
+use crate::sys::event::{self, EventFd};
+use crate::sys::udp::{Batch, BATCH_SIZE};
+use crate::sys::{self, cache};
 use crate::table::rcu::{CatalogReader, SharedCatalog};
 use crate::table::Catalog;
 
@@ -27,7 +29,7 @@ const PREFETCH_DISTANCE: usize = 2;
 /// Cache lines in a typical segment of an unsigned zone.
 const PREFETCH_LINES: usize = 9;
 /// Bounds how long an idle worker keeps an old catalog alive.
-const POLL_TIMEOUT_MS: i32 = 1000;
+const POLL_TIMEOUT_S: i64 = 1;
 /// Consecutive socket errors tolerated while draining at shutdown.
 const MAX_DRAIN_ERRORS: usize = 1000;
 const ERROR_BACKOFF: Duration = Duration::from_millis(1);
@@ -56,7 +58,7 @@ pub struct Worker {
 }
 
 impl Worker {
-    /// Starts a worker. The socket must stay open until `stop` returns. `worker_id` selects the counters.
+    /// Starts a worker on a duplicate of the socket, which `stop` closes. `worker_id` selects the counters.
     ///
     /// `sample_intervals` has one entry for each query observer.
     pub fn start(
@@ -68,6 +70,7 @@ impl Worker {
         proxies: Box<[Network]>,
         sample_intervals: Vec<u64>,
     ) -> io::Result<Self> {
+        let socket = sys::duplicate(socket)?;
         let state = Arc::new(WorkerShared {
             counts: Counts::default(),
             queues: Queues::new(sample_intervals.len())?,
@@ -91,7 +94,7 @@ impl Worker {
                     epoch: Instant::now(),
                 },
             }
-            .run(socket, &mut Batch::new(CAPACITY + proxy::MAX_HEADER_LEN, pktinfo));
+            .run(socket.as_fd(), &mut Batch::new(CAPACITY + proxy::MAX_HEADER_LEN, pktinfo));
         })?;
         Ok(Worker { state, thread: Some(thread) })
     }
@@ -107,7 +110,7 @@ impl Worker {
 }
 
 impl Drop for Worker {
-    /// The thread must not outlive its socket.
+    /// A thread that was left running would keep the port bound.
     fn drop(&mut self) {
         self.stop();
     }
@@ -132,7 +135,7 @@ struct WorkerLoop<'a> {
 }
 
 impl WorkerLoop<'_> {
-    fn run(mut self, socket: RawFd, batch: &mut Batch) {
+    fn run(mut self, socket: BorrowedFd<'_>, batch: &mut Batch) {
         let (mut received, mut errors) = (0, 0);
         let mut woke = Instant::now();
         loop {
@@ -140,7 +143,7 @@ impl WorkerLoop<'_> {
             let busy = finished - std::mem::replace(&mut woke, finished);
             let is_stopping = self.state.is_stopping.load(Ordering::Acquire);
             if received < BUSY_BATCH_LEN && !is_stopping {
-                batch::wait(socket, &self.state.wake, POLL_TIMEOUT_MS);
+                event::wait(socket, &self.state.wake, POLL_TIMEOUT_S);
                 woke = Instant::now();
             }
             received = match batch.receive(socket) {
@@ -179,7 +182,7 @@ impl WorkerLoop<'_> {
     }
 
     /// Answers a batch from a single catalog version.
-    fn answer(&mut self, batch: &mut Batch, received: usize, socket: RawFd) {
+    fn answer(&mut self, batch: &mut Batch, received: usize, socket: BorrowedFd<'_>) {
         let started = Instant::now();
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let (now_s, time_ns) = (now.as_secs() as u32, now.as_nanos() as u64);
@@ -188,7 +191,7 @@ impl WorkerLoop<'_> {
         let mut by_rcode = [0u64; BADCOOKIE + 1];
         for index in 0..received {
             if let Some(segment) = segments.get(index + PREFETCH_DISTANCE) {
-                batch::prefetch(*segment, PREFETCH_LINES);
+                cache::prefetch(*segment, PREFETCH_LINES);
             }
             let Some(peer) = batch.peer(index) else { continue };
             let (datagram, end) = batch.datagram(index);

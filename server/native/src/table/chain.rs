@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::name::descend;
-use crate::query::batch::prefetch;
+use crate::sys::cache::prefetch;
 
 const MAX_CHUNK_LEN: usize = 256;
 
