@@ -20,6 +20,7 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
 from controllers.providers.shared.source_zone import SkipReason
+from controllers.runtime.rbac import Permission
 from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
@@ -28,6 +29,7 @@ from operations.change.proposal import Proposal
 from operations.change.records import ADDRESSES, Change, ZoneEditor
 from operations.change.rejection import rephrase
 from operations.change.steps import propose_edit
+from operations.diagnose.doctor.rbac import is_permitted
 from operations.imports.apply import ImportOptions, propose_import
 from operations.imports.formats.master_file import read_pasted_text
 from operations.imports.importer import format_problems
@@ -96,6 +98,22 @@ def namespace_for_records(request: Request, zone: StoredZone) -> str:
     if zone.meta.namespace in request.cluster.other_namespaces:
         return str(zone.meta.namespace)
     return record_namespace(request.cluster.selected_namespace, request.cluster.namespace, zone)
+
+
+async def _require_write_access(request: Request, namespace: str) -> None:
+    """Refuse a user who cannot change records, before their text is parsed. Raises CommandError.
+
+    The API server would refuse the change later, but crafted records take minutes to parse, while other users wait.
+    """
+    if not request.user:
+        return
+    for verb in ("create", "patch", "update"):
+        permission = Permission(group=RECORD_SETS.group, resource=RECORD_SETS.plural, verb=verb, namespace=namespace)
+        if await is_permitted(request.cluster.client, permission):
+            return
+    raise CommandError(
+        f"{request.user} cannot change records in namespace {namespace}; ask the owner for the role edit"
+    )
 
 
 def record_lines(record: Record | None) -> list[str]:
@@ -227,7 +245,11 @@ async def edit_record(request: Request) -> Page | Redirect:
     form, errors = _record_form(request, old, overridden), dict[str, str]()
     conflict = _was_changed_meanwhile(request, old)
     is_submitted = request.is_post and "back" not in form
-    if is_submitted and not conflict and (fields := _parse_record_form(form, zone, old or overridden, errors)):
+    if is_submitted:
+        with collect_errors(errors):
+            await _require_write_access(request, namespace)
+    can_parse = is_submitted and not conflict and not errors
+    if can_parse and (fields := _parse_record_form(form, zone, old or overridden, errors)):
         with collect_errors(errors):
             if old and fields.name != old.name:
                 if fields.kind not in (None, old.type):
@@ -443,6 +465,7 @@ async def import_records(request: Request) -> Page | Redirect:
 
 
 async def _propose_import(request: Request, zone: StoredZone) -> Proposal:
+    await _require_write_access(request, namespace_for_records(request, zone))
     text = request.form.get("text", "")
     if request.user and "$GENERATE" in text.upper():  # A few lines could exhaust the server's memory.
         fix = "run `dns-api zone import` on your own machine"

@@ -45,7 +45,7 @@ from standalone.up.console_login import Login, LoginStore
 _MISSING_OBJECT_PATTERN: Final = re.compile(r'\w+\.[\w.]+ "(?P<name>.+)" not found')
 MAX_FORM_BYTES: Final = 8 * 2**20
 MAX_USER_FORM_BYTES: Final = 512 * 1024
-"""For users other than the owner. A form is parsed before the API server checks their role, and while all others wait."""
+"""For users other than the owner. All other users wait while a form is parsed."""
 MAX_LOGIN_BYTES: Final = 4096
 LIMITS: Final = HttpLimits(connections=128, buffered_bytes=4 * MAX_FORM_BYTES, shutdown_s=1)
 _SESSION: Final = web.RequestKey("session", Session)

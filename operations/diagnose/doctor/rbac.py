@@ -148,6 +148,11 @@ async def _check_current_user(client: Client, required: frozenset[Permission]) -
         yield warning("rights", "current user", f"cannot {each}", _CREDENTIALS_HINT)
 
 
+async def is_permitted(client: Client, permission: Permission) -> bool:
+    """Ask the API server whether the client's user has a permission. Raises KubeError."""
+    return not await _find_missing_rules(client, SELF_SUBJECT_ACCESS_REVIEWS, {}, [permission])
+
+
 def _groups(namespace: str) -> list[str]:
     """Return the implicit groups of a ServiceAccount."""
     return ["system:serviceaccounts", f"system:serviceaccounts:{namespace}", "system:authenticated"]

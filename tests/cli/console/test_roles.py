@@ -6,7 +6,7 @@ import asyncio
 import re
 from collections.abc import Mapping
 from typing import Any, Final
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -173,17 +173,29 @@ async def test_only_the_proxy_can_name_a_user(site: Site, namespace: str, domain
 
 
 async def test_import_of_a_user_is_bounded_and_reads_no_files(site: Site, namespace: str, domain: str) -> None:
-    viewer, owner = (
-        await site.with_token(TokenRequest("pasting", Role.VIEW, namespace)),
+    editor, owner = (
+        await site.with_token(TokenRequest("pasting", Role.EDIT, namespace)),
         (await site.browse("?token=t"))[1],
     )
     path, large = f"/zones/{namespace}/zone/import", {"text": ";" + "a" * MAX_USER_FORM_BYTES}
     generated = {"text": "$generate 1-2 host$ A 192.0.2.$"}
-    assert "owner can use $GENERATE" in (await viewer.send(path, generated))[1]
+    assert "owner can use $GENERATE" in (await editor.send(path, generated))[1]
     assert (await owner.send(path, generated))[0] == 200
-    assert [(await each.send(path, large))[0] for each in (viewer, owner)] == [413, 422]
-    status, page = await viewer.send(path, {"text": f"$INCLUDE {__file__}"})
+    assert [(await each.send(path, large))[0] for each in (editor, owner)] == [413, 422]
+    status, page = await editor.send(path, {"text": f"$INCLUDE {__file__}"})
     assert (status, "What each role" in page) == (422, False)
+
+
+@pytest.mark.parametrize(("page", "parser"), [("import", "read_pasted_text"), ("record", "parse_value")])
+async def test_records_of_a_viewer_are_not_parsed(
+    site: Site, namespace: str, domain: str, monkeypatch: pytest.MonkeyPatch, page: str, parser: str
+) -> None:
+    parse = Mock()
+    monkeypatch.setattr(f"cli.console.changes.{parser}", parse)
+    viewer = await site.with_token(TokenRequest(f"viewing-{page}", Role.VIEW, namespace))
+    form = {"text": "www 60 A 192.0.2.1", "name": "www", "values": "192.0.2.1"}
+    status, text = await viewer.send(f"/zones/{namespace}/zone/{page}", form)
+    assert (status, "cannot change records" in text, parse.call_count) == (422, True, 0)
 
 
 async def test_token_that_the_api_server_ignores_does_not_sign_in(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
