@@ -141,7 +141,7 @@ def _build_backend(options: BackendOptions) -> Backend:
     except TransferError as error:
         raise typer.BadParameter(str(error), param_hint="--tsig-keys, --tsig-key") from error
     signer = dns.tsig.Key(format_name(key.name), key.secret, f"hmac-{key.algorithm.hash_name}") if key else None
-    return Rfc2136Backend(Fqdn(options.zone), server.host, server.port, signer, options.timeout)
+    return Rfc2136Backend(Fqdn(options.zone), server.host, server.port, signer, options.timeout, system=system)
 
 
 OwnerOption = Annotated[str, typer.Option(help="Owner ID. An empty string selects the legacy owner.", metavar="ID")]

@@ -5,22 +5,18 @@ Each addition has the previously read RRset as a prerequisite, so only one of tw
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Final, NamedTuple, cast
 
-import dns.asyncquery
 import dns.exception
-import dns.flags
 import dns.message
 import dns.name
-import dns.query
 import dns.rcode
+import dns.rdata
 import dns.rdataclass
 import dns.rdatatype
 import dns.tsig
 import dns.update
-import dns.xfr
-import dns.zone
 from dns.rdtypes.ANY.TXT import TXT
 
 from ownership.backends.protocol import TxtEdit, TxtRecord
@@ -29,7 +25,12 @@ from ownership.codec.snapshot import MANIFEST_PREFIX, PAGE_PREFIX
 from ownership.entry import Entry
 from ownership.errors import ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
 from ownership.naming import CATALOG_PREFIX, OwnerID, is_marker_name, state_names
-from zonemodel.name import Fqdn
+from zonemodel.name import Fqdn, WireName, to_wire, wire_labels
+from zonemodel.protocol.client import Budget, Client, Failure, PrimaryError, System
+from zonemodel.protocol.message_reader import Message
+from zonemodel.protocol.record import Record
+from zonemodel.protocol.tsig import TsigKey, tsig_bytes
+from zonemodel.records.model import labels_text
 from zonemodel.records.txt import split_strings
 
 _OWNERSHIP_PREFIXES: Final = (MANIFEST_PREFIX, PAGE_PREFIX, b"heritage=dnsweaver")
@@ -39,6 +40,8 @@ _REJECTION_RCODES: Final = frozenset(
 )
 _MAX_EDIT_OCTETS: Final = 50_000
 """The values of one UPDATE. A message has at most 65,535 octets, including names and the signature."""
+_MAX_MESSAGE_OCTETS: Final = 65_535
+_MAX_TRANSFER_BYTES: Final = 512 * 2**20
 _NEW_TTL_S: Final = 300
 """Existing RRsets keep their TTL (RFC 2181 section 5.2)."""
 _CATALOG_CHUNK_NAMES: Final = 100
@@ -71,13 +74,19 @@ class Rfc2136Backend:
     enumerates: Final = False
 
     def __init__(
-        self, zone: Fqdn, host: str, port: int = 53, key: dns.tsig.Key | None = None, timeout_s: float = 5.0
+        self,
+        zone: Fqdn,
+        host: str,
+        port: int = 53,
+        key: dns.tsig.Key | None = None,
+        timeout_s: float = 5.0,
+        *,
+        system: System,
     ) -> None:
         self.zone = zone
         self.host = host
         self.port = port
-        self.key = key
-        self.timeout_s = timeout_s
+        self._primary = Client(host, port, TsigKey.from_dnspython(key) if key else None, system, timeout_s)
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
         names = state_names(self.zone, owners)
@@ -91,23 +100,17 @@ class Rfc2136Backend:
 
     async def _transfer(self) -> dict[Fqdn, TxtSet]:
         """Return all TXT RRsets of the zone (RFC 5936)."""
-        found = dns.zone.Zone(_to_name(self.zone), relativize=False)
-        query, _ = dns.xfr.make_query(found)
-        self._sign(query)
         try:
-            await dns.asyncquery.inbound_xfr(self.host, found, query, self.port, self.timeout_s, None)
-        except (dns.xfr.TransferError, dns.tsig.PeerError) as error:
-            raise RejectedError(
-                f"{self.zone}: {self.host} rejected the zone transfer: {_format_error(error)}"
-            ) from error
-        except (OSError, EOFError, dns.exception.DNSException) as error:
-            raise UnavailableError(
-                f"{self.zone}: zone transfer from {self.host} failed: {_format_error(error)}"
-            ) from error
-        return {
-            to_fqdn(name): TxtSet(rdataset.ttl, tuple(cast(TXT, rdata) for rdata in rdataset))
-            for name, rdataset in found.iterate_rdatasets(dns.rdatatype.TXT)
-        }
+            zone = await self._primary.fetch_zone(to_wire(self.zone), Budget(_MAX_TRANSFER_BYTES))
+        except PrimaryError as error:
+            if error.rcode:
+                raise RejectedError(f"{self.zone}: {self.host} rejected the zone transfer: {error}") from error
+            raise UnavailableError(f"{self.zone}: zone transfer from {self.host} failed: {error}") from error
+        by_owner: dict[WireName, list[Record]] = {}
+        for record in zone.records:
+            if record.rdtype == dns.rdatatype.TXT:
+                by_owner.setdefault(record.owner, []).append(record)
+        return {Fqdn(labels_text(wire_labels(owner))): _to_txt_set(records) for owner, records in by_owner.items()}
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
         return [_join_strings(rdata) for rdata in (await self.read_set(name)).rdatas]
@@ -215,36 +218,34 @@ class Rfc2136Backend:
 
     async def _query(self, name: Fqdn) -> TxtSet:
         query = dns.message.make_query(_to_name(name), dns.rdatatype.TXT, flags=0)
-        self._sign(query)
         try:
-            reply = await dns.asyncquery.tcp(query, self.host, self.timeout_s, self.port)
-        except (OSError, EOFError, dns.exception.DNSException) as error:
-            raise UnavailableError(
-                f"{name}: query to {self.host} port {self.port} failed: {_format_error(error)}"
-            ) from error
-        code = reply.rcode()
+            reply = await self._exchange(query)
+        except PrimaryError as error:
+            raise UnavailableError(f"{name}: query to {self.host} port {self.port} failed: {error}") from error
+        code = dns.rcode.Rcode.make(reply.rcode)
         if code in _REJECTION_RCODES:
             raise RejectedError(f"{name}: {self.host} returned {dns.rcode.to_text(code)}")
-        is_authoritative = code in {dns.rcode.NOERROR, dns.rcode.NXDOMAIN} and reply.flags & dns.flags.AA
+        is_authoritative = code in {dns.rcode.NOERROR, dns.rcode.NXDOMAIN} and reply.is_authoritative
         if not is_authoritative:
             # A forwarder zone passes on the queries for names that it lacks, so only a transfer shows what it has.
             return (await self._transfer()).get(name, EMPTY_SET)
-        rrset = reply.get_rrset(reply.answer, _to_name(name), dns.rdataclass.IN, dns.rdatatype.TXT)
-        return EMPTY_SET if rrset is None else TxtSet(rrset.ttl, tuple(cast(TXT, rdata) for rdata in rrset))
+        wanted = _to_name(name).to_digestable(), dns.rdatatype.TXT
+        return _to_txt_set([each for each in reply.answer if (each.owner, each.rdtype) == wanted])
 
     async def send_update(self, update: dns.update.UpdateMessage, name: Fqdn) -> None:
-        self._sign(update)
         try:
-            reply = await dns.asyncquery.tcp(update, self.host, self.timeout_s, self.port)
-        except ConnectionRefusedError as error:
-            raise UnavailableError(f"{name}: connection to {self.host} port {self.port} refused") from error
-        except dns.tsig.PeerError as error:
-            raise RejectedError(f"{name}: {self.host} rejected the TSIG signature: {_format_error(error)}") from error
-        except (OSError, EOFError, dns.exception.DNSException) as error:
-            raise OutcomeUnknownError(
-                f"{name}: {self.host} did not respond to the update: {_format_error(error)}"
+            reply = await self._exchange(update)
+        except dns.exception.TooBig as error:
+            raise RejectedError(
+                f"{name}: the update does not fit in a DNS message; delete unused TXT records there"
             ) from error
-        code = reply.rcode()
+        except PrimaryError as error:
+            if error.failure is Failure.UNREACHABLE:
+                raise UnavailableError(f"{name}: cannot reach {self.host} port {self.port}: {error}") from error
+            if error.rcode == dns.rcode.NOTAUTH:
+                raise RejectedError(f"{name}: {self.host} rejected the TSIG signature: {error}") from error
+            raise OutcomeUnknownError(f"{name}: {self.host} did not respond to the update: {error}") from error
+        code = dns.rcode.Rcode.make(reply.rcode)
         message = f"{name}: {self.host} returned {dns.rcode.to_text(code)} for the update"
         if code in _PREREQUISITE_RCODES:
             raise ConflictError(message)
@@ -253,9 +254,27 @@ class Rfc2136Backend:
         if code != dns.rcode.NOERROR:
             raise OutcomeUnknownError(message)
 
-    def _sign(self, message: dns.message.Message) -> None:
-        if self.key is not None:
-            message.use_tsig(self.key)
+    async def _exchange(self, request: dns.message.Message) -> Message:
+        """Send a request. Raises PrimaryError, or TooBig before anything is sent."""
+        key = self._primary.key
+        signature_bytes = tsig_bytes(key) if key else 0
+        reply = await self._primary.exchange(request.to_wire(max_size=_MAX_MESSAGE_OCTETS - signature_bytes))
+        # The client accepts unsigned errors, but a forged NXDOMAIN would hide the records of another owner.
+        if key and reply.tsig_offset is None:
+            code = dns.rcode.to_text(dns.rcode.Rcode.make(reply.rcode))
+            raise PrimaryError(f"it returned {code} without a signature", Failure.KEY, reply.rcode)
+        return reply
+
+
+def _to_txt_set(records: Sequence[Record]) -> TxtSet:
+    ttl_s = min((each.ttl_s for each in records), default=None)
+    return TxtSet(ttl_s, parse_txt_rdatas(each.rdata for each in records))
+
+
+def parse_txt_rdatas(rdatas: Iterable[bytes]) -> tuple[TXT, ...]:
+    """Convert TXT records from wire format, without duplicates. Raises DNSException if one is malformed."""
+    unique = dict.fromkeys(rdatas)
+    return tuple(cast(TXT, dns.rdata.from_wire("IN", "TXT", each, 0, len(each))) for each in unique)
 
 
 def _require_unchanged(update: dns.update.UpdateMessage, name: Fqdn, existing: TxtSet) -> None:
@@ -275,7 +294,3 @@ def to_fqdn(name: dns.name.Name) -> Fqdn:
 
 def _join_strings(rdata: TXT) -> bytes:
     return b"".join(rdata.strings)
-
-
-def _format_error(error: Exception) -> str:
-    return getattr(error, "strerror", None) or str(error) or type(error).__name__

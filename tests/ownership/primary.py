@@ -15,6 +15,7 @@ import dns.opcode
 import dns.rdatatype
 import dns.tsig
 
+from kube import system
 from ownership.backends.rfc2136 import Rfc2136Backend
 from tests.server.transfer.daemon import KEY
 from tests.support.name_servers import HOST, ThirdPartyServer
@@ -42,7 +43,7 @@ class Primary:
     zone_file: Path
 
     def backend(self, key: dns.tsig.Key | None = KEY, port: int | None = None) -> Rfc2136Backend:
-        return Rfc2136Backend(ZONE, HOST, self.port if port is None else port, key)
+        return Rfc2136Backend(ZONE, HOST, self.port if port is None else port, key, system=system)
 
     async def query(self, name: str, kind: str = "TXT") -> list[bytes]:
         """Return a name's TXT values using an unsigned query."""

@@ -178,10 +178,8 @@ class Client:
                 request, verifier = sign_request(request, self.key, self.system.time())
             writer.write(len(request).to_bytes(2) + request)
             yield _Response(self, reader, request, verifier)
-        except ClockSkewError as error:
-            raise PrimaryError(f"{error}; check both clocks", Failure.CLOCK) from error
         except SignatureError as error:
-            raise PrimaryError(f"{error}; check the TSIG key's name, algorithm and secret", Failure.KEY) from error
+            raise _signature_failure(error) from error
         except SequenceError as error:
             raise PrimaryError(str(error)) from error
         except (OSError, EOFError, ValueError) as error:
@@ -214,13 +212,22 @@ class _Response:
         # A server that does not accept the key cannot sign its refusal.
         is_unsigned_error = message.rcode != dns.rcode.NOERROR and message.tsig_offset is None
         if self._verifier is not None and not is_unsigned_error:
-            self._verifier.verify(wire, message.tsig_offset, self._client.system.time())
+            try:
+                self._verifier.verify(wire, message.tsig_offset, self._client.system.time())
+            except SignatureError as error:
+                raise _signature_failure(error, message.rcode) from error
         return message
 
     def require_signed_end(self) -> None:
         """Messages in the middle may be unsigned, because the next signature covers them (RFC 8945 section 5.3.1)."""
         if self._verifier is not None:
             self._verifier.finish()
+
+
+def _signature_failure(error: SignatureError, rcode: int = 0) -> PrimaryError:
+    if isinstance(error, ClockSkewError):
+        return PrimaryError(f"{error}; check both clocks", Failure.CLOCK, rcode)
+    return PrimaryError(f"{error}; check the TSIG key's name, algorithm and secret", Failure.KEY, rcode)
 
 
 def _memory_bytes(records: tuple[Record, ...]) -> int:

@@ -7,22 +7,19 @@ answer may come from another zone with ownership records of its own.
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from typing import cast
 
 import dns.exception
-import dns.rdata
 import dns.rdataclass
-import dns.rdatatype
 import dns.tsig
 import dns.update
-from dns.rdtypes.ANY.TXT import TXT
 
 from controllers.providers.rfc2136.client import PrimaryClient
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Listing
 from controllers.providers.shared.lifecycle.rrset import RRset
+from kube import system
 from ownership.backends.protocol import TxtRecord
-from ownership.backends.rfc2136 import EMPTY_SET, Rfc2136Backend, TxtSet, to_fqdn
+from ownership.backends.rfc2136 import EMPTY_SET, Rfc2136Backend, TxtSet, parse_txt_rdatas, to_fqdn
 from ownership.errors import RejectedError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name
 from zonemodel.name import Fqdn
@@ -38,7 +35,7 @@ class TransferBackend(Rfc2136Backend):
 
     def __init__(self, zone: Fqdn, client: PrimaryClient, key: dns.tsig.Key | None, listing: Listing) -> None:
         assert client.address is not None, "the zone was transferred"
-        super().__init__(zone, client.address.host, client.address.port, key)
+        super().__init__(zone, client.address.host, client.address.port, key, system=system)
         self._client = client
         self._listing: Listing | None = listing
         self._written: dict[Fqdn, TxtSet] = {}
@@ -93,9 +90,6 @@ class TransferBackend(Rfc2136Backend):
 
 def _parse_txt_set(rrset: RRset) -> TxtSet:
     try:
-        rdatas = [
-            dns.rdata.from_wire(dns.rdataclass.IN, dns.rdatatype.TXT, each, 0, len(each)) for each in rrset.rdatas
-        ]
+        return TxtSet(rrset.ttl_s, parse_txt_rdatas(rrset.rdatas))
     except dns.exception.DNSException as error:
         raise RejectedError(f"{rrset.name}: the server has a malformed TXT record; delete it") from error
-    return TxtSet(rrset.ttl_s, tuple(cast(TXT, each) for each in rdatas))

@@ -19,6 +19,7 @@ from controllers.providers.rfc2136.name_servers import find_unserved
 from controllers.providers.shared.account import ExternalDnsFlags
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteZone
 from controllers.providers.shared.lifecycle.rrset import RRsetCodec
+from kube import system
 from kube.objects import ObjectKey
 from ownership.backends.rfc2136 import Rfc2136Backend
 from ownership.entry import Entry, build_entry, sorted_entries
@@ -120,7 +121,7 @@ async def test_forwarded_answers_are_not_ownership_records(tmp_path: Path, upstr
         await Publisher(backend, PROD).update(entries(PROD, 1), (), state)
         assert forwarder.transfers == 2
 
-        state = await read_state(Rfc2136Backend(DOMAIN, HOST, forwarder.port, KEY), [PROD])
+        state = await read_state(Rfc2136Backend(DOMAIN, HOST, forwarder.port, KEY, system=system), [PROD])
         assert (state.get_entries(PROD), state.ambiguities) == (entries(PROD, 1), ())
 
 
