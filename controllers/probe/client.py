@@ -32,6 +32,7 @@ from controllers.runtime.metrics import PROVIDER_CALLS, SUCCESS_CODE
 from kube import system
 from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 from kube.udp import open_udp_socket
+from zonemodel.protocol.parser import parse_response
 
 QUERIES_PER_S: Final = 48.0
 """Default rate per name server. The margin below 50 absorbs timer jitter."""
@@ -115,7 +116,7 @@ MAX_DATAGRAM_OCTETS: Final = 4096
 """Larger datagrams are far above the advertised EDNS size, and are ignored."""
 MAX_INLINE_PARSE_OCTETS: Final = 512
 _PARSER_POOL: Final = ThreadPoolExecutor(max_workers=1, thread_name_prefix="dns-answer")
-"""Large responses are parsed off the event loop: with crafted compression pointers, 4 KiB takes over 100 ms."""
+"""Large responses are parsed off the event loop, because 64 KiB of records take over 100 ms."""
 _NO_ROUTE_ERRNOS: Final = frozenset(
     {errno.ENETUNREACH, errno.EHOSTUNREACH, errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT, errno.EINVAL, errno.EACCES}
 )
@@ -236,6 +237,11 @@ async def _query_udp(server: Address, query: dns.message.Message) -> dns.message
             await asyncio.sleep(0)  # `receive` does not yield while datagrams are queued.
 
 
+async def query_over_tcp(server: Address, query: dns.message.Message) -> dns.message.Message:
+    """Send one query, without a timeout or rate limit. Raises OSError, EOFError or DNSException."""
+    return await _parse_response(await _query_tcp(server, query.to_wire()), query)
+
+
 async def _query_tcp(server: Address, query: bytes) -> bytes:
     """Return the raw response. Raises OSError, or EOFError if the connection closes early."""
     reader, writer = await asyncio.open_connection(server.host, server.port)
@@ -251,7 +257,7 @@ async def _parse_response(
     wire: bytes, query: dns.message.Message, *, raise_on_truncation: bool = False
 ) -> dns.message.Message:
     """Parse a response. Raises DNSException if it is malformed or does not match the query."""
-    read = partial(dns.message.from_wire, wire, ignore_trailing=True, raise_on_truncation=raise_on_truncation)
+    read = partial(parse_response, wire, raise_on_truncation=raise_on_truncation)
     reply = (
         await asyncio.get_running_loop().run_in_executor(_PARSER_POOL, read)
         if len(wire) > MAX_INLINE_PARSE_OCTETS

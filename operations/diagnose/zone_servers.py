@@ -15,7 +15,6 @@ from enum import Enum, auto
 from ipaddress import ip_address, ip_network
 from typing import Final
 
-import dns.asyncquery
 import dns.exception
 import dns.message
 import dns.rdatatype
@@ -26,7 +25,7 @@ from controllers.api.group import ENDPOINT_SLICES
 from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import Address, ServerName, parse_server
 from controllers.probe.answer import NOT_QUERIED, TIMED_OUT, Answer, AnswerKind, Question, parse_answer
-from controllers.probe.client import NetworkDnsClient
+from controllers.probe.client import NetworkDnsClient, query_over_tcp
 from controllers.probe.delegation import (
     ADDRESS_TYPES,
     MAX_ADDRESSES,
@@ -553,7 +552,9 @@ async def find_tcp_error(address: Address, domain: str) -> str:
     """Return the error from a TCP query, or an empty string on success."""
     query = dns.message.make_query(domain, dns.rdatatype.SOA)
     try:
-        await dns.asyncquery.tcp(query, address.host, TIMEOUT_S, address.port)
-    except (OSError, EOFError, dns.exception.DNSException) as error:
+        await asyncio.wait_for(query_over_tcp(address, query), TIMEOUT_S)
+    except EOFError:
+        return "the server closed the connection"
+    except (OSError, dns.exception.DNSException) as error:
         return (error.strerror if isinstance(error, OSError) else None) or str(error) or "timed out"
     return ""

@@ -33,7 +33,17 @@ from server.observe.counters import TransferCounters
 from server.protocol.edns import EdeCode
 from server.protocol.keyring import Keyring, KeyStore
 from server.protocol.presentation import format_name
-from server.protocol.wire import NOTIFY, QUERY, DeferredReply, Question, Reply, StreamedReply, Transport, opcode
+from server.protocol.wire import (
+    NOTIFY,
+    QUERY,
+    DeferredReply,
+    Question,
+    Reply,
+    StreamedReply,
+    Transport,
+    opcode,
+    section_count,
+)
 from server.transfer.diff import condense
 from server.transfer.history import HistoryManager
 from server.transfer.journal import JournalEntry
@@ -46,7 +56,7 @@ from server.zone.catalog import Catalog
 from server.zone.index import ZoneIndex
 from zonemodel import rdtype
 from zonemodel.name import WireName
-from zonemodel.protocol.message_reader import read_message
+from zonemodel.protocol.rdata import locate_records, read_rdata
 from zonemodel.protocol.record import Record, ZoneDiff, is_newer, read_soa
 from zonemodel.protocol.tsig import (
     MacChain,
@@ -265,7 +275,7 @@ class TransferSender:
         return Rcode.SERVFAIL if apex not in self._catalog.zones else None
 
     def _answer_ixfr(self, request: TransferRequest, limit_bytes: int) -> bytes | StreamedReply:
-        serial = _client_serial(request.packet, request.question.name)
+        serial = read_client_serial(request.packet, request.question)
         if serial is None:
             return request.error_reply(Rcode.FORMERR)
         index = self._catalog.zones[request.question.name].index
@@ -336,11 +346,20 @@ class TransferSender:
             log.debug("Timed out waiting for the journal; falling back to AXFR.", zone=format_name(apex))
 
 
-def _client_serial(packet: bytes, apex: WireName) -> int | None:
-    """Return the client's serial from an IXFR request, or None if it is missing (RFC 1995 section 3)."""
+def read_client_serial(packet: bytes, question: Question) -> int | None:
+    """Return the client's serial from an IXFR request, or None if it is missing (RFC 1995 section 3).
+
+    This runs on the event loop, so the data of other records is not decoded.
+    """
+    answers, authorities, additionals = (section_count(packet, each) for each in (1, 2, 3))
+    if authorities != 1:
+        return None
     try:
-        (soa,) = read_message(packet).authority
-        return read_soa(soa.rdata).serial if (soa.owner, soa.rdtype) == (apex, rdtype.SOA) else None
+        headers, _ = locate_records(packet, question.end, answers + authorities + additionals, {})
+        soa = headers[answers]
+        if (soa.owner.lower(), soa.rdtype, soa.rdclass) != (question.name, rdtype.SOA, _CLASS_IN):
+            return None
+        return read_soa(read_rdata(packet, soa.rdata_offset, soa.rdata_bytes, rdtype.SOA, {})).serial
     except ValueError:
         return None
 

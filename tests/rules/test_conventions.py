@@ -102,6 +102,12 @@ def test_every_http_server_uses_the_shared_listener() -> None:
     assert [path.name for path in users if "tests" not in path.parts] == ["http_server.py"]
 
 
+def test_messages_from_the_network_are_not_parsed_by_dnspython() -> None:
+    """One crafted message costs dnspython many seconds. `zonemodel.protocol` has the bounded parsers."""
+    unbounded = re.compile(r"(?<!`)\bdns\.(message\.from_wire|asyncquery|asyncresolver|query\.[a-z]|wire\.Parser\()")
+    assert [each.path for each in sources() if unbounded.search(each.text)] == []
+
+
 def test_time_and_randomness_come_from_one_module() -> None:
     """Any other source would make simulated runs differ between machines."""
     direct = re.compile(

@@ -8,12 +8,10 @@ from typing import Final
 
 from zonemodel import rdtype
 from zonemodel.name import WireName
-from zonemodel.protocol.rdata import read_name, read_rdata
+from zonemodel.protocol.rdata import locate_records, read_name, read_rdata
 from zonemodel.protocol.record import Record
-from zonemodel.records import MAX_TTL_S
 
 _HEADER: Final = Struct("!2s2B4H")
-_FIXED: Final = Struct("!HHIH")
 _CLASS_IN: Final = 1
 _UPDATE: Final = 5
 _META_TYPES: Final = frozenset(
@@ -58,11 +56,12 @@ def read_message(packet: bytes) -> Message:
             answers, authorities, additionals = 0, 0, answers + authorities + additionals
         answer, position = _read_records(packet, position, answers, name_cache)
         authority, position = _read_records(packet, position, authorities, name_cache)
-        tsig_offset, position = _skip_additional(packet, position, additionals)
+        additional, position = locate_records(packet, position, additionals, name_cache)
     except error as exc:
         raise ValueError("truncated message") from exc
     if position != len(packet):
         raise ValueError("trailing data after the last record")
+    tsig_offset = next((each.offset for each in additional if each.rdtype == rdtype.TSIG), None)
     is_reply = bool(high & 0x80)
     return Message(
         id_octets, opcode, is_reply, bool(high & 4), low & 0xF, question, answer, authority, tsig_offset, packet
@@ -81,32 +80,11 @@ def _read_records(
     packet: bytes, position: int, count: int, name_cache: dict[int, bytes]
 ) -> tuple[tuple[Record, ...], int]:
     records: list[Record] = []
-    end = len(packet)
-    for _ in range(count):
-        owner, position = read_name(packet, position, name_cache)
-        rrtype, class_, ttl_s, size = _FIXED.unpack_from(packet, position)
-        position += _FIXED.size
-        if position + size > end:
-            raise ValueError("truncated RDATA")
-        if class_ != _CLASS_IN or rrtype in _META_TYPES or not rrtype:
-            raise ValueError(f"a record of type {rrtype} and class {class_} is not valid zone data")
-        rdata = read_rdata(packet, position, size, rrtype, name_cache)
-        position += size
-        ttl = ttl_s if ttl_s <= MAX_TTL_S else 0  # RFC 2181 section 8
-        records.append(Record(WireName(owner.lower()), rrtype, ttl, rdata))
-    return tuple(records), position
-
-
-def _skip_additional(packet: bytes, position: int, count: int) -> tuple[int | None, int]:
-    """Return the offset of the TSIG record, if any, and the end offset of the additional section."""
-    tsig_offset = None
-    for _ in range(count):
-        if tsig_offset is not None:
-            raise ValueError("TSIG is not the last record")
-        begin = position
-        _, position = read_name(packet, position)
-        rrtype, _, _, size = _FIXED.unpack_from(packet, position)
-        position += _FIXED.size + size
-        if rrtype == rdtype.TSIG:
-            tsig_offset = begin
-    return tsig_offset, position
+    headers, end = locate_records(packet, position, count, name_cache)
+    for header in headers:
+        rrtype = header.rdtype
+        if header.rdclass != _CLASS_IN or rrtype in _META_TYPES or not rrtype:
+            raise ValueError(f"a record of type {rrtype} and class {header.rdclass} is not valid zone data")
+        rdata = read_rdata(packet, header.rdata_offset, header.rdata_bytes, rrtype, name_cache)
+        records.append(Record(WireName(header.owner.lower()), rrtype, header.ttl_s, rdata))
+    return tuple(records), end

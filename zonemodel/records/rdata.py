@@ -12,10 +12,11 @@ import dns.name
 import dns.rdata
 import dns.rdataclass
 import dns.rdatatype
-import dns.wire
 
 from zonemodel import rdtype
 from zonemodel.field import Field, FieldError, FieldErrorType, truncate, validate_unique
+from zonemodel.protocol.parser import OPAQUE_NAME_TYPES, Parser
+from zonemodel.protocol.rdata import is_string_list, read_name
 from zonemodel.records.model import RecordModel, ToggleLookup, ToggleState, absolute_name, validate_list
 from zonemodel.zonefile import legacy_types
 from zonemodel.zonefile.duration import BoundedTokenizer
@@ -37,8 +38,6 @@ _FIELD: Final = re.compile(r'(?:=?"(?:[^"\\]|\\.|(?!))*+"?|(?:[^\s"\\()=]|=(?!")
 """A field as dnspython splits it. The quoted value of an SVCB parameter keeps its `=`, because it can be a list."""
 _SINGLE_RECORD: Final = re.compile(r'(?:"(?:[^"\\]|\\.|(?!))*+"|\\.|[^"\\;\n]|(?!))*+')
 _ADDRESS_OCTETS: Final = {rdtype.A: 4, rdtype.AAAA: 16}
-_NAME_COUNTS: Final = {rdtype.MB: 1, rdtype.MG: 1, rdtype.MR: 1, rdtype.MINFO: 2}
-"""Types that consist of compressible names, which dnspython treats as opaque data."""
 
 
 def is_too_large(texts: Sequence[str]) -> bool:
@@ -123,11 +122,9 @@ def _load_short_rdata(code: int, wire: bytes) -> Any:
 
 def _load_rdata(code: int, wire: bytes) -> Any:
     try:
-        record = dns.rdata.from_wire(dns.rdataclass.IN, dns.rdatatype.RdataType.make(code), wire, 0, len(wire))
+        record = Parser(bytes(wire)).get_rdata(dns.rdataclass.IN, code, 0, len(wire))
         record.to_text()
-        parser = dns.wire.Parser(wire)
-        names = [parser.get_name().to_wire() or b"" for _ in range(_NAME_COUNTS.get(code, 0))]
-        encoded = b"".join(names) or record.to_wire()
+        encoded = record.to_wire()
     except Exception as error:  # See parse_rdata.
         raise ValueError(str(error)) from error
     if encoded != wire:
@@ -153,18 +150,16 @@ def canonical_rdata(code: int, wire: bytes) -> bytes:
         return bytes(wire)
     record = load_rdata(code, wire)
     if code in (rdtype.SVCB, rdtype.HTTPS):
-        record = record.replace(target=record.target.canonicalize())
-    return wire.lower() if code in _NAME_COUNTS else bytes(record.to_digestable())
+        target, end = read_name(wire, 2)
+        return wire[:2] + target.lower() + wire[end:]
+    return wire.lower() if code in OPAQUE_NAME_TYPES else bytes(record.to_digestable())
 
 
 def _is_address_or_text(code: int, wire: bytes) -> bool:
     """Recognize well-formed data of the commonest types, which have no names. dnspython takes a hundred times as long."""
     if code != rdtype.TXT:
         return len(wire) == _ADDRESS_OCTETS.get(code)
-    end = 0
-    while end < len(wire):
-        end += 1 + wire[end]
-    return 0 < end == len(wire)
+    return is_string_list(wire)
 
 
 def split_fields(layout: str, text: str) -> list[int | str]:

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
+import dns.name
 import dns.tokenizer
 import dns.ttl
+
+from zonemodel.protocol.parser import UncompressedName
 
 _MAX_CHARS: Final = 255
 
@@ -26,3 +29,14 @@ class BoundedTokenizer(dns.tokenizer.Tokenizer):
             raise dns.ttl.BadTTL
         self.unget(token)
         return super().get_ttl()
+
+    def as_name(
+        self,
+        token: dns.tokenizer.Token,
+        origin: dns.name.Name | None = None,
+        relativize: bool = False,
+        relativize_to: dns.name.Name | None = None,
+    ) -> dns.name.Name:
+        """Return a name that is encoded in linear time. A plain dnspython name of 120 labels takes milliseconds."""
+        name = super().as_name(token, origin, relativize, relativize_to)
+        return UncompressedName(name.labels) if name.is_absolute() else name

@@ -20,12 +20,14 @@ import dns.rdata
 import dns.renderer
 import dns.rrset
 import dns.tsig
-import dns.wire
 from dns.rcode import Rcode
 from dns.rdataclass import RdataClass
-from dns.rdatatype import RdataType
+from dns.rdatatype import RdataType, is_metatype
 
 from kube import system
+from zonemodel.name import APEX, label_text
+from zonemodel.protocol.parser import Parser
+from zonemodel.protocol.rdata import RecordHeader, locate_records, read_rdata
 from zonemodel.records.model import labels_text
 
 MAX_FUDGE_S: Final = 300
@@ -33,6 +35,7 @@ MAX_FUDGE_S: Final = 300
 MAX_MESSAGE_BYTES: Final = 65535
 UDP_PAYLOAD_BYTES: Final = 1232
 PARSE_ERRORS: Final = (dns.exception.DNSException, ValueError, IndexError, struct.error)
+_QUESTION_OFFSET: Final = 12
 _TRANSFER_CHUNK_BYTES: Final = 16384
 _RECORD_HEADER: Final = struct.Struct("!HHIH")
 
@@ -72,6 +75,27 @@ def relative_name(name: dns.name.Name, origin: dns.name.Name) -> str | None:
     return labels_text(name.relativize(origin).labels) if name.is_subdomain(origin) else None
 
 
+class _RelativeNames:
+    """`relative_name` for the lowercase wire-format owners of one message.
+
+    Thousands of owners can point to the same 120 labels, so each suffix is formatted only once.
+    """
+
+    def __init__(self, origin: dns.name.Name) -> None:
+        self._texts: dict[bytes, str | None] = {b"\0": None, origin.to_digestable(): APEX}
+
+    def format(self, name: bytes) -> str | None:
+        if name in self._texts:
+            return self._texts[name]
+        label_end = 1 + name[0]
+        text = self.format(name[label_end:])
+        if text is not None:
+            label = label_text(name[1:label_end])
+            text = label if text == APEX else f"{label}.{text}"
+        self._texts[name] = text
+        return text
+
+
 def _add_rrset(renderer: Any, section: int, rrset: dns.rrset.RRset) -> None:
     """Add records without compressing their data, because a pointer would change its case (RFC 4343 section 4.1)."""
     opaque = [dns.rdata.GenericRdata(each.rdclass, each.rdtype, each.to_wire()) for each in rrset]
@@ -83,7 +107,7 @@ class Request:
 
     def __init__(self, wire: bytes, *, udp: bool = False) -> None:
         self._wire = wire
-        parser = dns.wire.Parser(wire)
+        parser = Parser(wire)
         self._id, self._flags, questions, *self._counts = parser.get_struct("!6H")
         self.opcode = dns.opcode.from_flags(self._flags)
         self.name = parser.get_name()
@@ -95,25 +119,18 @@ class Request:
         self._key: dns.tsig.Key | None = None
         self._mac_context: Any = None
         self._udp_bytes = 512
-        self._offsets: list[int] = []
-        at, first_additional = parser.current, sum(self._counts[:2])
-        for index in range(sum(self._counts)):
-            self._offsets.append(at)
-            while 0 < wire[at] < 0xC0:
-                at += wire[at] + 1
-            at += 2 if wire[at] else 1
-            rdtype, rdclass, ttl, length = _RECORD_HEADER.unpack_from(wire, at)
-            at += _RECORD_HEADER.size
-            if self.tsig is not None:
-                raise ValueError("TSIG is not the last record")
-            if index >= first_additional and rdtype == RdataType.OPT:
-                self.edns_version, self._udp_bytes = ttl >> 16 & 0xFF, min(max(rdclass, 512), UDP_PAYLOAD_BYTES)
-            elif index >= first_additional and (rdtype, rdclass) == (RdataType.TSIG, RdataClass.ANY):
-                self.key_name = dns.name.from_wire(wire, self._offsets[-1])[0]
-                self.tsig = dns.rdata.from_wire(rdclass, rdtype, wire, at, length)
-            at += length
-        if questions != 1 or at != len(wire):
+        self._records_offset, self._tsig_offset = parser.current, 0
+        # The headers are not kept: with expanded names, a request that awaits authentication could occupy megabytes.
+        headers, end = locate_records(wire, parser.current, sum(self._counts), parser.name_cache)
+        if questions != 1 or end != len(wire):
             raise ValueError("the section counts do not match the message")
+        for header in headers[sum(self._counts[:2]) :]:
+            if header.rdtype == RdataType.OPT:
+                self.edns_version = header.ttl_field >> 16 & 0xFF
+                self._udp_bytes = min(max(header.rdclass, 512), UDP_PAYLOAD_BYTES)
+            elif (header.rdtype, header.rdclass) == (RdataType.TSIG, RdataClass.ANY):
+                self.key_name, self._tsig_offset = parser.to_name(header.owner), header.offset
+                self.tsig = parser.get_rdata(header.rdclass, header.rdtype, header.rdata_offset, header.rdata_bytes)
 
     def verify(self, secret: bytes, algorithm: str) -> None:
         """Check the signature, and sign the responses if it is authentic. Raises RejectedError."""
@@ -121,7 +138,7 @@ class Request:
         if not secret or tsig.algorithm != key.algorithm:
             raise RejectedError("Unknown key or algorithm.", Rcode.NOTAUTH, Rcode.BADKEY)
         try:
-            dns.tsig.validate(self._wire, key, self.key_name, tsig, tsig.time_signed, b"", self._offsets[-1])
+            dns.tsig.validate(self._wire, key, self.key_name, tsig, tsig.time_signed, b"", self._tsig_offset)
         except dns.exception.DNSException:
             raise RejectedError("The signature is invalid.", Rcode.NOTAUTH, Rcode.BADSIG) from None
         self._key = key
@@ -130,19 +147,22 @@ class Request:
 
     def read_sections(self) -> tuple[list[Record], list[Record]]:
         """Decode the prerequisite and update sections. Raises RejectedError."""
+        name_cache: dict[int, bytes] = {}
+        owners = _RelativeNames(self.name)
         try:
-            records = [self._read_record(offset) for offset in self._offsets[: sum(self._counts[:2])]]
+            headers, _ = locate_records(self._wire, self._records_offset, sum(self._counts[:2]), name_cache)
+            records = [self._read_record(header, owners, name_cache) for header in headers]
         except PARSE_ERRORS:
             raise RejectedError("A record is malformed.", Rcode.FORMERR) from None
         return records[: self._counts[0]], records[self._counts[0] :]
 
-    def _read_record(self, offset: int) -> Record:
-        name, name_bytes = dns.name.from_wire(self._wire, offset)
-        rdtype, rdclass, ttl, length = _RECORD_HEADER.unpack_from(self._wire, offset + name_bytes)
-        rdata, start = b"", offset + name_bytes + _RECORD_HEADER.size
-        if length:
-            rdata = dns.rdata.from_wire(RdataClass.IN, rdtype, self._wire, start, length).to_wire() or b""
-        return Record(relative_name(name, self.name), rdtype, rdclass, ttl, rdata)
+    def _read_record(self, header: RecordHeader, owners: _RelativeNames, name_cache: dict[int, bytes]) -> Record:
+        rdata = b""
+        if header.rdata_bytes:
+            if is_metatype(RdataType.make(header.rdtype)):
+                raise ValueError("a meta type has no record data")
+            rdata = read_rdata(self._wire, header.rdata_offset, header.rdata_bytes, header.rdtype, name_cache)
+        return Record(owners.format(header.owner.lower()), header.rdtype, header.rdclass, header.ttl_field, rdata)
 
     def reject(self, error: RejectedError) -> bytes:
         return self._finish(self._start(error.rcode & 0xF), error)
@@ -181,6 +201,9 @@ class Request:
     def _start(self, flags: int) -> Any:
         renderer = dns.renderer.Renderer(self._id, dns.flags.QR | self._flags & 0x7900 | flags)  # Echo opcode and RD.
         renderer.add_question(self.name, self.rdtype, self.rdclass)
+        # A received name does not enter the compression table by itself, but the owners of answers should point to it.
+        if self.name != dns.name.root:
+            renderer.compress[self.name] = _QUESTION_OFFSET
         return renderer
 
     def _finish(self, renderer: Any, error: RejectedError | None = None) -> bytes:

@@ -3,45 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Final
 
-import dns.message
 import dns.name
 import dns.rdata
 import dns.rdataclass
 import dns.rdatatype
 import dns.rrset
 import dns.update
-import dns.wire
 
 from controllers.providers.shared.lifecycle.rrset import Edit, RRset
 from zonemodel.name import label_text
 from zonemodel.records import CORE_TYPES, RecordType
 
-_OPAQUE_NAME_TYPES: Final = frozenset(map(RecordType, ("MB", "MG", "MR", "MINFO")))
-"""Servers may compress the names in these types (RFC 3597 section 4), but dnspython does not expand them."""
 
-
-def read_rrsets(message: dns.message.Message, section: Sequence[dns.rrset.RRset]) -> Iterator[RRset]:
+def read_rrsets(section: Sequence[dns.rrset.RRset]) -> Iterator[RRset]:
     """Yield the record sets in a section of a received message, except types that a RecordSet cannot declare."""
     for rrset in section:
         record_type = RecordType.from_code(rrset.rdtype)
         if record_type is None:
             continue
         rdatas = [rdata.to_wire() or b"" for rdata in rrset]
-        if record_type in _OPAQUE_NAME_TYPES:
-            rdatas = [_expand_names(rdata, message.wire or b"") for rdata in rdatas]
         name = ".".join(label_text(label) for label in rrset.name.labels if label)
         yield RRset(name, record_type, rrset.ttl, tuple(sorted(rdatas)))
-
-
-def _expand_names(rdata: bytes, message: bytes) -> bytes:
-    # Compression pointers are offsets from the start of the message, so they stay valid in a copy at its end.
-    parser = dns.wire.Parser(message + rdata, len(message))
-    expanded = b""
-    while parser.remaining():
-        expanded += parser.get_name(decompress=True).to_wire() or b""
-    return expanded
 
 
 def build_update(domain: str, edits: Sequence[Edit]) -> dns.update.UpdateMessage:

@@ -31,6 +31,7 @@ from kube.objects import ObjectKey
 from zonemodel import rdtype
 from zonemodel.name import ancestors
 from zonemodel.protocol.client import Client, PrimaryError
+from zonemodel.protocol.parser import parse_response
 from zonemodel.protocol.tsig import TsigKey
 from zonemodel.records import RecordType
 from zonemodel.records.address import format_address
@@ -79,7 +80,7 @@ class SignedDnsClient:
             return TIMED_OUT
         try:
             # The client has verified the signature.
-            return await asyncio.to_thread(dns.message.from_wire, reply.packet, keyring=False)
+            return await asyncio.to_thread(parse_response, reply.packet)
         except dns.exception.DNSException:
             return MALFORMED
 
@@ -236,8 +237,5 @@ async def _answers_with(clients: Sequence[DnsClient], address: Address, desired:
 def is_served(reply: dns.message.Message, desired: RRset) -> bool:
     """Return whether a response has the record set: in an authoritative answer or, for NS and glue, in a referral."""
     section = reply.answer if reply.flags & dns.flags.AA else [*reply.authority, *reply.additional]
-    try:
-        served = [each for each in read_rrsets(reply, section) if each.name_and_type == desired.name_and_type]
-    except dns.exception.DNSException:
-        return False
+    served = [each for each in read_rrsets(section) if each.name_and_type == desired.name_and_type]
     return any(each.ttl_s == desired.ttl_s and each.values == desired.values for each in served)

@@ -40,6 +40,7 @@ from controllers.probe.client import (
 )
 from controllers.probe.round import ProbeRound, Server, probe
 from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from zonemodel.protocol.parser import parse_response
 
 QUESTION = Question("www.shop.test", dns.rdatatype.A)
 Script = Callable[[dns.message.Message, int], list[bytes]]
@@ -116,21 +117,21 @@ async def test_mismatched_udp_responses_are_ignored() -> None:
 
 @pytest.mark.real_process
 async def test_large_datagrams_are_not_parsed_on_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
-    from_wire, parsed_on_loop = dns.message.from_wire, list[int]()
+    parsed_on_loop = list[int]()
 
     def record_parse(wire: bytes, **options: Any) -> dns.message.Message:
         if threading.current_thread() is threading.main_thread():
             parsed_on_loop.append(len(wire))
-        return from_wire(wire, **options)
+        return parse_response(wire, **options)
 
     def script(query: dns.message.Message, _: int) -> list[bytes]:
         valid = answer(query, *(f"192.0.2.{number}" for number in range(50))).to_wire()
         return [b"\xff" * 4000, valid[:2] + b"\x80\0\xff\xff" + bytes(3994), valid]
 
-    monkeypatch.setattr(dns.message, "from_wire", record_parse)
+    monkeypatch.setattr("controllers.probe.client.parse_response", record_parse)
     async with scripted(script) as (at, _):
         assert len((await lookup(at)).values) == 50
-    assert max(parsed_on_loop) <= MAX_INLINE_PARSE_OCTETS
+    assert max(parsed_on_loop, default=0) <= MAX_INLINE_PARSE_OCTETS
 
 
 async def test_query_is_retried_without_edns_after_formerr() -> None:
