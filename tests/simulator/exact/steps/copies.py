@@ -144,9 +144,11 @@ def list_records(run: Run, _dice: Dice) -> None:
     main, tenancy = run.main, run.main.tenancy
     if main.provider != HOSTED:  # A check does not wait until the provider has confirmed the records of sources.
         run.world.sleep(PROMPT_S + max(REAL_PENDING_S))
-    rows = run.command("record", "list", "--zone", f"{OWNER}/{main}", "-A").stdout.splitlines()[1:]
+    lines = run.command("record", "list", "--zone", f"{OWNER}/{main}", "-A").stdout.splitlines()
     listed: set[Key] = set()
-    for name, rdtype, _, state, *_, value in map(str.split, rows):
+    for line in lines[1:]:
+        name, rdtype, *_, value = line.split()
+        state = line[lines[0].index("STATUS") :].split()[0]  # At Cloudflare, the column PROXY comes before it.
         is_rightly_broken = (state, rdtype) == ("Broken", "CNAME") and _leads_nowhere(run, value.removesuffix("."))
         if state == "Live" or is_rightly_broken:
             listed.add((main.relative(name), rdtype))
