@@ -21,7 +21,7 @@ from server.listening.sockets import BACKLOG, allow_long_send_queue, reset_on_cl
 from server.listening.tls import CertificateStore, TlsChannel
 from server.listening.turns import TIME_SLICE_S
 from server.observe.query_log import Endpoint, Exchange
-from server.protocol.wire import DeferredReply, ForwardedReply, Reply, StreamedReply, Transport, read_rcode
+from server.protocol.wire import DeferredReply, ForwardedReply, StreamedReply, Transport, read_rcode
 
 _MIN_MESSAGE_BYTES: Final = 12
 _WRITE_HIGH_WATER_BYTES: Final = 128 * 1024
@@ -230,13 +230,16 @@ class Connection(asyncio.Protocol):
                 start = len(buffer)
                 break
             answered += 1
-            reply = self._answer(message)
-            if isinstance(reply, StreamedReply):
+            reply = self._call_safely(message, self._context.matcher.answer, message, self._client[0], self._kind)
+            if isinstance(reply, bytes):
+                self._record_response(message, reply)
+                replies += len(reply).to_bytes(2, "big") + reply
+            elif isinstance(reply, StreamedReply):
                 self._start_task(message, self._send_stream(reply))
             elif isinstance(reply, DeferredReply):
                 self._start_task(message, self._send_deferred(message, reply))
-            elif reply is not None:
-                replies += len(reply).to_bytes(2, "big") + reply
+            else:
+                self._record_response(message, None)
         if answered:
             self._durations.add((monotonic() - started_s) / answered, answered)
             self._record_activity()
@@ -274,12 +277,6 @@ class Connection(asyncio.Protocol):
         self._has_backlog = False
         if not self._transport.is_closing():
             self._answer_buffered()
-
-    def _answer(self, message: bytes) -> Reply:
-        reply = self._call_safely(message, self._context.matcher.answer, message, self._client[0], self._kind)
-        if not isinstance(reply, DeferredReply | StreamedReply):
-            self._record_response(message, reply)
-        return reply
 
     def _call_safely(self, message: bytes, function: Callable[..., T], *arguments: object) -> T | None:
         """Call `function`; if it raises, log the query and return None. Safe to call from any thread."""
