@@ -6,9 +6,11 @@ import pytest
 
 from controllers.api.condition import ORDINARY_CHANGE_S
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
+from tests.controllers.apps.gateway_api import definitions
 from tests.simulation.competing_requests import LABEL, request
 from tests.simulation.hostnames import WEB, WWW, create, events, findings, run_route53_site, states
 from tests.simulation.zone_edits import SETTLE_S, run_shared_site
+from tests.simulator.exact.steps.sources import TARGET_GRACE_S
 from tests.simulator.monitors import count_warnings
 from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, Change, only
 from tests.support.gateway_move import NEW_ADDRESS, OLD_ADDRESS, gateway, ingress, route
@@ -46,6 +48,39 @@ def test_new_name_goes_to_its_ingress_although_the_route_is_read_first() -> None
         create(site, gateway(NEW_ADDRESS), route(WEB, WWW), *earlier, ingress(WEB, WWW))
         site.cluster.restore_managers()
         site.public.wait_for("www", OLD_ADDRESS)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("first_address", [OLD_ADDRESS, NEW_ADDRESS], ids=["on the Ingress", "on the route"])
+def test_shared_hostname_survives_the_deletion_of_the_gateway_crd(first_address: str, restarts: bool) -> None:
+    (crd,) = (each for each in definitions() if each["spec"]["names"]["kind"] == "Gateway")
+    sources = {OLD_ADDRESS: ingress(WEB, WWW), NEW_ADDRESS: route(WEB, WWW)}
+    with run_route53_site() as site:
+        cluster = site.cluster
+
+        def watch_answers(duration_s: float) -> None:
+            for _ in range(int(duration_s)):
+                cluster.world.sleep(1.0)
+                assert site.public.answers("www") in (only(first_address), only(OLD_ADDRESS))
+
+        create(site, gateway(NEW_ADDRESS), sources.pop(first_address))
+        site.public.wait_for("www", first_address)
+        create(site, *sources.values())
+        cluster.world.sleep(SETTLE_S)
+        assert site.public.answers("www") == only(first_address)
+
+        cluster.delete(crd)
+        cluster.world.sleep(1.0)
+        if restarts:
+            cluster.remove_managers()
+            cluster.restore_managers()
+        watch_answers(TARGET_GRACE_S + SETTLE_S)
+        assert site.public.answers("www") == only(OLD_ADDRESS)  # The Gateway went with its CRD.
+
+        cluster.apply(crd)
+        create(site, gateway(NEW_ADDRESS))
+        watch_answers(TARGET_GRACE_S)
+        assert site.public.answers("www") == only(first_address)
 
 
 @pytest.mark.parametrize("provider", [HOSTED, "webhook"])

@@ -48,7 +48,8 @@ async def test_exceeding_limit_rejects_all_withdrawals_but_keeps_their_entries(
             found = await env.get(ZONE_UNITS, "shop")
             return list(found["spec"]["withdrawals"])
 
-        await env.zone(peer.address)
+        # The harness's timeout of one second suits tests of dead servers. A busy machine needs longer for this many names.
+        await env.zone(peer.address, probeTimeout="10s")
         for start in range(0, limit, 32):
             await asyncio.gather(
                 *(
@@ -57,8 +58,7 @@ async def test_exceeding_limit_rejects_all_withdrawals_but_keeps_their_entries(
                 )
             )
         await until({"Accepted": limit})
-        # On a busy machine, the first probe can time out, and the provider would repeat it only much later.
-        await env.wait_for_reason(RECORD_WITHDRAWALS, last, "False", "StillPublished", "Withdrawn", reprobe=True)
+        await env.wait_for_reason(RECORD_WITHDRAWALS, last, "False", "StillPublished", "Withdrawn")
         assert len(await items()) == limit
 
         await env.withdrawal("one-more", "h256", "192.0.2.1")

@@ -810,7 +810,7 @@ def lose_kind(run: Run, dice: Dice) -> None:
     is_deleted, restarts = dice.chance("deleted", 0.5), dice.chance("restart", 0.4)
     if not loses_routes and _shares_hostname_with_route(run):
         # Deleting the CRD deletes the Gateways, so the routes lose their addresses, and the other source rightly
-        # replaces them. `lose_one_of_two_sources` checks such a replacement. Here, the answers must not change.
+        # replaces them. tests/simulation/test_ordinary_changes.py has that case. Here, the answers must not change.
         is_deleted = False
     run.note(f"  lose {crd['metadata']['name']}: {is_deleted=}, {restarts=}")
     if is_deleted:
