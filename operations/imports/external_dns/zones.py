@@ -101,6 +101,10 @@ class Request:
     def namespace(self) -> str:
         return self.record_set.meta.namespace
 
+    @property
+    def is_host(self) -> bool:
+        return self.record_set.spec.type in HOST_TYPES
+
 
 @dataclass
 class MigratedZone:
@@ -228,30 +232,48 @@ class MigratedZone:
         self, hostname: str, requests: Sequence[Request], heirs: Mapping[str, Heir], adoptions: Sequence[Adoption]
     ) -> None:
         """Name the namespace of a host whose records are ours, if the user has or if only one namespace requests it."""
-        requests = [each for each in requests if each.record_set.spec.type in HOST_TYPES]
-        if not requests:
-            return
-        hosts = (each for each in self.listed.listing.at_name(hostname) if each.type in HOST_TYPES)
+        requests = [each for each in requests if each.is_host]
+        existing = self._find_replaced_hosts(hostname, requests)
         # A takeover replaces every address type, so all must be ours.
-        existing = [each for each in hosts if not all(is_peer(self.codec, request.item, each) for request in requests)]
         if not existing or not all(map(self.is_ours, existing)):
             return
-        requesters = {each.namespace for each in requests}
-        chosen = requesters & {each.namespace for each in adoptions if fnmatchcase(hostname, each.pattern)}
-        is_assigned = all(each.id in heirs and heirs[each.id].namespace for each in existing)
-        is_contested = len(requesters) > 1 and any(heirs[each.id].is_released for each in existing if each.id in heirs)
-        if is_assigned and not is_contested and not chosen:
+        adopters = _find_adopters(hostname, requests, adoptions)
+        is_contested = _is_contested(requests, existing, heirs)
+        is_assigned = all(_has_named_heir(each, heirs) for each in existing)
+        if is_assigned and not is_contested and not adopters:
             return
-        # The user's choice overrides the registry, which overrides the requests.
-        candidates = chosen or self._find_registered_namespaces(existing, requesters) or requesters
-        if len(candidates) > 1 and is_contested:
-            candidates = {each.namespace for each in requests if self._keeps_answer(each.namespace, requests, existing)}
-        if len(candidates) != 1:
+        namespace = self._choose_namespace(requests, existing, adopters, is_contested=is_contested)
+        if namespace is None:
             return
-        (namespace,) = candidates
-        is_proven = all(self.owners(each) and SHARED_OWNER_ID not in self.owners(each) for each in existing)
-        if chosen or is_proven or self._keeps_answer(namespace, requests, existing):
+        if adopters or all(map(self._is_proven, existing)) or self._keeps_answer(namespace, requests, existing):
             self.takeovers[hostname] = namespace
+
+    def _choose_namespace(
+        self, requests: Sequence[Request], existing: Sequence[RemoteRecord], adopters: set[str], *, is_contested: bool
+    ) -> str | None:
+        """Return the only candidate for a hostname, or None if the user has to choose.
+
+        The user's choice overrides the registry, which overrides the requests. If that leaves several namespaces for a
+        contested hostname, the candidates are the namespaces whose targets the records already have.
+        """
+        requesters = {each.namespace for each in requests}
+        candidates = adopters or self._find_registered_namespaces(existing, requesters) or requesters
+        if len(candidates) > 1 and is_contested:
+            candidates = {each for each in requesters if self._keeps_answer(each, requests, existing)}
+        return next(iter(candidates)) if len(candidates) == 1 else None
+
+    def _hosts_at(self, hostname: str) -> list[RemoteRecord]:
+        return [each for each in self.listed.listing.at_name(hostname) if each.type in HOST_TYPES]
+
+    def _find_replaced_hosts(self, hostname: str, requests: Sequence[Request]) -> list[RemoteRecord]:
+        """Return the addresses and CNAMEs that any request would replace. Other members of a routing policy stay."""
+        hosts = self._hosts_at(hostname)
+        return [each for each in hosts if any(not is_peer(self.codec, request.item, each) for request in requests)]
+
+    def _is_proven(self, record: RemoteRecord) -> bool:
+        """Return whether one of our records is registered, and not under the default owner ID, which clusters share."""
+        owners = self.owners(record)
+        return bool(owners) and SHARED_OWNER_ID not in owners
 
     def _keeps_answer(self, namespace: str, requests: Sequence[Request], existing: Sequence[RemoteRecord]) -> bool:
         """Return whether a namespace asks for the targets that these records have."""
@@ -269,28 +291,38 @@ class MigratedZone:
 
     def _review(self, hostname: str, request: Request, holders: Holders) -> None:
         """Grant a request if it needs that and external-dns has honored it, or note why it is refused."""
-        item, heirs, affected = request.item, holders.heirs, request.existing
-        is_host = request.record_set.spec.type in HOST_TYPES
-        if not affected and is_host and not request.has_peers:
-            # Another type of address would take traffic from the holder.
-            affected = [each for each in self.listed.listing.at_name(hostname) if each.type in HOST_TYPES]
-        named = [each for each in affected if each.id in heirs and heirs[each.id].namespace]
-        refusing = [each for each in named if (holder := holders.holder_of(each)) and holders.refuses(item, holder)]
-        holder_name = min(heirs[each.id].namespace for each in named) if named and refusing == named else None
-        if is_host:
-            holder_name = self.takeovers.get(hostname, holder_name)
-        if holder_name not in (None, request.namespace):
+        affected = self._find_affected(hostname, request)
+        named = [each for each in affected if _has_named_heir(each, holders.heirs)]
+        if rival := self._find_rival(hostname, request, named, holders):
             self.displaced.add(request.record_set.key)
-            obstacle = (
-                f"The name goes to the namespace {holder_name}, unless you add {_adopt_option(hostname, request)}."
-            )
+            obstacle = f"The name goes to the namespace {rival}, unless you add {_adopt_option(hostname, request)}."
         else:
-            foreign = [each for each in affected if each.id not in heirs and not holders.may_stand_beside(item, each)]
-            obstacle = self._find_obstacle(hostname, request, foreign)
+            obstacle = self._find_obstacle(hostname, request, _find_foreign(request, affected, holders))
         if obstacle:
             self.obstacles.setdefault(hostname, f"{request.source}: {obstacle}")
-        elif refusing or self._needs_listing(request, holders):
+        elif any(_is_refused(request, each, holders) for each in named) or self._needs_listing(request, holders):
             self.granted.append(self._grant(hostname, request))
+
+    def _find_affected(self, hostname: str, request: Request) -> Sequence[RemoteRecord]:
+        """Return the records that a request would replace or take traffic from, as a new AAAA does from an A."""
+        adds_address_type = request.is_host and not request.existing and not request.has_peers
+        return self._hosts_at(hostname) if adds_address_type else request.existing
+
+    def _find_rival(
+        self, hostname: str, request: Request, named: Sequence[RemoteRecord], holders: Holders
+    ) -> str | None:
+        """Return the other namespace that gets the name instead of a request, if there is one.
+
+        A takeover decides for addresses and CNAMEs. Otherwise, the request loses only if it may take none of `named`,
+        the affected records that are imported for a namespace.
+        """
+        if request.is_host and hostname in self.takeovers:
+            winner = self.takeovers[hostname]
+        elif named and all(_is_refused(request, each, holders) for each in named):
+            winner = min(holders.heirs[each.id].namespace for each in named)
+        else:
+            return None
+        return None if winner == request.namespace else winner
 
     def _find_obstacle(self, hostname: str, request: Request, not_imported: Sequence[RemoteRecord]) -> str:
         kind = request.record_set.spec.type
@@ -315,7 +347,7 @@ class MigratedZone:
             return True
         # For example, external-dns maintains the MX records of an apex whose address was made by hand.
         names = map(self.hostname_of, {spec.name, *hostnames_of(spec.name, spec.type)})
-        hosts = [each for name in names for each in self.listed.listing.at_name(name) if each.type in HOST_TYPES]
+        hosts = [each for name in names for each in self._hosts_at(name)]
         return not all(self._holder_name(each, holders) == request.namespace for each in hosts)
 
     def _holder_name(self, record: RemoteRecord, holders: Holders) -> str | None:
@@ -345,6 +377,33 @@ class MigratedZone:
         ttls = Counter(each.ttl_s for each in records if isinstance(each, RRset) and each.ttl_s)
         usual_s = max(ttls, key=ttls.__getitem__, default=_DEFAULT_TTL_S)
         return {} if usual_s == _DEFAULT_TTL_S else {"ttl": usual_s}
+
+
+def _find_adopters(hostname: str, requests: Sequence[Request], adoptions: Sequence[Adoption]) -> set[str]:
+    """Return the namespaces that request a hostname and that the user has named for that hostname with `--adopt`."""
+    named = {each.namespace for each in adoptions if fnmatchcase(hostname, each.pattern)}
+    return named & {each.namespace for each in requests}
+
+
+def _is_contested(requests: Sequence[Request], records: Sequence[RemoteRecord], heirs: Mapping[str, Heir]) -> bool:
+    """Return whether several namespaces request a hostname that its registered source has left."""
+    requesters = {each.namespace for each in requests}
+    return len(requesters) > 1 and any(heirs[each.id].is_released for each in records if each.id in heirs)
+
+
+def _has_named_heir(record: RemoteRecord, heirs: Mapping[str, Heir]) -> bool:
+    return record.id in heirs and bool(heirs[record.id].namespace)
+
+
+def _is_refused(request: Request, record: RemoteRecord, holders: Holders) -> bool:
+    holder = holders.holder_of(record)
+    return holder is not None and holders.refuses(request.item, holder)
+
+
+def _find_foreign(request: Request, affected: Sequence[RemoteRecord], holders: Holders) -> list[RemoteRecord]:
+    """Return the affected records that are not imported, and beside which the request may not be published."""
+    not_imported = (each for each in affected if each.id not in holders.heirs)
+    return [each for each in not_imported if not holders.may_stand_beside(request.item, each)]
 
 
 def _adopt_option(hostname: str, request: Request) -> str:
