@@ -17,6 +17,7 @@ from controllers.core.webhook.manifests import validating_webhook_configuration
 from controllers.manifests import definitions, render
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.rbac import OWN_NAMESPACE, Permission
+from tools.chart_providers import provider_facts
 
 NO_PRUNE_ANNOTATIONS: Final = {
     "argocd.argoproj.io/sync-options": "Delete=false,Prune=false",
@@ -37,6 +38,7 @@ def chart_files() -> Iterator[tuple[str, str]]:
         yield f"crds/{definition['metadata']['name']}.yaml", render(definition)
     yield "files/rbac.yaml", render(_rbac())
     yield "files/egress-ports.yaml", render({provider.name: list(provider.egress_ports) for provider in REGISTRATIONS})
+    yield "files/providers.yaml", render({provider.name: provider_facts(provider) for provider in REGISTRATIONS})
     core = _hooks(ENDPOINT_KINDS)
     yield "files/core/webhooks.yaml", _entries(core)
     for each in REGISTRATIONS:

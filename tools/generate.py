@@ -7,6 +7,7 @@ from pathlib import Path
 
 from tools.chart import CHART, KUSTOMIZE, ROOT
 from tools.chart_files import chart_files
+from tools.chart_providers import VALUES, render_values
 from tools.identity_list import render_identities
 from tools.json_schemas import schema_files
 from tools.kustomization import kustomize_files
@@ -18,6 +19,7 @@ def files() -> Iterator[tuple[Path, str]]:
     """Yield each generated path and its content. Chart files come first because the kustomizations depend on them."""
     for name, text in chart_files():
         yield CHART / name, text
+    yield VALUES, render_values()
     yield VALUES_SCHEMA, render_values_schema()
     for name, text in kustomize_files():
         yield KUSTOMIZE / name, text

@@ -31,10 +31,10 @@ from controllers.providers.shared.health.networks import AllowedNetworks
 from controllers.registry import REGISTRATIONS
 
 CONVERSION: Final = "endpoint_conversion_enabled"
-UP_DEFAULT_PROVIDERS: Final = frozenset({"hosted", "rfc2136", "webhook", "external"})
+UP_DEFAULT_PROVIDERS: Final = frozenset(each.name for each in REGISTRATIONS if not each.libraries)
 """Providers that `dns-api up` enables by default. They do nothing until a ZoneClass uses them.
 
-The cloud providers load a large optional SDK, and Route 53 would use the machine's own AWS credentials.
+A provider with an optional SDK is left off. Such an SDK is large, and that of Route 53 would use the machine's own AWS credentials.
 """
 
 _Result = TypeVar("_Result")

@@ -13,7 +13,9 @@
 {{- end }}
 {{- range $name := keys .Values.providers | sortAlpha }}
 - --{{ $name }}-controller-enabled={{ has $name $enabled }}
+{{- if include "dns-api.provider-fact" (list $ $name "hasConversion") }}
 - --{{ $name }}-endpoint-conversion-enabled={{ has $name $converting }}
+{{- end }}
 {{- with and (has $name $enabled) (get $.Values.providers $name).requestsPerSecond }}
 - --{{ $name }}-requests-per-second={{ . }}
 {{- end }}

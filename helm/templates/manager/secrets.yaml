@@ -1,5 +1,8 @@
-{{- $providers := .Values.providers }}
-{{- $readsSecrets := or $providers.cloudflare.enabled $providers.rfc2136.enabled $providers.hosted.enabled }}
+{{- /* The hosted provider has no permission for all Secrets, but it reads the TSIG keys that the values name. */}}
+{{- $readsSecrets := .Values.providers.hosted.enabled }}
+{{- range include "dns-api.enabled" . | fromJsonArray }}
+{{- if include "dns-api.provider-fact" (list $ . "readsSecrets") }}{{ $readsSecrets = true }}{{ end }}
+{{- end }}
 {{- if and $readsSecrets .Values.rbac.create }}
 {{- range $namespace, $secrets := include "dns-api.named-secrets" . | fromJson }}
 ---

@@ -20,7 +20,10 @@ annotations:
 
 {{/* The provider of an entry of `zones`, or nothing if that is ambiguous. Takes (list $ ENTRY). */}}
 {{- define "dns-api.entry-provider" -}}
-{{- $enabled := without (include "dns-api.enabled" (first .) | fromJsonArray) "external" }}
+{{- $enabled := list }}
+{{- range include "dns-api.enabled" (first .) | fromJsonArray }}
+{{- if include "dns-api.provider-fact" (list (first $) . "isWritable") }}{{ $enabled = append $enabled . }}{{ end }}
+{{- end }}
 {{- if (last .).provider }}{{ (last .).provider }}{{ else if eq (len $enabled) 1 }}{{ first $enabled }}{{ end }}
 {{- end }}
 
@@ -83,7 +86,7 @@ annotations:
 
 {{/* "true" if anyone can query the zones of an entry. Takes (list $ ENTRY). */}}
 {{- define "dns-api.is-public" -}}
-{{- $isCloud := has (include "dns-api.entry-provider" .) (list "route53" "cloudflare") }}
+{{- $isCloud := include "dns-api.provider-fact" (list (first .) (include "dns-api.entry-provider" .) "isPublic") }}
 {{- if and $isCloud (ne (dig "parameters" "zoneType" "" (last .)) "Private") }}true{{ end }}
 {{- end }}
 
@@ -191,12 +194,13 @@ or misspelled, so such an edit would delete the NS records of a child that is in
 {{- if not (get $root.Values.providers $provider).enabled }}
 {{- fail (printf "%s.provider: %s is disabled; set providers.%s.enabled" $path $provider $provider) }}
 {{- end }}
-{{- if and (eq $provider "hosted") (include "dns-api.owner-id" $entry) }}
-{{- fail (printf "%s.ownerID: must not be set for the hosted provider, whose zones have no other writers" $path) }}
+{{- $tracksOwnership := include "dns-api.provider-fact" (list $root $provider "tracksOwnership") }}
+{{- if and (not $tracksOwnership) (include "dns-api.owner-id" $entry) }}
+{{- fail (printf "%s.ownerID: must not be set, because the %s provider has no ownership tracking" $path $provider) }}
 {{- end }}
 {{- /* Many services behind a webhook cannot store the ownership records, so there tracking is off by default. */}}
 {{- $isUndecided := and (not $entry.ownerID) (not (kindIs "bool" $entry.ownerID)) }}
-{{- if and $isUndecided (not (has $provider (list "hosted" "webhook"))) }}
+{{- if and $isUndecided $tracksOwnership (ne $provider "webhook") }}
 {{- fail (printf "%s.ownerID: is required; choose a name that no other cluster uses in these zones, or set it to off to turn ownership tracking off" $path) }}
 {{- end }}
 {{- if ($entry.parameters).ownership }}

@@ -1,0 +1,52 @@
+hosted:
+  adoptsZonesByID: false
+  hasConversion: true
+  isPublic: false
+  isWritable: true
+  readsSecrets: false
+  secretRefPath: []
+  tracksOwnership: false
+route53:
+  adoptsZonesByID: true
+  hasConversion: true
+  isPublic: true
+  isWritable: true
+  readsSecrets: false
+  secretRefPath: []
+  tracksOwnership: true
+cloudflare:
+  adoptsZonesByID: true
+  hasConversion: true
+  isPublic: true
+  isWritable: true
+  readsSecrets: true
+  secretRefPath:
+  - accessToken
+  - secretRef
+  tracksOwnership: true
+external:
+  adoptsZonesByID: false
+  hasConversion: true
+  isPublic: false
+  isWritable: false
+  readsSecrets: false
+  secretRefPath: []
+  tracksOwnership: false
+rfc2136:
+  adoptsZonesByID: false
+  hasConversion: true
+  isPublic: false
+  isWritable: true
+  readsSecrets: true
+  secretRefPath:
+  - tsig
+  - secretRef
+  tracksOwnership: true
+webhook:
+  adoptsZonesByID: false
+  hasConversion: true
+  isPublic: false
+  isWritable: true
+  readsSecrets: false
+  secretRefPath: []
+  tracksOwnership: true
