@@ -207,10 +207,28 @@ def test_zsk_rollover_leaves_the_keys_of_an_earlier_algorithm_alone() -> None:
 
 def test_only_active_keys_with_a_lifetime_are_rolled_over_on_schedule() -> None:
     zone = Timeline()
-    zone.ring = replace(zone.ring, policy=DnssecPolicy(enabled=True, zsk_lifetime=0))
+    zone.ring = replace(zone.ring, policy=DnssecPolicy(enabled=True, zsk_lifetime=0, ksk_lifetime=365 * DAY_S))
     zone.answers = {frozenset()}
     zone.now_s += 400 * DAY_S
     assert zone.run(1) == "KSK Ready, ZSK Active"
+
+
+def test_default_policy_never_needs_a_new_ds_record() -> None:
+    zone = Timeline()
+    zone.now_s += 3650 * DAY_S
+    assert zone.run(120) == "KSK Active, ZSK Active"
+    assert zone.answers == {zone.offered()}
+
+
+def test_scheduled_ksk_rollover_finishes_after_its_schedule_is_removed() -> None:
+    zone = Timeline()
+    zone.ring = replace(zone.ring, policy=DnssecPolicy(enabled=True, ksk_lifetime=DAY_S))
+    zone.now_s += DAY_S
+    assert zone.run(1) == "KSK Active, ZSK Active, KSK Published"
+    zone.ring = replace(zone.ring, policy=DnssecPolicy(enabled=True))
+    assert zone.run(20) == "KSK Retired, ZSK Active, KSK Ready"
+    zone.answers = {zone.offered()}
+    assert zone.run(70) == "ZSK Active, KSK Active"
 
 
 def test_standby_keys_are_dropped_once_the_parent_refers_to_the_current_ones() -> None:
