@@ -60,7 +60,7 @@ from operations.zones import lifecycle
 from operations.zones.approval import propose_approval
 from operations.zones.creation import CreateZone, describe_network
 from operations.zones.eviction import describe_eviction, evictions_of, parse_eviction, propose_eviction
-from operations.zones.history import format_content, propose_rollback
+from operations.zones.history import RollBack, format_content, propose_rollback
 from operations.zones.orphans import propose_orphan_removal
 from operations.zones.secondary import with_primaries
 from operations.zones.split import with_parents_records
@@ -489,6 +489,11 @@ async def rollback(request: Request) -> Page | Redirect:
     revision = int(request.field("to"))
     proposal = await propose_rollback(request.cluster, zone.key, revision)
     done = Redirect(zone_path(zone), f"Saved the rollback to revision {revision}.")
+    (step,) = proposal.steps_of(RollBack)
+    if step.shortfall:
+        if step.is_empty:
+            raise CommandError("\n".join([*proposal.warnings, step.shortfall.plain]))
+        done = Redirect(zone_path(zone), f"Saved the plan, but {step.shortfall.plain}.", is_warning=True)
     return await review_change(request, proposal, Dialog(done, zone, f"Roll back to revision {revision}"))
 
 

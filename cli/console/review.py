@@ -67,7 +67,7 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
         outcome = await apply(WriteContext(request.cluster.client, LIFE_CYCLE_WAIT_S), plan, confirmed)
         state = await _await_state(outcome, WAIT_S if dialog.wait_s is None else dialog.wait_s)
     sentences = [dialog.done.message, state, *(f"Warning: {each}" for each in _warnings_in(notices))]
-    return Redirect(dialog.done.path, " ".join(filter(None, sentences)))
+    return Redirect(dialog.done.path, " ".join(filter(None, sentences)), dialog.done.is_warning)
 
 
 def _warnings_in(notices: Sequence[Notice]) -> list[str]:

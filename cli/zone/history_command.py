@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from cli.change import ask_always, run_change
-from cli.connection import run_with_client
+from cli.connection import print_error, run_with_client
 from cli.flags import OutputFormat, parse_duration, print_data
 from cli.write_flags import CommonFlags, WriteFlags
 from cli.zone.arguments import YesOption, ZoneArgument
@@ -88,9 +88,10 @@ def rollback_command(
 ) -> None:
     """Restore a zone's records to an earlier revision, after showing a plan.
 
-    Records that a source or an update key manages are skipped. The change guard applies.
+    Records that a source or an update key manages are skipped. The change guard applies. If the history lacks
+    changes of a namespace, only the other namespaces are rolled back.
 
-    Exit codes: 0 success; 1 the rollback failed, was not confirmed or is blocked; 2 usage error.
+    Exit codes: 0 success; 1 the rollback failed, is incomplete, was not confirmed or is blocked; 2 usage error.
     """
     target = None if to is None else _parse_target(to)
 
@@ -103,8 +104,14 @@ def rollback_command(
         return await propose_rollback(reader, found.key, number)
 
     plan = run_change(flags, propose, ask=None if yes else ask_always)
-    if not flags.dry_run and not plan.is_empty:
-        (step,) = plan.proposal.steps_of(RollBack)
+    (step,) = plan.proposal.steps_of(RollBack)
+    is_applied = not flags.dry_run and not plan.is_empty
+    if step.shortfall:
+        if is_applied:
+            flags.report("The changes in the plan were saved.")
+        print_error(str(step.shortfall))
+        raise typer.Exit(1)
+    if is_applied:
         verb = "rolled" if flags.wait else "is rolling"
         flags.report(f"{step.edits[0].zone.domain} {verb} back to revision {step.revision}")
 

@@ -11,10 +11,11 @@ import gzip
 import hashlib
 import json
 import zlib
-from collections import defaultdict, deque
-from collections.abc import Callable, Mapping, Sequence
+from collections import Counter, defaultdict, deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from itertools import accumulate
 from typing import Annotated, Any, Final
 
 from pydantic import Field
@@ -33,6 +34,11 @@ MAX_RECENT_BYTES: Final = 3 * 1024
 """The size of `spec.log`, about 50 ordinary edits, above which revisions move to a second ZoneHistory, the archive."""
 _FILL: Final = 0.9
 """The fraction of a size limit to which a log is trimmed. The free space lets the next changes fit without trimming."""
+_AUTOMATED_RESERVE: Final = 0.1
+"""The fraction of a full log that is reserved for automated changes.
+
+Without a reserve, a tenant could erase the automated changes of all other namespaces by filling the log with edits.
+"""
 CONTENT_FIELDS: Final = {"name", "type", "ttl", "options", *BODY_FIELDS}
 
 Content = dict[str, Any]
@@ -115,7 +121,8 @@ class ZoneHistorySpec(Model):
     def _lines(self) -> list[bytes]:
         with suppress(zlib.error):
             decompressor = zlib.decompressobj(wbits=16 + zlib.MAX_WBITS)
-            text = decompressor.decompress(base64.b64decode(self.log), MAX_LOG_BYTES + 1)
+            # The result of `with_archive` contains two logs.
+            text = decompressor.decompress(base64.b64decode(self.log), 2 * MAX_LOG_BYTES + 1)
             if decompressor.eof or not self.log:
                 return text.splitlines(keepends=True)
         raise ValueError("spec.log is not valid gzip data")
@@ -124,12 +131,15 @@ class ZoneHistorySpec(Model):
         """Return the revisions, oldest first. Raises ValueError."""
         return [Revision.model_validate_json(line) for line in self._lines()]
 
-    def extend(self, revisions: Sequence[Revision], checksum: int) -> ZoneHistorySpec:
+    def extend(
+        self, revisions: Sequence[Revision], checksum: int, is_deleted: Callable[[str], bool] = lambda _: False
+    ) -> ZoneHistorySpec:
         """Return this history with `revisions` appended. Raises ValueError if the stored log is corrupt.
 
-        If the log then exceeds a limit, the namespaces that use most of the log lose their oldest changes.
+        If the log then exceeds a limit, it is trimmed as `_Log` describes. `is_deleted` tells whether a namespace has
+        been deleted.
         """
-        log = _Log(self._lines() + _encode(revisions), self.dropped or {})
+        log = _Log(self._lines() + _encode(revisions), self.dropped or {}, is_deleted)
         text = log.fit()
         latest = revisions[-1] if revisions else Revision(number=self.revision, time=self.time, changes=())
         return ZoneHistorySpec(
@@ -155,7 +165,8 @@ class ZoneHistorySpec(Model):
     def with_archive(self, archive: ZoneHistorySpec | None) -> ZoneHistorySpec:
         """Return the complete history: the older revisions in `archive`, followed by the recent revisions in this one.
 
-        If the archive is missing, outdated or corrupt, return only the recent revisions.
+        If the archive is missing, outdated or corrupt, return only the recent revisions. Nothing is trimmed, because
+        a reader may not know which namespaces are deleted. So the result can exceed the limits until it is extended.
         """
         if self.archived is None:
             return self
@@ -164,7 +175,9 @@ class ZoneHistorySpec(Model):
                 # The history controller writes the archive before it empties the recent log. So the archive may already
                 # contain the recent revisions, and even newer ones. Append only the revisions that the archive lacks.
                 later = [each for each in self.decode() if each.number > archive.revision]
-                return archive.extend(later, self.checksum if later else archive.checksum)
+                log = _compress(archive._lines() + _encode(later))
+                newest = self if later else archive
+                return newest.model_copy(update={"log": log, "dropped": archive.dropped, "archived": None})
         return self.model_copy(update={"archived": None})
 
     def without_log(self) -> ZoneHistorySpec:
@@ -187,97 +200,196 @@ def _encode(revisions: Sequence[Revision]) -> list[bytes]:
     return [encode_canonical(each.dump()) + b"\n" for each in revisions]
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False)
 class _Entry:
-    """One namespace's changes in one revision, as JSON."""
+    """The unit of trimming: either the automated or the manual changes of one namespace in one revision.
+
+    `positions` are the indexes of the changes in the revision, and `text` has the changes as JSON.
+    """
 
     number: int
+    namespace: str
+    is_automated: bool
+    positions: Sequence[int]
     text: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class _Candidate:
+    """An entry that uses `cost` of a limit. `usage` adds the namespace's newer entries of the same kind."""
+
+    entry: _Entry
+    cost: float
+    usage: float
+
+
+_Measure = Callable[[Sequence[_Entry]], Sequence[float]]
+"""Returns how much of a limit each of a namespace's entries uses."""
 
 
 class _Log:
     """The revisions of a ZoneHistory, one JSON line each, while they are trimmed to the limits on count and size.
 
-    The namespace that uses most of the exceeded limit loses its oldest changes first. So if `shop` floods the log,
-    `blog` still keeps its changes, up to an equal share of the log.
+    Changes are dropped in this order:
+
+    1. The changes of deleted namespaces.
+    2. Automated changes, which a rollback skips anyway, down to `_AUTOMATED_RESERVE`.
+    3. Manual changes.
+
+    In each group, the namespace that uses most of the exceeded limit loses its oldest changes first. So if `shop`
+    floods the log, `blog` still keeps an equal share of each group, whichever group `shop` labels its RecordSets for.
     """
 
-    def __init__(self, lines: list[bytes], dropped: Mapping[str, int]) -> None:
+    def __init__(self, lines: list[bytes], dropped: Mapping[str, int], is_deleted: Callable[[str], bool]) -> None:
         self._lines = lines
+        self._is_deleted = is_deleted
         self.dropped = dict(dropped)
 
     def fit(self) -> str:
         """Trim the log, and return it in the encoding of `spec.log`."""
-        effort = 1
         while len(self._lines) > MAX_REVISIONS:
-            self._trim(effort * (1 - MAX_REVISIONS / len(self._lines)), lambda entries: [1] * len(entries))
-            # Trim more in the next round. A revision with changes from several namespaces disappears only when all of
-            # those changes are dropped, so one round may remove few lines.
-            effort *= 2
+            self._trim_count(len(self._lines) - MAX_REVISIONS)
         while (size := sum(map(len, self._lines))) > MAX_LOG_BYTES:
-            self._trim(1 - _FILL * MAX_LOG_BYTES / size, lambda entries: [len(each.text) for each in entries])
+            self._trim_size(1 - _FILL * MAX_LOG_BYTES / size, lambda entries: [len(each.text) for each in entries])
         while len(text := _compress(self._lines)) > MAX_STORED_BYTES:
-            self._trim(1 - _FILL * MAX_STORED_BYTES / len(text), _compressed_sizes)
+            self._trim_size(1 - _FILL * MAX_STORED_BYTES / len(text), _compressed_sizes)
         return text
 
-    def _trim(self, fraction: float, measure: Callable[[Sequence[_Entry]], Sequence[float]]) -> None:
-        """Drop about `fraction` of the log, and at least one entry, starting with the namespace that uses the most.
-
-        An entry is one namespace's changes in one revision. `measure` returns how much of the limit each of a
-        namespace's entries uses.
-        """
-        revisions = [json.loads(line) for line in self._lines]
-        entries = _entries_by_namespace(revisions)
-        costs = {namespace: deque(measure(own)) for namespace, own in entries.items()}
-        usage = {namespace: sum(own) for namespace, own in costs.items()}
-        excess, freed = round(fraction * sum(usage.values())), 0.0
-        while usage and (not freed or freed < excess):
-            largest = max(usage, key=usage.__getitem__)
-            if freed and len(entries[largest]) == 1:
-                # Stop before a namespace loses its latest change, so that `fit` measures the log again. The entries
-                # that were dropped so far may be enough.
+    def _trim_count(self, excess: int) -> None:
+        """Drop entries until `excess` revisions have no changes left."""
+        revisions = _parse_with_sources(self._lines)
+        candidates = _rank(_entries_of(revisions), lambda entries: [1] * len(entries))
+        remaining = Counter(each.entry.number for each in candidates)
+        victims = []
+        for each in self._in_drop_order(candidates):
+            victims.append(each.entry)
+            remaining[each.entry.number] -= 1
+            if not remaining[each.entry.number]:
+                excess -= 1
+            if not excess:
                 break
-            self.dropped[largest] = entries[largest].popleft().number
-            cost = costs[largest].popleft()
-            freed += cost
-            usage[largest] -= cost
-            if not entries[largest]:
-                del usage[largest]
-        # If nothing was dropped, the log has only incomplete revisions without changes. Drop the oldest revision then.
-        self._rebuild(revisions if freed else revisions[1:])
+        self._drop(revisions, victims)
 
-    def _rebuild(self, revisions: Sequence[dict[str, Any]]) -> None:
-        """Replace the log's lines with `revisions`, omitting each namespace's changes up to its number in `dropped`."""
+    def _trim_size(self, fraction: float, measure: _Measure) -> None:
+        """Drop about `fraction` of the log, and at least one entry."""
+        revisions = _parse_with_sources(self._lines)
+        candidates = _rank(_entries_of(revisions), measure)
+        excess = fraction * sum(each.cost for each in candidates)
+        victims: list[_Entry] = []
+        for each in self._in_drop_order(candidates):
+            # Stop before a namespace loses its latest edit, so that `fit` measures the log again. The entries that
+            # were dropped so far may be enough.
+            is_expendable = each.entry.is_automated or self._is_deleted(each.entry.namespace)
+            is_latest_edit = each.usage == each.cost and not is_expendable
+            if victims and (excess <= 0 or is_latest_edit):
+                break
+            victims.append(each.entry)
+            excess -= each.cost
+        self._drop(revisions, victims)
+
+    def _in_drop_order(self, ranked: Sequence[_Candidate]) -> Iterator[_Candidate]:
+        automated, manual = deque[_Candidate](), deque[_Candidate]()
+        for each in ranked:
+            if self._is_deleted(each.entry.namespace):
+                yield each
+            else:
+                (automated if each.entry.is_automated else manual).append(each)
+        automated_cost = sum(each.cost for each in automated)
+        manual_cost = sum(each.cost for each in manual)
+        while automated and manual:
+            if automated_cost > _AUTOMATED_RESERVE * (automated_cost + manual_cost):
+                automated_cost -= automated[0].cost
+                yield automated.popleft()
+            else:
+                manual_cost -= manual[0].cost
+                yield manual.popleft()
+        yield from automated or manual
+
+    def _drop(self, revisions: Sequence[dict[str, Any]], victims: Sequence[_Entry]) -> None:
+        """Replace the log's lines with `revisions`, omitting `victims`.
+
+        A namespace that loses a manual change also loses all of its older changes, and is noted in `dropped`.
+        """
+        if not victims:  # The log has only incomplete revisions without changes.
+            revisions = revisions[1:]
+        self.dropped |= {each.namespace: each.number for each in victims if not each.is_automated}
+        omitted = {(each.number, position) for each in victims for position in each.positions}
         kept: list[dict[str, Any]] = []
         for revision in revisions:
             number = revision["number"]
-            changes = [each for each in revision["changes"] if number > self.dropped.get(_tenant_of(each), 0)]
+            changes = [each for position, each in enumerate(revision["changes"]) if (number, position) not in omitted]
+            changes = [each for each in changes if number > self.dropped.get(_tenant_of(each), 0)]
             stops_rollbacks = revision.get("incomplete") and kept
             if changes or stops_rollbacks:
                 kept.append(revision | {"changes": changes})
         self._lines = [encode_canonical(revision) + b"\n" for revision in kept]
-        # Forget the drops that are older than the first kept revision. A rollback cannot go back further than that
-        # revision, so those drops no longer matter.
+        self._forget_old_drops(kept)
+
+    def _forget_old_drops(self, kept: Sequence[Mapping[str, Any]]) -> None:
+        # A rollback cannot go back further than the first kept revision, so older drops no longer matter.
         self.dropped = {name: number for name, number in self.dropped.items() if kept and number >= kept[0]["number"]}
+        # The drops of a deleted namespace matter only if it is created again, and preview namespaces would pile up.
+        deleted = sorted(filter(self._is_deleted, self.dropped), key=self.dropped.__getitem__)
+        for namespace in deleted[:-MAX_REVISIONS]:
+            del self.dropped[namespace]
 
 
 def _tenant_of(change: Mapping[str, Any]) -> str:
     return str(change.get("tenant") or change["namespace"])
 
 
-def _entries_by_namespace(revisions: Sequence[Mapping[str, Any]]) -> dict[str, deque[_Entry]]:
-    """Group the changes of each revision by tenant namespace.
+def _key_of(change: Mapping[str, Any]) -> ObjectKey:
+    return ObjectKey(change["namespace"], change["recordSet"])
 
-    Each namespace's entries are sorted oldest first. The namespaces are sorted by their oldest entry.
+
+def _parse_with_sources(lines: Sequence[bytes]) -> list[dict[str, Any]]:
+    """Parse revisions, and give each deletion without a source the source of the RecordSet's previous change.
+
+    A RecordSet may be gone before its deletion is recorded. Once the previous change is dropped, that deletion would
+    look like a manual one, and a rollback would bring back the source's record.
     """
-    entries: dict[str, deque[_Entry]] = defaultdict(deque)
-    for revision in revisions:
-        changes = defaultdict(list)
-        for change in revision["changes"]:
-            changes[_tenant_of(change)].append(change)
-        for namespace, own in changes.items():
-            entries[namespace].append(_Entry(revision["number"], encode_canonical(own)))
-    return entries
+    revisions = [json.loads(line) for line in lines]
+    sources: dict[ObjectKey, str | None] = {}
+    for change in (change for revision in revisions for change in revision["changes"]):
+        key = _key_of(change)
+        if not change.get("new") and sources.get(key):
+            change.setdefault("source", sources[key])
+        sources[key] = change.get("source")
+    return revisions
+
+
+def _entries_of(revisions: Sequence[Mapping[str, Any]]) -> Iterator[_Entry]:
+    """Split revisions into entries, newest first.
+
+    Suppose that `www` is edited by hand, and an update key then changes it many times. The last change of that series
+    counts as manual, so that it stays as long as the edit. It tells a rollback that the key has taken over, and the
+    history controller needs each RecordSet's latest content to recover from a crash.
+    """
+    edited = {_key_of(each) for revision in revisions for each in revision["changes"] if not each.get("source")}
+    next_sources: dict[ObjectKey, str | None] = {}
+    for revision in reversed(revisions):
+        changes, groups = revision["changes"], defaultdict(list)
+        for position, change in enumerate(changes):
+            key, source = _key_of(change), change.get("source")
+            ends_series = key in edited and not next_sources.get(key)
+            is_automated = bool(source) and not ends_series
+            groups[_tenant_of(change), is_automated].append(position)
+            next_sources[key] = source
+        for (namespace, is_automated), positions in groups.items():
+            text = encode_canonical([changes[each] for each in positions])
+            yield _Entry(revision["number"], namespace, is_automated, positions, text)
+
+
+def _rank(newest_first: Iterable[_Entry], measure: _Measure) -> list[_Candidate]:
+    """Sort entries so that each is the oldest of the namespace that uses the most once those before it are dropped."""
+    shares = defaultdict(list)
+    for entry in newest_first:
+        shares[entry.namespace, entry.is_automated].append(entry)
+    candidates: list[_Candidate] = []
+    for entries in shares.values():
+        costs = measure(entries)
+        candidates += map(_Candidate, entries, costs, accumulate(costs))
+    return sorted(candidates, key=lambda each: (-each.usage, each.entry.number))
 
 
 def _compressed_sizes(entries: Sequence[_Entry]) -> list[float]:

@@ -11,7 +11,8 @@ from functools import reduce
 from operator import xor
 from typing import Final
 
-from controllers.api.group import API_VERSION, RECORD_SETS, ZONES
+from controllers.api.group import API_VERSION, NAMESPACES, RECORD_SETS, ZONES
+from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_history import (
     CONTENT_FIELDS,
     ZONE_HISTORIES,
@@ -27,6 +28,7 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.objects import Manifest, ObjectKey, ObjectMeta
+from kube.text import pluralize
 from operations.change.diff import format_values
 from operations.change.prediction import predict_changes
 from operations.change.proposal import Effect, Proposal, Wait, WriteContext
@@ -47,7 +49,7 @@ CATCH_UP_DELAYS_S: Final = (0, 0.2, 0.2, 0.5, 1, 1, 2, 3)
 class History:
     """The stored revisions, oldest first. `is_current` is false if they lack the latest changes to `items`.
 
-    `dropped` has the latest revision that lacks a namespace's changes because the namespace exceeded its share.
+    `dropped` has the latest revision that lacks a namespace's manual changes because the history was full.
     """
 
     revisions: Sequence[Revision]
@@ -90,9 +92,21 @@ class History:
 
 @dataclass(frozen=True)
 class RollBack(WriteRecords):
-    """Restore the records of `revision`."""
+    """Restore the records of `revision`, except in the namespaces `trimmed`, whose history no longer reaches it."""
 
     revision: int = 0
+    trimmed: Sequence[str] = ()
+
+    @property
+    def shortfall(self) -> CommandError | None:
+        """The error to report after the writes, if missing history prevents a part of the rollback."""
+        if not self.trimmed:
+            return None
+        namespaces = pluralize(len(self.trimmed), "namespace")
+        return CommandError(
+            f"the rollback to revision {self.revision} is incomplete, because the history lacks changes of {namespaces}",
+            "choose a later revision, or restore those records from a backup",
+        )
 
     async def write(self, context: WriteContext) -> Wait:
         try:
@@ -161,9 +175,10 @@ async def propose_rollback(reader: Reader, key: ObjectKey, to: int | None) -> Pr
 
     planner = _Planner(zone, records, history, revision, await read_glue(client, zone))
     # Undoing only the changes that are left would restore a state that the user did not ask for.
-    trimmed = {namespace: number for namespace, number in sorted(history.dropped.items()) if number > revision}
+    dropped = {namespace: number for namespace, number in sorted(history.dropped.items()) if number > revision}
+    trimmed = {namespace: number for namespace, number in dropped.items() if not await _is_deleted(client, namespace)}
     for name, target in sorted(targets.items()):
-        if name.namespace in trimmed:
+        if name.namespace in dropped:
             continue
         if name.namespace in readable:
             planner.restore(name, target)
@@ -175,8 +190,9 @@ async def propose_rollback(reader: Reader, key: ObjectKey, to: int | None) -> Pr
     is_shared = bool(namespaces - {key.namespace})
     rejections = await _find_rejections(reader, changes) if is_shared else {}
     accepted = [each for each in changes if each.record.key not in rejections]
+    effects = [Effect(zone, accepted)]
     return Proposal(
-        [RollBack([Effect(zone, accepted)], FIELD_MANAGER, discards_rejected=True, revision=revision)],
+        [RollBack(effects, FIELD_MANAGER, discards_rejected=True, revision=revision, trimmed=tuple(trimmed))],
         title=f"Rollback of {zone.domain} to revision {revision}",
         skipped=[*planner.skipped, *map(CommandError, rejections.values())],
         warnings=[
@@ -184,6 +200,20 @@ async def propose_rollback(reader: Reader, key: ObjectKey, to: int | None) -> Pr
             for namespace, number in trimmed.items()
         ],
     )
+
+
+async def _is_deleted(client: Client, namespace: str) -> bool:
+    """Return whether a namespace is known to be deleted. Even a complete history could not restore its records.
+
+    A list of namespaces cannot tell, because the embedded API server lists only those that the user has access to.
+    """
+    try:
+        await client.get(NAMESPACES, name=namespace)
+    except NotFound:
+        return True
+    except Forbidden:
+        return False
+    return False
 
 
 def _find_unpublished_edits(history: History, records: Mapping[ObjectKey, Record]) -> dict[ObjectKey, Content | None]:
@@ -286,6 +316,8 @@ class _Planner:
         record = self._find(key)
         if record and record.owner and record.owner.is_source:
             return record.owner.name
+        if record and record.owner and DYNAMIC_LABEL in record.meta.labels:
+            return self._sources.get(key, record.owner.name)  # The history may have no change by the update key.
         return self._sources.get(key)
 
     def _bring_back(self, key: ObjectKey, target: Content) -> None:

@@ -13,8 +13,9 @@ from unittest.mock import patch
 import pytest
 
 from cli.console.command import VIEWS
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import NAMESPACES, RECORD_SETS
 from kube.objects import ObjectKey
+from operations.output.errors import CommandError
 from operations.zones.history import read_history
 from tests.simulation.console_pages import request
 from tests.simulator.backends import CloudflareBackend
@@ -25,6 +26,7 @@ from tests.simulator.site import (
     FOREIGN_ADDRESS,
     HOSTED,
     PLATFORM,
+    SHOP,
     Change,
     Site,
     View,
@@ -220,6 +222,41 @@ def test_records_keep_their_meaning(view: View, interface: type[Commands | Conso
     assert proxied_at_provider(view) == proxied
     if view.provider != HOSTED:
         assert view.answers(FOREIGN) == only(FOREIGN_ADDRESS)
+
+
+def edit_repeatedly(view: View, namespace: str, label: str, count: int) -> int:
+    """Make `count` revisions, which end with the address 192.0.2.`count`. Return the number of the last revision."""
+    for number in range(1, count + 1):
+        view.cluster.apply(view.record_set(Change(namespace, label, f"192.0.2.{number}")))
+        view.wait_for(label, f"192.0.2.{number}")
+        view.cluster.world.sleep(5)
+    return view.cluster.user.run(read_history(view.cluster.client, ObjectKey(PLATFORM, view.name))).latest
+
+
+def test_rollback_with_a_full_history(view: View, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 8)
+    cluster, console = view.cluster, Console(view)
+    good = edit_repeatedly(view, PLATFORM, "www", 2) - 1
+    edit_repeatedly(view, SHOP, "pay", 8)
+
+    form = {"to": str(good)}
+    token = re.search(r'name="confirm" value="(\w+)"', console.open("/rollback", form))
+    assert token
+    assert console.open("/rollback", form | {"confirm": token[1]}, is_post=True).startswith(
+        "Warning: Saved the plan, but"
+    )
+    view.wait_for("www", "192.0.2.1")
+    with pytest.raises(CommandError, match=f"namespace {SHOP} is not rolled back"):
+        console.open("/rollback", form)
+    assert "is incomplete" in cluster.cli.run("zone", "rollback", view.domain, f"--to={good}", "-n", PLATFORM).stderr
+
+    # A deleted namespace has no share of the history, and its dropped changes are no error.
+    cluster.user.run(cluster.client.delete(NAMESPACES, name=SHOP))
+    view.wait_for("pay")
+    cluster.world.sleep(120)
+    edit_repeatedly(view, PLATFORM, "www", 6)
+    Commands(view).roll_back(good)
+    view.wait_for("www", "192.0.2.1")
 
 
 @pytest.mark.parametrize("view", ["cloudflare"], indirect=True)

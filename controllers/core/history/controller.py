@@ -336,7 +336,7 @@ class HistoryRecorder:
         if not is_continuous:
             spec = await self._close_gap(stored, state, batches)
         if batches:
-            spec = await asyncio.to_thread(spec.extend, *_to_revisions(spec, batches))
+            spec = await asyncio.to_thread(spec.extend, *_to_revisions(spec, batches), self._is_deleted)
 
         # After an interrupted write, the archive is ahead, and new revisions must not reuse its numbers.
         if recent.spec is not None and spec is stored and spec.revision == recent.spec.revision:
@@ -350,6 +350,9 @@ class HistoryRecorder:
     def _is_terminating(self, namespace: str) -> bool:
         meta = self._informers.namespaces.get(ObjectKey("", namespace))
         return meta is not None and meta.deleting
+
+    def _is_deleted(self, namespace: str) -> bool:
+        return self._informers.namespaces.get(ObjectKey("", namespace)) is None
 
     def _discard(self, key: ObjectKey) -> None:
         state = self._zones[key]
@@ -387,7 +390,8 @@ class HistoryRecorder:
             return spec
         # The time of a batch means that the batch is stored, so the recovered revision is never written without it.
         when = batches[0].time if batches else format_micro_time(utc_now())
-        return await asyncio.to_thread(spec.extend, [self._recover(spec, log, records, checksum, when)], checksum)
+        recovered = self._recover(spec, log, records, checksum, when)
+        return await asyncio.to_thread(spec.extend, [recovered], checksum, self._is_deleted)
 
     def _recover(
         self,

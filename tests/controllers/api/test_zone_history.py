@@ -119,3 +119,73 @@ def test_recent_revisions_are_never_trimmed(monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 2)
     assert recent.extend_recent([revision(2)], 0) is not None
     assert recent.extend_recent([revision(2), revision(3)], 0) is None
+
+
+def trim(script: str) -> ZoneHistorySpec:
+    """Record a revision for each word, which names a namespace. `*` marks an automated change, and `gone` a deletion."""
+    spec = ZoneHistorySpec()
+    for number, word in enumerate(script.split(), 1):
+        source = "Ingress" if "*" in word else None
+        change = RecordChange(namespace=word.strip("*"), record_set=word, source=source, new={"txt": noise(1)})
+        spec = spec.extend([Revision(number=number, time="", changes=(change,))], 0, lambda name: "gone" in name)
+    return spec
+
+
+def previews(pattern: str) -> str:
+    return "".join(pattern.format(number) for number in range(45))
+
+
+@pytest.mark.parametrize(
+    ("limit", "value"), [("MAX_REVISIONS", 20), ("MAX_LOG_BYTES", 24_000), ("MAX_STORED_BYTES", 17_000)]
+)
+@pytest.mark.parametrize(
+    ("protected", "flood"),
+    [
+        pytest.param("own " * 13, "own* " * 30, id="own sources"),
+        pytest.param("own " * 13, previews("live{}* "), id="live previews"),
+        pytest.param("own own* " * 7, previews("gone{}* "), id="deleted previews"),
+        pytest.param("own own* " * 7, previews("gone{} "), id="deleted previews with manifests"),
+        pytest.param("own own* " * 4, "shop* " * 30, id="tenant claims a source"),
+        pytest.param("own own own* ", "shop " * 30, id="tenant edits"),
+    ],
+)
+def test_flood_leaves_other_changes_alone(
+    protected: str, flood: str, limit: str, value: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(f"controllers.api.zone_history.{limit}", value)
+    spec = trim(protected + flood)
+    count = len(protected.split())
+    assert numbers(spec, "own")[:count] == list(range(1, count + 1))
+    assert len(spec.decode()) < 25
+    assert bool(spec.dropped) == ("*" not in flood)
+
+
+def test_drops_of_deleted_namespaces_do_not_pile_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 2)
+    assert trim("own " + previews("gone{} ")).dropped == {"gone42": 44, "gone43": 45}
+
+
+@pytest.mark.parametrize(
+    ("script", "kept"),
+    [("edit key key key", [1, 4]), ("key key edit", [2, 3]), ("key delete", []), ("edit delete", [1, 2])],
+)
+def test_trimming_keeps_who_took_over_a_record_set(
+    script: str, kept: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 4)
+    changes = {
+        "edit": RecordChange(namespace="own", record_set="www", new={"txt": "x"}),
+        "key": RecordChange(namespace="own", record_set="www", new={"txt": "y"}, source="key"),
+        "delete": RecordChange(namespace="own", record_set="www", old={"txt": "y"}),
+        "other": RecordChange(namespace="own", record_set="other", new={"txt": "z"}, source="key"),
+    }
+    spec = ZoneHistorySpec()
+    for number, word in enumerate(script.split() + ["other"] * 6, 1):
+        spec = spec.extend([Revision(number=number, time="", changes=(changes[word],))], 0)
+    assert [each.number for each in spec.decode() if each.changes[0].record_set == "www"] == kept
+
+
+def test_reading_trims_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 2)
+    recent = history(3).model_copy(update={"archived": 2})
+    assert numbers(recent.with_archive(history(1, 2)), "owner") == [1, 2, 3]

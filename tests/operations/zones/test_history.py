@@ -8,6 +8,8 @@ from unittest.mock import AsyncMock
 
 import pytest
 
+from controllers.api.group import NAMESPACES
+from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_history import RecordChange
 from kube.client import Client
 from kube.objects import Manifest, ObjectKey
@@ -59,6 +61,7 @@ def describe(proposal: Proposal) -> list[str]:
 
 
 DELETION, EDIT = change("a", OLD, None), change("a", OLD, NEW)
+DYNAMIC = {"labels": {DYNAMIC_LABEL: "true"}}
 OF_ANOTHER_ZONE = record_set("a", NEW | {"zoneRef": {"name": "y"}})
 
 
@@ -74,6 +77,7 @@ OF_ANOTHER_ZONE = record_set("a", NEW | {"zoneRef": {"name": "y"}})
         # What a source generates is left to the source.
         ([EDIT], [record_set("a", NEW, GENERATED)], [], ["skip www.z.test A: managed by Service own/web"]),
         ([change("a", OLD, None, "Ingress web")], [], [], ["skip www.z.test A: managed by Ingress web"]),
+        ([EDIT], [record_set("a", NEW, DYNAMIC)], [], ["skip www.z.test A: managed by UpdateKey"]),
         # The name and type of a RecordSet cannot be edited, and a name that is in use cannot be reused.
         ([change("a", OLD, TEXT)], [record_set("a", TEXT)], [], ["create own/a-1", "delete own/a"]),
         ([DELETION], [], [OF_ANOTHER_ZONE], ["create own/a-1"]),
@@ -127,12 +131,26 @@ async def test_record_set_that_is_being_withdrawn_does_not_hold_its_name(api: Fa
 
 async def test_namespaces_that_cannot_be_read_or_restored_are_left(api: FakeApi, client: Client) -> None:
     changes = [change(f"{name}/a", content(name), None) for name in ("hidden", "trimmed", "intact")]
-    publish(api, unit(), revision(1), revision(2, *changes), dropped={"trimmed": 2, "intact": 1})
+    publish(api, unit(), revision(1), revision(2, *changes), dropped={"trimmed": 2, "intact": 1, "gone": 2})
+    api.put(NAMESPACES.path(), {"metadata": {"name": "trimmed"}})
     refuse(api, "GET", "namespaces/hidden")
     refuse(api, "GET", "providers")
     plan = await propose_rollback(Reader(client, "own"), KEY, 1)
     assert describe(plan) == ["create intact/a", "skip hidden.z.test A: you cannot read RecordSets in namespace hidden"]
     assert [each.split()[1] for each in plan.warnings] == ["trimmed"]
+
+
+@pytest.mark.parametrize(
+    ("flag", "before", "after"), [("--yes", NEW, OLD), ("--yes", OLD, OLD), ("--dry-run", NEW, NEW)]
+)
+async def test_missing_history_is_an_error(
+    api: FakeApi, run: Run, flag: str, before: Manifest, after: Manifest
+) -> None:
+    publish(api, unit(record_set("a", before)), revision(1), revision(2, EDIT), dropped={"trimmed": 2})
+    store(api, record_set("a", before))
+    refuse(api, "GET", "namespaces/trimmed")  # A namespace that cannot be read may still exist.
+    assert "error: the rollback to revision 1 is incomplete" in await run(f"zone rollback z {flag}", 1)
+    assert stored(api, "RecordSet")["a"]["spec"]["a"] == after["a"]
 
 
 async def test_blocked_edit_is_undone_instead_of_the_last_revision(api: FakeApi, client: Client) -> None:
