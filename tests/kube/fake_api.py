@@ -288,7 +288,9 @@ class FakeApi:
 
     def _handle_object(self, request: Request, collection: str, namespace: str, name: str) -> web.Response:
         old = self._objects.get(collection, {}).get((namespace, name))
-        if old is None and "apply-patch" in request.headers.get("Content-Type", ""):
+        # As in kube-apiserver, applying a status does not re-create an object that was just deleted.
+        is_status = request.path.endswith(f"/{name}/status")
+        if old is None and not is_status and "apply-patch" in request.headers.get("Content-Type", ""):
             return self._create(request, collection)
         if old is None:
             return error_response(404, "NotFound", f"{name} not found", name=name)

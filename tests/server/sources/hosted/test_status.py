@@ -42,6 +42,23 @@ def put_entries(api: FakeHostedApi, name: str, *entries: dict[str, Any]) -> None
     api.write({**obj, "status": {"servers": list(entries)}})
 
 
+async def test_report_that_races_with_a_deletion_does_not_restore_the_zone(
+    api: FakeHostedApi, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    handle = api._handle_object
+
+    def delete_first(*arguments: Any) -> object:
+        monkeypatch.setattr(api, "_handle_object", handle)
+        api.delete("shop")
+        return handle(*arguments)
+
+    monkeypatch.setattr(api, "_handle_object", delete_first)
+    api.write(manifest("shop", a("www", "192.0.2.1")))
+    async with run_hosted_server(api) as server:
+        await wait_until(lambda: api.writes, "a report")
+        await wait_for_answer(server, "www.shop.example", "REFUSED")
+
+
 async def test_each_server_uses_its_own_field_manager(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api, name="pod-a"), run_hosted_server(api, name="pod-b"):
