@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import socket
+from collections import Counter
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import aclosing, asynccontextmanager, closing, suppress
 from typing import Any, Final, Protocol, cast
 
 from controllers.apps.update.timing import TIMEOUT_S
+from kube.remote_client import client_key, limit_kernel_buffers
 from zonemodel.hosted_zone import GROUP_PREAMBLE
 
 MAX_REQUESTS: Final = 512
 """The limit on open connections, and separately on unanswered datagrams."""
+MAX_CONNECTIONS_PER_CLIENT: Final = 384
+"""Most of the total, because a name server or another replica relays the requests of many clients."""
 IDLE_TIMEOUT_S: Final = 10.0
 DRAIN_TIMEOUT_S: Final = 2 * TIMEOUT_S + 10
 """Long enough for an update to wait in the queue, time out and be rolled back."""
@@ -32,7 +36,11 @@ class Handler(Protocol):
 class _Listener(asyncio.DatagramProtocol):
     def __init__(self, gateway: Handler) -> None:
         self._gateway = gateway
+        self._clients: dict[asyncio.StreamWriter, str] = {}
+        """The client of each open connection."""
         self._idle: dict[asyncio.StreamWriter, None] = {}
+        """The connections whose client has yet to send a request or to read a response, longest waiting first."""
+        self._responding: set[asyncio.StreamWriter] = set()
         self.datagrams: set[asyncio.Task[None]] = set()
         self.connections: set[asyncio.Task[None]] = set()
         self.is_draining = False
@@ -45,12 +53,20 @@ class _Listener(asyncio.DatagramProtocol):
             _start(self.datagrams, self._answer_datagram(data, addr))
 
     def accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Serve a connection. At the limit, it replaces the longest-idle one."""
-        if len(self.connections) >= MAX_REQUESTS:
-            evicted = next(iter(self._idle), writer)
-            self._idle.pop(evicted, None)
-            evicted.close()
-        _start(self.connections, self._serve(reader, writer))
+        """Serve a connection. At a limit, an idle connection is closed, which can be the new one."""
+        host = (writer.get_extra_info("peername") or ("",))[0]
+        self._clients[writer] = client_key(host)
+        self._idle[writer] = None
+        counts = Counter(self._clients.values())
+        if len(self._clients) > MAX_REQUESTS or counts[self._clients[writer]] > MAX_CONNECTIONS_PER_CLIENT:
+            self._abort(max(self._idle, key=lambda each: counts[self._clients[each]]))
+        _start(self.connections, self._serve(reader, writer, host))
+
+    def _abort(self, writer: asyncio.StreamWriter) -> None:
+        """Free a connection at once. `close` would keep the socket for as long as the client leaves a response unread."""
+        self._idle.pop(writer, None)
+        if self._clients.pop(writer, None) is not None:
+            writer.transport.abort()
 
     async def drain(self) -> None:
         """Answer the requests that have arrived. The next leader cannot start until this returns."""
@@ -58,7 +74,8 @@ class _Listener(asyncio.DatagramProtocol):
         await asyncio.sleep(0)  # A connection that was just accepted gets its task.
         await self._wait_for_requests(_DRAIN_IDLE_TIMEOUT_S)
         for writer in self._idle:
-            writer.close()
+            if writer not in self._responding:
+                writer.close()
         await self._wait_for_requests(DRAIN_TIMEOUT_S)
 
     async def _wait_for_requests(self, timeout_s: float) -> None:
@@ -69,32 +86,58 @@ class _Listener(asyncio.DatagramProtocol):
         async for reply in self._gateway.handle(wire, peer[0], udp=True):
             self._transport.sendto(reply, peer)
 
-    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        client = (writer.get_extra_info("peername") or ("",))[0]
+    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, host: str) -> None:
+        try:
+            with suppress(OSError):
+                with closing(writer), suppress(EOFError):
+                    await self._answer_requests(reader, writer, host)
+                async with self._waiting_for_client(writer):
+                    await writer.wait_closed()
+                self._clients.pop(writer, None)
+        finally:
+            self._abort(writer)
+
+    async def _answer_requests(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, host: str) -> None:
         group, udp = None, False
-        with closing(writer), suppress(OSError, EOFError):
-            while True:
-                self._idle[writer] = None
-                try:
-                    async with asyncio.timeout(IDLE_TIMEOUT_S):
-                        wire = await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
-                finally:
-                    self._idle.pop(writer, None)
-                if wire.startswith(GROUP_PREAMBLE):
-                    group = wire.removeprefix(GROUP_PREAMBLE).decode("latin-1")
-                    continue
-                if wire == DATAGRAM_PREAMBLE:
-                    udp = True
-                    continue
-                async with aclosing(self._gateway.handle(wire, client, udp, group)) as replies:
-                    async for reply in replies:
-                        if writer.is_closing():
-                            return
-                        writer.write(len(reply).to_bytes(2, "big") + reply)
-                        async with asyncio.timeout(IDLE_TIMEOUT_S):
-                            await writer.drain()
+        while True:
+            async with self._waiting_for_client(writer):
+                await asyncio.sleep(0)  # Reading pipelined requests from the buffer would never yield to other clients.
+                wire = await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
+            if wire.startswith(GROUP_PREAMBLE):
+                group = wire.removeprefix(GROUP_PREAMBLE).decode("latin-1")
+            elif wire == DATAGRAM_PREAMBLE:
+                udp = True
+            elif writer.is_closing():
+                return
+            else:
+                await self._respond(writer, self._gateway.handle(wire, host, udp, group))
                 if self.is_draining:
                     return
+
+    async def _respond(self, writer: asyncio.StreamWriter, replies: AsyncGenerator[bytes]) -> None:
+        self._responding.add(writer)
+        try:
+            async with aclosing(replies):
+                async for reply in replies:
+                    if writer.is_closing():
+                        return
+                    writer.write(len(reply).to_bytes(2, "big") + reply)
+                    async with self._waiting_for_client(writer):
+                        await writer.drain()
+        finally:
+            self._responding.remove(writer)
+
+    @asynccontextmanager
+    async def _waiting_for_client(self, writer: asyncio.StreamWriter) -> AsyncIterator[None]:
+        """Count a connection as idle within the block. Raises OSError if it times out or was closed to make room."""
+        if writer not in self._clients:
+            raise ConnectionAbortedError("the connection was closed to make room")
+        self._idle[writer] = None
+        try:
+            async with asyncio.timeout(IDLE_TIMEOUT_S):
+                yield
+        finally:
+            self._idle.pop(writer, None)
 
 
 def _start(tasks: set[asyncio.Task[None]], work: Coroutine[None, None, None]) -> None:
@@ -115,6 +158,8 @@ async def listen(gateway: Handler, host: str | None, port: int) -> AsyncIterator
         closing(await asyncio.start_server(listener.accept, host, port, backlog=MAX_REQUESTS)) as server,
         closing((await loop.create_datagram_endpoint(lambda: listener, address))[0]),
     ):
+        for bound in server.sockets:
+            limit_kernel_buffers(bound)
 
         async def drain() -> None:
             server.close()
