@@ -36,6 +36,9 @@ _MAX_STREAMS: Final = 8
 _STREAM_OVERHEAD_BYTES: Final = 3072
 """The approximate memory of the task and generators of such a reply."""
 
+_MIN_TRANSFER_PROGRESS_BYTES: Final = 64 * 1024
+"""How much of a transfer a client must read in each idle timeout. A slower one would occupy the transfer quota."""
+
 _DRAIN_IDLE_TIMEOUT_S: Final = 0.1
 """Idle timeout during shutdown."""
 
@@ -83,6 +86,8 @@ class Connection(asyncio.Protocol):
         self._largest_write_bytes = len(unsent)
         self._unconfirmed_bytes = len(unsent)
         """The bytes written that the client is not known to have received."""
+        self._transfer_backlog_bytes = 0
+        """The undelivered bytes at the last message or progress check of a transfer that has filled the kernel's queue."""
         self._idle_timeout_s = context.limits.tcp_idle_s
         self._idle_timer: asyncio.TimerHandle | None = None
 
@@ -334,6 +339,8 @@ class Connection(asyncio.Protocol):
                     self._record_activity()
                     if not is_transfer:  # The buffer limit does not count a running transfer.
                         self._report_buffer_size()
+                    elif self._transport.get_write_buffer_size():
+                        self._transfer_backlog_bytes = self._undelivered_bytes()
         finally:
             if is_protected:
                 self._end_transfer()
@@ -345,8 +352,24 @@ class Connection(asyncio.Protocol):
 
     def _end_transfer(self) -> None:
         self.running_transfers -= 1
-        if self._transport.get_write_buffer_size() or self._kernel_bytes():
+        if self._undelivered_bytes():
             self._context.connection_limiter.protect_until_flushed(self)
+
+    def _undelivered_bytes(self) -> int:
+        return self._transport.get_write_buffer_size() + self._kernel_bytes()
+
+    def _record_transfer_progress(self) -> None:
+        """Count it as activity if the client has read part of a transfer from the kernel's queue.
+
+        The kernel accepts more data only after about a third of a queue of several MiB is delivered. A secondary on a
+        slow link needs longer than the idle timeout for that.
+        """
+        if not self._transfer_backlog_bytes:
+            return
+        backlog_bytes = self._undelivered_bytes()
+        if self._transfer_backlog_bytes - backlog_bytes >= _MIN_TRANSFER_PROGRESS_BYTES:
+            self._transfer_backlog_bytes = backlog_bytes
+            self._record_activity()
 
     async def _send_deferred(self, message: bytes, deferred: DeferredReply) -> None:
         reply = await self._loop.run_in_executor(self._context.executor, self._call_safely, message, deferred.compute)
@@ -404,6 +427,7 @@ class Connection(asyncio.Protocol):
             return
         if self._idle_timer is not None:
             self._idle_timer.cancel()
+        self._record_transfer_progress()
         remaining_s = self.last_activity_s + self._idle_timeout_s - self._loop.time()
         if remaining_s > 0:
             self._idle_timer = self._loop.call_later(remaining_s, self._check_idle)

@@ -100,3 +100,21 @@ async def test_eviction_frees_buffers_at_once() -> None:
     await table.ask()
     table.connections[0].data_received(b"\xff" * 20_000)
     assert (table.aborted, table.connections[0].buffered_bytes) == ([0], 0)
+
+
+@pytest.mark.parametrize(("read_bytes_per_s", "is_aborted"), [(0, True), (1000, True), (10_000, False)])
+async def test_transfer_times_out_only_if_the_client_hardly_reads(
+    monkeypatch: pytest.MonkeyPatch, read_bytes_per_s: int, is_aborted: bool
+) -> None:
+    loop = asyncio.get_running_loop()
+    started_s = loop.time()
+
+    def kernel_bytes(_: Connection) -> int:
+        return 4_000_000 - int(read_bytes_per_s * (loop.time() - started_s))
+
+    monkeypatch.setattr(Connection, "_kernel_bytes", kernel_bytes)
+    table = Table(Limits())
+    await table.ask(reply=StreamedReply(messages(1)), unsent=200_000)
+    table.connections[0].pause_writing()
+    await asyncio.sleep(60)
+    assert bool(table.aborted) is is_aborted
