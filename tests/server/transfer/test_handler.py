@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import AsyncExitStack, aclosing
 from pathlib import Path
 
 import dns.flags
@@ -14,6 +15,7 @@ from prometheus_client import CollectorRegistry, generate_latest
 
 from server.app import NameServer
 from server.monitoring import ServerCollector
+from server.protocol.wire import StreamedReply, Transport
 from server.transfer.quota import QuotaExceededError, TransferQuota
 from tests.server.async_server import wait_for_answer
 from tests.server.transfer.daemon import KEY_NAME
@@ -229,6 +231,24 @@ async def test_client_disconnect_releases_transfer_quota(tmp_path: Path) -> None
         for _ in range(5):
             assert len(await stream(server, query("AXFR"), count=1)) == 1
         assert serials(await stream(server, query("AXFR"))) == [1, 1]
+
+
+async def test_ipv6_network_shares_the_transfer_quota(tmp_path: Path) -> None:
+    allowed = Transfer(allow=("2001:db8::/32",))
+    primary = run_primary(MutableZone().fill(5), tmp_path, all_zones=allowed, outgoing_per_client=1)
+    async with primary as (server, _), AsyncExitStack() as stack:
+        transfers = []
+        for host in ("2001:db8::1", "2001:db8::2", "2001:db8:0:1::1"):
+            reply = server.listeners.matcher.answer(query("AXFR").to_wire(), host, Transport.TCP)
+            assert isinstance(reply, StreamedReply)
+            transfers.append(await stack.enter_async_context(aclosing(reply.messages)))
+        running, neighbor, stranger = transfers
+        await anext(running)
+        waiting = asyncio.ensure_future(anext(neighbor))
+        await asyncio.ensure_future(anext(stranger))
+        assert not waiting.done()
+        await running.aclose()
+        await waiting
 
 
 async def test_quota_enforces_limits_and_fifo_order() -> None:
