@@ -57,6 +57,8 @@ async def test_report_that_races_with_a_deletion_does_not_restore_the_zone(
     async with run_hosted_server(api) as server:
         await wait_until(lambda: api.writes, "a report")
         await wait_for_answer(server, "www.shop.example", "REFUSED")
+    with pytest.raises(KeyError):
+        api.stored(COLLECTION, NAMESPACE, "shop")
 
 
 async def test_each_server_uses_its_own_field_manager(api: FakeHostedApi) -> None:
