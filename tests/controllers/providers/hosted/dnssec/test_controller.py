@@ -52,8 +52,8 @@ async def until_status(env: Harness, predicate: Callable[[dict[str, Any]], objec
     return status()
 
 
-async def sign(env: Harness) -> None:
-    await env.zone_class(parameters=PARAMETERS | {"dnssec": SIGNED})
+async def sign(env: Harness, **policy: int) -> None:
+    await env.zone_class(parameters=PARAMETERS | {"dnssec": SIGNED | policy})
     await env.unit("z", [item("www")])
     await until_status(env, lambda status: status.get("nextActionTime"))
 
@@ -165,7 +165,7 @@ async def test_keys_from_before_a_scheduled_rollover_are_reported(env: Harness, 
         env.clock_offset += timedelta(days=days)
         await env.start_manager()
 
-    await sign(env)
+    await sign(env, kskLifetime=365 * DAY_S)
     await skip_wait(env)
     (ds,) = (await until_status(env, lambda status: status.get("ds")))["ds"]
     await set_parent(ds, days=0)
