@@ -14,7 +14,7 @@ from controllers.api.group import GROUP
 from controllers.api.meta import FullRef
 from controllers.api.server_group import PRIVATE_GROUP
 from controllers.api.zone_class import ZoneClass, parse_zone_class
-from controllers.api.zone_tree import Link, Servers, find_link, nearest_above, trusts
+from controllers.api.zone_tree import Link, Servers, find_link, is_in_other_view, nearest_above, trusts
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
 from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.status import reach
@@ -245,3 +245,11 @@ def test_parent_answers_for_an_undelegated_child_on_other_servers(parent: str, c
         above.zone, above.servers, (), {"eu"}, lambda _: [below.unit], lambda _: below.zone, lambda _: None
     )
     assert relatives.is_answered_for_child("www.eu") is expected
+
+
+@pytest.mark.parametrize(
+    ("parent", "child", "expected"),
+    [("cloud", "private", True), ("private", "private", False), ("hosted", "lan", True), ("lan", "hosted", False)],
+)
+def test_child_is_in_another_view_only_if_certainly_unreachable(parent: str, child: str, expected: bool) -> None:
+    assert is_in_other_view(node(f"top-{parent}").servers, node(f"bottom-{child}").servers) is expected

@@ -7,19 +7,12 @@ from typing import Any
 import pytest
 
 from tests.controllers.apps.caches import HOSTNAME, Caches, store
+from tests.controllers.apps.endpoint.views import as_targets, weighted
 
 LOST, LOST_V6, OTHER, OTHER_V6 = "192.0.2.11", "2001:db8::1", "192.0.2.12", "2001:db8::2"
 BLUE, GREEN, DEFAULT = "blue.example.net", "green.example.net", "192.0.2.99"
 EARLIER, LATER = "2027-01-01T00:00:00Z", "2027-01-01T00:01:00Z"
 BY_OLD, BY_NEW = [{"ingressClasses": ["old"]}], [{"ingressClasses": ["new"]}]
-
-
-def as_targets(*values: str) -> list[dict[str, str]]:
-    return [{"type": "IPAddress" if each[0].isdigit() else "Hostname", "value": each} for each in values]
-
-
-def weighted(set_identifier: str) -> dict[str, Any]:
-    return {"options": {"routing": {"sets": [{"id": set_identifier, "weight": 1}]}}}
 
 
 class Sources(Caches):

@@ -5,7 +5,20 @@ from __future__ import annotations
 from typing import Any
 
 from controllers.api.endpoint_group import SELECTED_BY_ANNOTATION
+from controllers.api.group import GROUP
 from tests.controllers.apps.caches import Caches
+
+
+def as_targets(*values: str) -> list[dict[str, str]]:
+    return [{"type": "IPAddress" if each[0].isdigit() else "Hostname", "value": each} for each in values]
+
+
+def weighted(set_identifier: str) -> dict[str, Any]:
+    return {"options": {"routing": {"sets": [{"id": set_identifier, "weight": 1}]}}}
+
+
+def provider(name: str) -> dict[str, Any]:
+    return {"provider": {"name": f"{name}.{GROUP}", "version": "v1alpha1"}}
 
 
 class Views(Caches):

@@ -1,0 +1,232 @@
+"""Tables for the RecordSets that are planned for a hostname, and for the end of its move to a child Zone."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controllers.api.derived import DELEGATION
+from controllers.api.endpoint import EndpointReason
+from controllers.api.endpoint_group import ADOPTION_ANNOTATION
+from controllers.api.zone import Zone
+from controllers.apps.endpoint.plan import (
+    EndpointConversionRequest,
+    awaits_delegation,
+    build_requests,
+    is_programmed,
+    is_replaced,
+    previous_zones,
+    report_unused_targets,
+)
+from controllers.providers.hosted.contract import ENDPOINT as HOSTED
+from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
+from tests.controllers.apps.endpoint.views import Views, as_targets, provider, weighted
+from tests.controllers.core import build
+
+Fields = dict[str, Any]
+CONFLICT = status("Accepted", "False", "RecordSetConflict")
+REJECTED = status("Accepted", "False", "InvalidZoneClassRef")
+DELEGATED = status("Delegated", "True", "Delegated")
+CNAME: Fields = {"type": "CNAME", "a": None, "cname": {"target": "lb.example.net"}}
+
+
+@pytest.fixture
+def caches() -> Views:
+    """A source, its hosted Zone and the ZoneClass."""
+    found = Views()
+    found.zone()
+    found.endpoint()
+    spec = {"controllerName": "example.com/controller", **provider("hosted")}
+    store(found.context.zone_classes, "class", {"spec": spec})
+    return found
+
+
+def add_child(caches: Caches, zone_status: object = None, name: str = "child", domain: str = HOSTNAME) -> Zone:
+    return caches.zone(name, zone_status, {"domainName": domain, "delegation": {}})
+
+
+def use_local_conversion(caches: Caches, name: str) -> None:
+    ref = HOSTED.provider.model_validate(provider(name)["provider"])
+    caches.context = replace(caches.context, local_conversions=[replace(HOSTED, provider=ref)])
+
+
+def failure_of(caches: Caches) -> EndpointReason | None:
+    failure = report_unused_targets(caches.plan(), caches.cached_endpoint().key, caches.inputs()).failure
+    return failure.reason if failure is not None else None
+
+
+@pytest.mark.parametrize(
+    ("override", "reason"),
+    [
+        ({}, None),
+        ({"targets": []}, EndpointReason.INVALID_HOSTNAME),
+        ({"targets": [], "origins": [{"kind": "Ingress"}]}, EndpointReason.NO_TARGETS),
+        ({"targets": as_targets("abc.cfargotunnel.com")}, EndpointReason.PROXY_REQUIRED),
+    ],
+)
+def test_reason_for_a_hostname_without_usable_targets(caches: Views, override: Fields, reason: object) -> None:
+    caches.endpoint(override=override)
+    assert failure_of(caches) is reason
+
+
+def test_invalid_member_is_reported_although_the_plan_succeeds(caches: Views) -> None:
+    plan = caches.plan()
+    invalid = caches.endpoint(override={"options": {"unusable": [{"scope": "Weights", "message": "Invalid."}]}})
+    caches.endpoint("two", "192.0.2.2", weighted("two"))
+    reported = report_unused_targets(plan, invalid.key, caches.inputs())
+    assert reported == plan.with_failure(EndpointReason.UNSUPPORTED_ANNOTATION, "Invalid.")
+
+
+def test_standard_ttl_is_left_to_the_conversion(caches: Views) -> None:
+    (request,) = build_requests(caches.inputs())
+    assert isinstance(request, EndpointConversionRequest)
+    assert request.input is not None
+    assert request.input.options is None
+
+
+def test_oversized_records_do_not_block_a_hostname_that_has_only_targets(caches: Views) -> None:
+    large = {
+        "hostname": "large.example.test",
+        "records": [{"type": "TXT", "rdata": [f"{each} " * 1000 for each in range(100)]}],
+    }
+    spec = {"hostnames": [HOSTNAME, large["hostname"]], "targets": as_targets("192.0.2.1"), "overrides": [large]}
+    assert store(caches.informers.endpoints, "one", {"spec": spec}).spec.has_oversized_records
+    assert failure_of(caches) is None
+
+
+def test_second_capability_is_a_conflict(caches: Views) -> None:
+    store(caches.informers.capabilities, "second", HOSTED.capability(), namespace="")
+    assert failure_of(caches) is EndpointReason.CAPABILITY_CONFLICT
+
+
+@pytest.mark.parametrize(("local", "reason"), [("rfc2136", None), ("route53", EndpointReason.CONVERSION_UNSUPPORTED)])
+def test_provider_without_capability_needs_a_local_conversion(caches: Views, local: str, reason: object) -> None:
+    caches.zone(spec=provider("rfc2136"))
+    use_local_conversion(caches, local)
+    assert failure_of(caches) is reason
+
+
+@pytest.mark.parametrize(
+    ("alias", "data", "expected"),
+    [(True, {"hostedZoneID": "Z1"}, "Z1"), (None, {"hostedZoneID": "Z1"}, None), (True, {"serial": 1}, None)],
+)
+def test_hosted_zone_id_is_sent_for_an_alias(caches: Views, alias: bool | None, data: Fields, expected: object) -> None:
+    caches.zone(status={"provider": {"data": data}})
+    caches.endpoint(target="lb.example.net", override={"options": {"alias": alias}})
+    (request,) = build_requests(caches.inputs())
+    assert isinstance(request, EndpointConversionRequest)
+    assert request.input is not None
+    assert request.input.zone.id == expected
+
+
+@pytest.mark.parametrize(
+    ("name", "ttl_s", "expected"),
+    [("cloudflare", 1, (None, {"ttl": "Auto"})), ("cloudflare", 60, (60, None)), ("hosted", 1, (1, None))],
+)
+def test_ttl_of_one_is_automatic_only_at_cloudflare(caches: Views, name: str, ttl_s: int, expected: object) -> None:
+    caches.zone(spec=provider(name))
+    use_local_conversion(caches, name)
+    caches.endpoint(override={"targets": [], "records": [{"type": "TXT", "ttl": ttl_s, "rdata": ['"text"']}]})
+    assert [(each.spec.ttl, each.spec.options) for each in caches.plan().desired] == [expected]
+
+
+@pytest.mark.parametrize(("name", "is_edited"), [("hosted", True), ("route53", False)])
+def test_record_set_of_an_unrelated_provider_is_not_edited(caches: Views, name: str, is_edited: bool) -> None:
+    existing = caches.record_set(spec=provider(name))
+    assert (caches.plan().desired[0].key == existing.key) is is_edited
+
+
+@pytest.mark.parametrize(("is_listed", "adoption"), [(True, {"enabled": True}), (False, None)])
+def test_adoption_needs_a_grant_that_lists_the_name(is_listed: bool, adoption: Fields | None) -> None:
+    caches = Caches()
+    caches.endpoint()
+    schemas = {"adoption": build.schema(enabled={"type": "boolean"})}
+    spec = build.provider(recordSet={"supportedTypes": ["A"], "schemas": schemas}).spec
+    store(caches.context.providers, HOSTED.provider.name, {"spec": spec.dump()}, namespace="")
+    store(caches.context.namespaces, NAMESPACE, {}, namespace="", labels={"team": "shop"})
+    records = [{"name": {"pattern": "app"}, "types": ["A"]}]
+    listing = {"namespaces": {"selector": {"matchLabels": {"team": "shop"}}}, "records": records}
+    grant = listing if is_listed else {"namespaces": {"from": "All"}}
+    caches.zone(spec={"allowedRecordSets": [grant]}, namespace="platform", annotations={ADOPTION_ANNOTATION: "enabled"})
+    assert [each.spec.adoption for each in caches.plan().desired] == [adoption]
+
+
+@pytest.mark.parametrize(("metadata", "expected"), [({}, True), (DELETING, False)])
+def test_terminating_record_set_is_not_up_to_date(caches: Views, metadata: Fields, expected: bool) -> None:
+    (desired,) = caches.plan().desired
+    assert replace(desired, existing=caches.record_set(**metadata)).up_to_date is expected
+
+
+@pytest.mark.parametrize(
+    ("value", "generation", "expected"), [("True", 2, True), ("True", 1, False), ("False", 2, False)]
+)
+def test_programmed_counts_only_at_the_current_generation(value: str, generation: int, expected: bool) -> None:
+    assert is_programmed(Caches().record_set(status=status("Programmed", value, "Any", generation))) is expected
+
+
+@pytest.mark.parametrize(
+    ("domain", "zone_status", "expected"), [(HOSTNAME, None, True), (HOSTNAME, DELEGATED, False), ("test", None, False)]
+)
+def test_only_an_undelegated_child_awaits_delegation(
+    caches: Views, domain: str, zone_status: object, expected: bool
+) -> None:
+    add_child(caches, name="undelegated-view")
+    new = add_child(caches, zone_status, domain=domain)
+    assert awaits_delegation(new, caches.zone(), caches.inputs()) is expected
+
+
+@pytest.mark.parametrize(
+    ("parent", "child_status", "own_status", "is_published", "expected"),
+    [
+        pytest.param({}, None, CONFLICT, True, ["zone"], id="parent answers for the holder"),
+        pytest.param({}, None, None, True, [], id="no conflict"),
+        pytest.param({}, DELEGATED, CONFLICT, True, [], id="delegated"),
+        pytest.param({}, None, CONFLICT, False, [], id="nothing published"),
+        pytest.param({"zone_status": REJECTED}, None, CONFLICT, True, [], id="parent rejected"),
+        pytest.param({"select": [{"ingressClasses": ["other"]}]}, None, CONFLICT, True, [], id="not selected"),
+    ],
+)
+def test_waiting_namespace_also_waits_in_the_parent(
+    caches: Views, parent: Fields, child_status: object, own_status: object, is_published: bool, expected: list[str]
+) -> None:
+    caches.view("zone", **parent)
+    add_child(caches, child_status)
+    caches.record_set("holder", published=is_published, namespace="shop", labels={})
+    caches.record_set("own", {"zoneRef": {"name": "child"}, "name": "@"}, own_status, published=False)
+    assert [each.meta.name for each in previous_zones(caches.plan(), caches.inputs())] == expected
+
+
+@pytest.mark.parametrize("has_new_type", [False, True])
+def test_old_type_leaves_the_parent_once_the_new_type_is_written(caches: Views, has_new_type: bool) -> None:
+    add_child(caches)
+    old = caches.record_set("old", CNAME)
+    if has_new_type:
+        caches.record_set("new")
+    assert is_replaced(old, caches.zone(), [caches.plan()], caches.inputs()) is has_new_type
+
+
+@pytest.mark.parametrize(
+    ("child_domain", "has_other_records", "has_failed", "expected"),
+    [
+        pytest.param(HOSTNAME, False, False, True, id="only obstacle"),
+        pytest.param(HOSTNAME, True, False, False, id="other obstacles remain"),
+        pytest.param(HOSTNAME, False, True, False, id="child cannot publish the hostname"),
+        pytest.param("example.test", False, False, False, id="hostname is not the child's apex"),
+    ],
+)
+def test_record_set_gives_way_to_the_delegation_that_it_blocks(
+    caches: Views, child_domain: str, has_other_records: bool, has_failed: bool, expected: bool
+) -> None:
+    parent = caches.zone(spec={"domainName": "test"})
+    add_child(caches, domain=child_domain)
+    at_cut = {"name": "app.example"}
+    existing = caches.record_set(spec=at_cut)
+    delegation = {**at_cut, "type": "NS", "a": None, "ns": {"nameServers": ["ns.example.net"]}}
+    caches.record_set("delegation", delegation, CONFLICT, published=False, labels=dict([DELEGATION.label]))
+    caches.record_set("other", at_cut, published=has_other_records, labels={})
+    plan = caches.plan()
+    if has_failed:
+        plan = plan.with_failure(EndpointReason.RECORD_SET_REJECTED, "")
+    assert is_replaced(existing, parent, [plan], caches.inputs()) is expected
