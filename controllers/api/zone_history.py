@@ -310,7 +310,7 @@ class _Log:
 
         A namespace that loses a manual change also loses all of its older changes, and is noted in `dropped`.
         """
-        if not victims:  # The log has only incomplete revisions without changes.
+        if not victims:  # The log has only revisions without changes.
             revisions = revisions[1:]
         self.dropped |= {each.namespace: each.number for each in victims if not each.is_automated}
         omitted = {(each.number, position) for each in victims for position in each.positions}
@@ -322,8 +322,30 @@ class _Log:
             stops_rollbacks = revision.get("incomplete") and kept
             if changes or stops_rollbacks:
                 kept.append(revision | {"changes": changes})
+        if marker := self._mark_start(revisions, kept):
+            kept.insert(0, marker)
         self._lines = [encode_canonical(revision) + b"\n" for revision in kept]
         self._forget_old_drops(kept)
+
+    def _mark_start(
+        self, revisions: Sequence[Mapping[str, Any]], kept: Sequence[Mapping[str, Any]]
+    ) -> dict[str, Any] | None:
+        """Return an empty revision to put before `kept`, if a rollback does not need the changes between the two.
+
+        A rollback cannot go back further than the log's first revision. Without this marker, dropping the oldest
+        automated changes would put the time before the oldest edit out of reach.
+        """
+        if not revisions:
+            return None
+        first_kept = kept[0]["number"] if kept else revisions[-1]["number"] + 1
+        losses = [revisions[0]["number"] - 1]
+        losses += [each["number"] for each in revisions if each.get("incomplete")]
+        losses += [number for namespace, number in self.dropped.items() if not self._is_deleted(namespace)]
+        last_loss = max(number for number in losses if number < first_kept)
+        if last_loss + 1 == first_kept:
+            return None
+        time = next(each["time"] for each in revisions if each["number"] >= last_loss)
+        return {"number": last_loss + 1, "time": time, "changes": []}
 
     def _forget_old_drops(self, kept: Sequence[Mapping[str, Any]]) -> None:
         # A rollback cannot go back further than the first kept revision, so older drops no longer matter.
@@ -358,13 +380,26 @@ def _parse_with_sources(lines: Sequence[bytes]) -> list[dict[str, Any]]:
     return revisions
 
 
+def _find_takeovers(revisions: Sequence[Mapping[str, Any]]) -> Iterator[tuple[int, ObjectKey]]:
+    """Yield the revision number and the RecordSet of each automated change that follows a manual change."""
+    is_manual: dict[ObjectKey, bool] = {}
+    for revision in revisions:
+        for change in revision["changes"]:
+            key = _key_of(change)
+            if change.get("source") and is_manual.get(key):
+                yield revision["number"], key
+            is_manual[key] = not change.get("source")
+
+
 def _entries_of(revisions: Sequence[Mapping[str, Any]]) -> Iterator[_Entry]:
     """Split revisions into entries, newest first.
 
     Suppose that `www` is edited by hand, and an update key then changes it many times. The last change of that series
     counts as manual, so that it stays as long as the edit. It tells a rollback that the key has taken over, and the
-    history controller needs each RecordSet's latest content to recover from a crash.
+    history controller needs each RecordSet's latest content to recover from a crash. The first change of the series
+    counts as manual too, because a rollback to the edit restores the old content of that change.
     """
+    takeovers = set(_find_takeovers(revisions))
     edited = {_key_of(each) for revision in revisions for each in revision["changes"] if not each.get("source")}
     next_sources: dict[ObjectKey, str | None] = {}
     for revision in reversed(revisions):
@@ -372,7 +407,8 @@ def _entries_of(revisions: Sequence[Mapping[str, Any]]) -> Iterator[_Entry]:
         for position, change in enumerate(changes):
             key, source = _key_of(change), change.get("source")
             ends_series = key in edited and not next_sources.get(key)
-            is_automated = bool(source) and not ends_series
+            starts_series = (revision["number"], key) in takeovers
+            is_automated = bool(source) and not starts_series and not ends_series
             groups[_tenant_of(change), is_automated].append(position)
             next_sources[key] = source
         for (namespace, is_automated), positions in groups.items():

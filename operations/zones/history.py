@@ -80,7 +80,10 @@ class History:
 
     def sources_at(self, revision: int) -> dict[ObjectKey, str]:
         """Return the source or update key of each RecordSet that had one after `revision`, even if it was deleted."""
-        sources: dict[ObjectKey, str] = {}
+        # If a RecordSet's oldest stored change is automated and is no creation, the source's earlier changes may have
+        # been dropped. The old content of that change is then the source's, and may be newer than `revision`.
+        oldest = {change.key: change for each in reversed(self.revisions) for change in each.changes}
+        sources = {key: change.source for key, change in oldest.items() if change.source and change.old}
         for change in (change for each in self.revisions if each.number <= revision for change in each.changes):
             if change.source:
                 sources[change.key] = change.source
@@ -177,10 +180,15 @@ async def propose_rollback(reader: Reader, key: ObjectKey, to: int | None) -> Pr
     # Undoing only the changes that are left would restore a state that the user did not ask for.
     dropped = {namespace: number for namespace, number in sorted(history.dropped.items()) if number > revision}
     trimmed = {namespace: number for namespace, number in dropped.items() if not await _is_deleted(client, namespace)}
+    # A namespace that contains the Zone or a RecordSet exists, so only the other namespaces need a request.
+    empty = readable - {each.namespace for each in (key, *records)}
+    deleted = {namespace for namespace in sorted(empty) if await _is_deleted(client, namespace)}
     for name, target in sorted(targets.items()):
         if name.namespace in dropped:
             continue
-        if name.namespace in readable:
+        if name.namespace in deleted:
+            planner.skip(None, target, f"namespace {name.namespace} is deleted")
+        elif name.namespace in readable:
             planner.restore(name, target)
         else:
             reason = f"you cannot read RecordSets in namespace {name.namespace}"

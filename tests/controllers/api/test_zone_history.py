@@ -167,7 +167,7 @@ def test_drops_of_deleted_namespaces_do_not_pile_up(monkeypatch: pytest.MonkeyPa
 
 @pytest.mark.parametrize(
     ("script", "kept"),
-    [("edit key key key", [1, 4]), ("key key edit", [2, 3]), ("key delete", []), ("edit delete", [1, 2])],
+    [("edit key key key", [1, 2, 4]), ("key key edit", [2, 3]), ("key delete", []), ("edit delete", [1, 2])],
 )
 def test_trimming_keeps_who_took_over_a_record_set(
     script: str, kept: list[int], monkeypatch: pytest.MonkeyPatch
@@ -182,7 +182,23 @@ def test_trimming_keeps_who_took_over_a_record_set(
     spec = ZoneHistorySpec()
     for number, word in enumerate(script.split() + ["other"] * 6, 1):
         spec = spec.extend([Revision(number=number, time="", changes=(changes[word],))], 0)
-    assert [each.number for each in spec.decode() if each.changes[0].record_set == "www"] == kept
+    assert [each.number for each in spec.decode() for change in each.changes if change.record_set == "www"] == kept
+
+
+@pytest.mark.parametrize(
+    ("script", "start"),
+    [
+        ("own* own* own* own own* own*", 1),
+        ("gone gone gone own own own", 1),
+        ("own own own own own own", 3),
+        ("own own* own* blog shop wiki news", 5),
+    ],
+)
+def test_start_of_the_log_moves_only_past_lost_edits(script: str, start: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 4)
+    revisions = trim(script).decode()
+    assert revisions[0].number == start
+    assert len(revisions) <= 4
 
 
 def test_reading_trims_nothing(monkeypatch: pytest.MonkeyPatch) -> None:

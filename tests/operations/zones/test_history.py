@@ -74,6 +74,12 @@ OF_ANOTHER_ZONE = record_set("a", NEW | {"zoneRef": {"name": "y"}})
         ([change("a", None, NEW)], [], [], []),
         ([EDIT], [record_set("a", OLD)], [], []),
         ([EDIT], [record_set("a", NEW, GITOPS)], [], ["change own/a"]),
+        (
+            [DELETION, change("gone/b", TEXT, None)],
+            [],
+            [],
+            ["create own/a", "skip www.z.test TXT: namespace gone is deleted"],
+        ),
         # What a source generates is left to the source.
         ([EDIT], [record_set("a", NEW, GENERATED)], [], ["skip www.z.test A: managed by Service own/web"]),
         ([change("a", OLD, None, "Ingress web")], [], [], ["skip www.z.test A: managed by Ingress web"]),
@@ -122,6 +128,22 @@ async def test_plan(
     assert describe(await propose_rollback(Reader(client, "own"), KEY, 1)) == expected
 
 
+@pytest.mark.parametrize(
+    ("first", "expected"),
+    [
+        pytest.param([], ["skip www.z.test A: managed by key"], id="earlier changes were dropped"),
+        pytest.param([change("a", None, OLD)], ["change own/a"], id="the key took over later"),
+    ],
+)
+async def test_value_of_an_update_key_does_not_replace_an_edit(
+    api: FakeApi, client: Client, first: list[RecordChange], expected: list[str]
+) -> None:
+    later = revision(3, change("a", OLD, None, "key")), revision(4, change("a", None, NEW))
+    publish(api, unit(record_set("a", NEW)), revision(1, *first), *later)
+    store(api, record_set("a", NEW))
+    assert describe(await propose_rollback(Reader(client, "own"), KEY, 1)) == expected
+
+
 async def test_record_set_that_is_being_withdrawn_does_not_hold_its_name(api: FakeApi, client: Client) -> None:
     publish(api, unit(record_set("b", NEW), deletionRequested=True), revision(1, DELETION))
     store(api, unit(record_set("c", NEW), zone_name="y"))
@@ -132,7 +154,8 @@ async def test_record_set_that_is_being_withdrawn_does_not_hold_its_name(api: Fa
 async def test_namespaces_that_cannot_be_read_or_restored_are_left(api: FakeApi, client: Client) -> None:
     changes = [change(f"{name}/a", content(name), None) for name in ("hidden", "trimmed", "intact")]
     publish(api, unit(), revision(1), revision(2, *changes), dropped={"trimmed": 2, "intact": 1, "gone": 2})
-    api.put(NAMESPACES.path(), {"metadata": {"name": "trimmed"}})
+    for name in ("trimmed", "intact"):
+        api.put(NAMESPACES.path(), {"metadata": {"name": name}})
     refuse(api, "GET", "namespaces/hidden")
     refuse(api, "GET", "providers")
     plan = await propose_rollback(Reader(client, "own"), KEY, 1)
@@ -222,6 +245,7 @@ async def test_rollback_reports_a_rejection_if_it_waits(
 
 
 async def test_tenant_regains_its_hostname_before_the_zone_owner_adds_to_it(api: FakeApi, run: Run) -> None:
+    api.put(NAMESPACES.path(), {"metadata": {"name": "shop"}})
     publish(
         api,
         unit(),
@@ -275,6 +299,7 @@ async def test_plan_shows_the_glue_that_returns(api: FakeApi, run: Run) -> None:
 async def test_step_that_the_manager_would_reject_is_skipped(
     api: FakeApi, client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    api.put(NAMESPACES.path(), {"metadata": {"name": "shop"}})
     publish(api, unit(), revision(1, change("shop/a", OLD, None)))
     predicted = Prediction({ObjectKey("shop", "a"): "taken"})
     monkeypatch.setattr(history, "predict_changes", AsyncMock(return_value=predicted))
