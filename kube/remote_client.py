@@ -9,6 +9,9 @@ from typing import Final
 _IPV4_MAPPED_PREFIX: Final = bytes(10) + b"\xff\xff"
 _RECEIVE_BUFFER_BYTES: Final = 64 * 1024
 """Also bounds how much a connection delivers per event loop iteration, before an eviction can free memory."""
+TCP_NOTSENT_LOWAT: Final[int] = getattr(socket, "TCP_NOTSENT_LOWAT", 25)
+"""A Python that was built with old Linux headers, such as that of conda-forge, lacks this constant of linux/tcp.h."""
+
 _UNSENT_BYTES: Final = 16 * 1024
 
 
@@ -34,4 +37,4 @@ def limit_kernel_buffers(listener: socket.socket) -> None:
     """
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _RECEIVE_BUFFER_BYTES)
     with suppress(OSError):  # A sandbox's network stack can lack this option.
-        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _UNSENT_BYTES)
+        listener.setsockopt(socket.IPPROTO_TCP, TCP_NOTSENT_LOWAT, _UNSENT_BYTES)

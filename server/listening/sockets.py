@@ -13,7 +13,7 @@ from ipaddress import ip_address
 from typing import Final
 
 from kube import system
-from kube.remote_client import limit_kernel_buffers
+from kube.remote_client import TCP_NOTSENT_LOWAT, limit_kernel_buffers
 from server.config import Address
 
 _RECEIVE_BUFFER_BYTES: Final = 4 * 1024 * 1024
@@ -111,7 +111,7 @@ def send_queue_bytes(sock: socket.socket) -> int:
 def allow_long_send_queue(sock: socket.socket) -> None:
     """Remove the bound of `limit_kernel_buffers` on unsent data, which makes a zone transfer take a quarter longer."""
     with suppress(OSError):
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, 0)  # Selects the system's default.
+        sock.setsockopt(socket.IPPROTO_TCP, TCP_NOTSENT_LOWAT, 0)  # Selects the system's default.
 
 
 def reset_on_close(sock: socket.socket) -> None:
