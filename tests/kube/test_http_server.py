@@ -16,6 +16,7 @@ from aiohttp import web
 
 from controllers.core.webhook.server import ServingCertificate
 from kube.http_server import HttpLimits, HttpListener
+from kube.remote_client import TCP_NOTSENT_LOWAT
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.polling import wait_until
 
@@ -150,7 +151,7 @@ async def test_stalled_handshakes_displace_neither_watches_nor_new_clients(harne
 async def test_kernel_queues_little_for_a_client_that_does_not_read(harness: Harness) -> None:
     await harness.send(b"")
     (connection,) = harness.listener._connections
-    assert connection._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT) == 16 * 1024
+    assert connection._socket.getsockopt(socket.IPPROTO_TCP, TCP_NOTSENT_LOWAT) == 16 * 1024
 
 
 async def test_ipv6_network_is_evicted_as_one_client(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -18,6 +18,7 @@ import dns.rcode
 import pytest
 
 from kube import system
+from kube.remote_client import TCP_NOTSENT_LOWAT
 from server.answer.query import Query
 from server.answer.responder import DECLINED, Declined
 from server.config import Address, Limits
@@ -271,7 +272,7 @@ def test_responses_in_the_kernel_count_and_are_discarded_on_eviction() -> None:
     limits = Limits(tcp_buffered_bytes=14_000, tcp_idle_s=60)
     with run_in_thread(config(limits=limits)) as server, socket.socket() as client:
         listener = server.server.listeners._sockets[0].tcp
-        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, 1 << 20)  # The kernel takes every response.
+        listener.setsockopt(socket.IPPROTO_TCP, TCP_NOTSENT_LOWAT, 1 << 20)  # The kernel takes every response.
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
         client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
         client.settimeout(WAIT_TIMEOUT_S)
