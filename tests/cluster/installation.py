@@ -151,7 +151,8 @@ class ValuesInstallation(Installation):
 
 def gateway_opt_in(namespace: str) -> list[Manifest]:
     """Return the chart's Role and RoleBinding that let the update gateway serve all keys of a namespace."""
-    manifests = render("updateGateway.enabled=true", f"updateGateway.namespaces.{namespace}={{*}}")
+    # The chart's admission policy refuses any object that was rendered without the running name servers.
+    manifests = render(*WITH_UPDATE_GATEWAY, f"updateGateway.namespaces.{namespace}={{*}}")
     return [each for each in manifests if each["metadata"].get("namespace") == namespace]
 
 

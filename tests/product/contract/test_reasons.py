@@ -28,6 +28,8 @@ ALL: set[Combination] = {
     for (condition, status), reasons in table.items()
     for reason in reasons
 }
+DURING_TYPE_CHANGE: Combination = ("RecordSet", "Accepted", "Unknown", "RecordSetConflict")
+"""This state ends too soon to be awaited through the API. tests/controllers/core/declaration/test_handover.py has it."""
 CONCURRENCY = 6
 CONCURRENT_CASES = [*ADMISSION_BYPASS_CASES, *CORE_CASES, *PROVIDER_CASES]
 ALL_CASES = [*CONCURRENT_CASES, *DISRUPTIVE_CASES]
@@ -71,4 +73,4 @@ def test_cases_cover_every_condition_reason() -> None:
     given = {each for row in (*ADMISSION_BYPASS_CASES, *CORE_CASES, *DISRUPTIVE_CASES) for each in row.expected}
     assert given <= ALL
     assert given.isdisjoint(PROVIDER_ONLY_REASONS)
-    assert given | PROVIDER_ONLY_REASONS.keys() == ALL
+    assert given | PROVIDER_ONLY_REASONS.keys() | {DURING_TYPE_CHANGE} == ALL
