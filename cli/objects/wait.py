@@ -22,7 +22,6 @@ from kube.watch import ObjectChange, WatchScope, list_and_watch
 from operations.output.errors import CommandError
 from operations.read.conditions import ConditionGoal, DeletionGoal, Goal, WaitState, find_condition, is_current
 from operations.read.discovery import ResourceArg, ResourceMapper, complete_resource_type, parse_resource_args
-from zonemodel.field import Field
 
 FIRST_PROGRESS_S: Final = 1.0
 REPEATED_PROGRESS_S: Final = 30.0
@@ -123,7 +122,7 @@ class WaitTracker:
             self.finish(target, result)
             return
         self.pending[target] = result.message
-        if provider := Field("", obj).at("spec.provider.name").text:
+        if provider := _find_provider_name(obj):
             self.providers.add(provider)
         if obj is not None and _is_in_conflict(obj):
             self.conflicts[target] = obj
@@ -137,6 +136,14 @@ class WaitTracker:
             self.failed[target] = result.message
         if not self.pending:
             self.done.set()
+
+
+def _find_provider_name(obj: Mapping[str, Any] | None) -> str:
+    """Return `spec.provider.name`, or "". The object can be of any kind, so `spec.provider` can have any shape."""
+    match obj:
+        case {"spec": {"provider": {"name": str(name)}}}:
+            return name
+    return ""
 
 
 def _is_in_conflict(obj: Mapping[str, Any]) -> bool:
