@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
@@ -98,18 +98,29 @@ def check_prerequisites(prerequisites: Iterable[Record], read: NodeReader) -> No
     The class of a record selects its meaning: ANY requires that something exists, NONE that it does not, and the
     records of class IN together list the exact content of their RRset.
     """
-    expected: dict[RRsetKey, set[bytes]] = defaultdict(set)
+    expected: dict[RRsetKey, list[Record]] = defaultdict(list)
     for record in prerequisites:
         name = _require_in_zone(record)
         if not _is_valid_prerequisite(record):
             raise RejectedError(f"The prerequisite for {name} has an invalid class, TTL or data.", Rcode.FORMERR)
         if record.rdclass == IN:
-            expected[name, record.rdtype].add(_canonical(record))
+            expected[name, record.rdtype].append(record)
         else:
             _check_existence(record, name, read(name))
-    for (name, code), rdatas in expected.items():
-        if read(name).get(code, EMPTY).values.keys() != rdatas:
+    for (name, code), records in expected.items():
+        if not _has_exactly(read(name).get(code, EMPTY), records):
             raise RejectedError(f"{name} {type_name(code)} does not have the expected records.", Rcode.NXRRSET)
+
+
+def _has_exactly(content: Content, records: Sequence[Record]) -> bool:
+    """Return whether an RRset consists of these records. Raises RejectedError."""
+    # A key's names and types do not restrict its prerequisites, and decoding 64 KB of crafted records takes seconds.
+    # The canonical form differs only in case, so most mismatches show without decoding. Empty data is cheap to decode,
+    # and is a format error for most types.
+    existing = {rdata.lower() for rdata in content.values}
+    if any(each.rdata and each.rdata.lower() not in existing for each in records):
+        return False
+    return content.values.keys() == set(map(_canonical, records))
 
 
 def _is_valid_prerequisite(record: Record) -> bool:

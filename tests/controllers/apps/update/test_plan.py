@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import dns.rdata
 import dns.rdataclass
@@ -37,6 +38,7 @@ ZONE: dict[str, dict[int, Content]] = {
     "old": {RdataType.CNAME: replace(content("CNAME", "a.", read_only=True), adoptable=True)},
     "www": {RdataType.A: content("A", "192.0.2.1")},
     "link": {RdataType.CNAME: content("CNAME", "a.")},
+    "text": {RdataType.TXT: content("TXT", "a")},
     "static": {RdataType.A: content("A", "192.0.2.1", read_only=True)},
     "alias": {RdataType.A: Content(1, read_only=True)},
 }
@@ -52,16 +54,19 @@ def read(name: str) -> dict[int, Content]:
         ("www 0 ANY ANY", None),
         ("www 0 ANY A", None),
         ("www 0 IN A 192.0.2.1", None),
+        ("link 0 IN CNAME A.", None),
         ("www 0 NONE TXT", None),
         ("new 0 NONE ANY", None),
         ("new 0 ANY ANY", "NXDOMAIN"),
         ("www 0 ANY TXT", "NXRRSET"),
         ("www 0 IN A 192.0.2.2", "NXRRSET"),
+        ("text 0 IN TXT A", "NXRRSET"),
         ("www 0 NONE ANY", "YXDOMAIN"),
         ("www 0 NONE A", "YXRRSET"),
         ("www 1 ANY A", "FORMERR"),
         ("www 0 ANY A 192.0.2.1", "FORMERR"),
         ("www 0 CH A", "FORMERR"),
+        ("www 0 IN A", "FORMERR"),
     ],
 )
 def test_prerequisite(text: str, rcode: str | None) -> None:
@@ -71,6 +76,14 @@ def test_prerequisite(text: str, rcode: str | None) -> None:
     with pytest.raises(RejectedError) as caught:
         check_prerequisites([record(text)], read)
     assert caught.value.rcode.name == rcode
+
+
+@pytest.mark.parametrize("name", ["@", "new"])
+def test_prerequisites_that_cannot_match_are_not_decoded(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.apps.update.plan.canonical_rdata", decode := Mock())
+    with pytest.raises(RejectedError) as caught:
+        check_prerequisites([record(f"{name} 0 IN NS {target}") for target in ("ns.", "a.", "b.")], read)
+    assert (caught.value.rcode.name, decode.call_count) == ("NXRRSET", 0)
 
 
 def plan(*texts: str) -> tuple[Changes, list[Record]]:
