@@ -66,6 +66,7 @@ MAX_ATTEMPTS: Final = 10
 EXIT_INCOMPLETE: Final = 3
 MAX_CONCURRENT_READS: Final = 16
 _PROXY_CELLS: Final = {True: "proxied", False: "off", None: "-"}
+_CUT_POLICY_EXAMPLES: Final = {"v=DMARC1": "v=DMARC1; p=reject", "v=DKIM1": "v=DKIM1; k=rsa; p=..."}
 
 TtlOption = Annotated[
     str | None,
@@ -129,6 +130,21 @@ def group_values(kind: str, args: Sequence[str]) -> list[str]:
     if kind not in ("TXT", "SPF"):  # Restore the quotes that the shell removed.
         args = [f'"{each}"' if re.search(r"^$|[ ;()]", each) and '"' not in each else each for each in args]
     return [" ".join(args)]
+
+
+def check_policy_is_complete(name: OwnerName, args: Sequence[str]) -> None:
+    """Raise InputError if a TXT value is only the first tag of a DMARC policy or a DKIM key.
+
+    A shell ends the command at the semicolon of an unquoted `v=DMARC1; p=reject`, and runs the rest as a variable
+    assignment without an error. The remaining `v=DMARC1` would replace a working policy.
+    """
+    # The record that authorizes reports for another domain needs no other tag (RFC 7489 section 7.1).
+    if "._report._dmarc." in f".{name}.":
+        return
+    for value in args:
+        if example := _CUT_POLICY_EXAMPLES.get(value):
+            problem = f"the value is only {value}, probably because the shell ended the command at a semicolon"
+            raise InputError("values", problem, cli_fix=f'put the whole value in quotes, as in "{example}"')
 
 
 def register(app: typer.Typer, subcommand: str = "") -> None:
@@ -271,6 +287,8 @@ class _Edit:
         values = group_values(kind, self.args)
         if self.verb == "delete":
             return editor.delete(name, kind, values)
+        if kind is RecordType.TXT:
+            check_policy_is_complete(name, self.args)
         if self._keeps_values and (old := editor.find_served(name, kind)):
             if old.alias and not self.routing:
                 return editor.set_alias(name, f"{old.alias.removesuffix('.')}.", ttl, [kind], proxied=self.proxied)

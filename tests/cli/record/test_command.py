@@ -233,3 +233,14 @@ def test_only_a_concurrent_spec_change_is_a_conflict(up: Up, namespace: str, ser
 )
 def test_arguments_in_the_wrong_order_get_an_example(cli: Cli, verb: str, arguments: str) -> None:
     assert "NAME TYPE VALUE, as in `dns-api record add" in cli.fails("record", verb, *arguments.split())
+
+
+@pytest.mark.parametrize(("verb", "label", "tag"), [("set", "_dmarc", "v=DMARC1"), ("add", "s._domainkey", "v=DKIM1")])
+def test_policy_that_the_shell_cut_is_refused(cli: Cli, served_zone: str, verb: str, label: str, tag: str) -> None:
+    name = f"{label}.{served_zone}"
+    assert f'"{tag}; ' in cli.fails("record", verb, name, "TXT", tag)
+    assert tag not in cli.ok("record", "list", served_zone)
+
+
+def test_dmarc_report_authorization_needs_only_the_version(cli: Cli, served_zone: str) -> None:
+    cli.ok("record", "add", f"shop.example._report._dmarc.{served_zone}", "TXT", "v=DMARC1", "--dry-run")
