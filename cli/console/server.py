@@ -28,6 +28,7 @@ from kube.http_server import HttpLimits, is_trusted_host
 from kube.text import pluralize
 from kube.untrusted import DocumentError, decode_form
 from operations.diagnose.doctor.storage import find_storage_problem
+from operations.diagnose.health import PROVIDER_OFF
 from operations.output.errors import CommandError, format_api_error
 from operations.output.notices import Notice
 from operations.read.moves import is_moving
@@ -115,7 +116,7 @@ def _load_templates() -> jinja2.Environment:
         zone_path,
     )
     templates.globals.update({each.__name__: each for each in functions}, IN_PROGRESS=IN_PROGRESS)
-    templates.globals.update(has_proxy=has_proxy, proxy_setting=proxy_setting)
+    templates.globals.update(has_proxy=has_proxy, proxy_setting=proxy_setting, PROVIDER_OFF=PROVIDER_OFF)
     templates.globals["SOA_SETTINGS"] = [each.name for each in SOA_SETTINGS]
     return templates
 

@@ -22,7 +22,7 @@ async function refresh() {
   for (const region of document.querySelectorAll("[data-live]")) {
     const fresh = page.getElementById(region.id);
     $("#stale").hidden = Boolean(fresh);
-    for (const each of region.querySelectorAll("details[id][open]")) page.getElementById(each.id)?.setAttribute("open", "");
+    for (const each of region.querySelectorAll("details[id]")) page.getElementById(each.id)?.toggleAttribute("open", each.open);
     if (!fresh || fresh.isEqualNode(region)) continue;
     const hadFocusOnSummary = region.querySelector("summary:focus");
     const focused = region.querySelector("a:focus")?.href;

@@ -1,4 +1,4 @@
-"""The console's proxy column and switch in Chromium, with `dns-api up` and a fake Cloudflare."""
+"""A Cloudflare zone in the console, in Chromium, with `dns-api up` and a fake Cloudflare."""
 
 from __future__ import annotations
 
@@ -22,6 +22,7 @@ __all__ = ["browser", "page"]
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_process, pytest.mark.asyncio(loop_scope="module")]
 
+CONSOLE = ("--console", "127.0.0.1:0")
 WWW = '#records tr:has(a:text-is("www"))'
 
 
@@ -41,21 +42,43 @@ def create_zone(cli: Cli) -> None:
 
 
 @pytest_asyncio.fixture(loop_scope="module")
-async def user(page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[User]:
+async def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Product]:
     async with FakeCloudflare() as api:
         api.state.add_token(harness.TOKEN, api.state.add_account())
         monkeypatch.setenv("CLOUDFLARE_BASE_URL", api.url)
-        product = Product(tmp_path, options=["--cloudflare", "--console", "127.0.0.1:0"])
+        product = Product(tmp_path, options=["--cloudflare", *CONSOLE])
         try:
             product.start()
             await asyncio.to_thread(create_zone, Cli({"KUBECONFIG": str(product.kubeconfig)}))
-            await page.goto(product.banner.partition("  console ")[2].split()[0])
-            yield User(page, (product.dns.host, product.dns.port), "shop.example")
+            yield product
         finally:
             product.stop()
 
 
-async def test_proxy_is_switched_on_kept_and_switched_off(user: User) -> None:
+async def sign_in(page: Page, product: Product) -> User:
+    await page.goto(product.banner.partition("  console ")[2].split()[0])
+    return User(page, (product.dns.host, product.dns.port), "shop.example")
+
+
+async def test_flag_of_a_provider_that_is_off_is_visible_without_a_click(
+    page: Page, product: Product, tmp_path: Path
+) -> None:
+    product.stop()
+    without_flag = Product(tmp_path, options=CONSOLE)
+    try:
+        without_flag.start()
+        user = await sign_in(page, without_flag)
+        advice = page.get_by_text("dns-api up --cloudflare")
+        await expect(advice).to_be_visible()
+        await user.click("shop.example")
+        await user.sees("DNS only", WWW)
+        await expect(advice).to_be_visible()
+    finally:
+        without_flag.stop()
+
+
+async def test_proxy_is_switched_on_kept_and_switched_off(page: Page, product: Product) -> None:
+    user = await sign_in(page, product)
     switch = user.page.get_by_role("switch")
     await user.click("shop.example")
     await user.sees("DNS only", WWW)
