@@ -66,7 +66,15 @@ MAX_ATTEMPTS: Final = 10
 EXIT_INCOMPLETE: Final = 3
 MAX_CONCURRENT_READS: Final = 16
 _PROXY_CELLS: Final = {True: "proxied", False: "off", None: "-"}
-_CUT_POLICY_EXAMPLES: Final = {"v=DMARC1": "v=DMARC1; p=reject", "v=DKIM1": "v=DKIM1; k=rsa; p=..."}
+_CUT_POLICY_EXAMPLES: Final = {
+    "v=DMARC1": "v=DMARC1; p=reject",
+    "v=DKIM1": "v=DKIM1; k=rsa; p=...",
+    "k=rsa": "k=rsa; p=...",
+    "v=STSv1": "v=STSv1; id=...",
+    "v=TLSRPTv1": "v=TLSRPTv1; rua=...",
+    "v=BIMI1": "v=BIMI1; l=...",
+}
+"""The first tag of each kind of mail policy, and how a whole value looks."""
 
 TtlOption = Annotated[
     str | None,
@@ -133,7 +141,7 @@ def group_values(kind: str, args: Sequence[str]) -> list[str]:
 
 
 def check_policy_is_complete(name: OwnerName, args: Sequence[str]) -> None:
-    """Raise InputError if a TXT value is only the first tag of a DMARC policy or a DKIM key.
+    """Raise InputError if a TXT value is only the first tag of a mail policy or a DKIM key.
 
     A shell ends the command at the semicolon of an unquoted `v=DMARC1; p=reject`, and runs the rest as a variable
     assignment without an error. The remaining `v=DMARC1` would replace a working policy.

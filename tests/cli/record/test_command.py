@@ -235,7 +235,15 @@ def test_arguments_in_the_wrong_order_get_an_example(cli: Cli, verb: str, argume
     assert "NAME TYPE VALUE, as in `dns-api record add" in cli.fails("record", verb, *arguments.split())
 
 
-@pytest.mark.parametrize(("verb", "label", "tag"), [("set", "_dmarc", "v=DMARC1"), ("add", "s._domainkey", "v=DKIM1")])
+@pytest.mark.parametrize(
+    ("verb", "label", "tag"),
+    [
+        ("set", "_dmarc", "v=DMARC1"),
+        ("add", "s._domainkey", "v=DKIM1"),
+        ("set", "s._domainkey", "k=rsa"),
+        ("set", "_mta-sts", "v=STSv1"),
+    ],
+)
 def test_policy_that_the_shell_cut_is_refused(cli: Cli, served_zone: str, verb: str, label: str, tag: str) -> None:
     name = f"{label}.{served_zone}"
     assert f'"{tag}; ' in cli.fails("record", verb, name, "TXT", tag)
