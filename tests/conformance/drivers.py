@@ -420,7 +420,9 @@ class ExternalDriver(NameServerDriver):
 
     def class_spec(self, policy: str) -> Object:
         servers, deletion = [f"127.0.0.1:{self._port}"], "Observe" if policy == "delete" else "Forget"
-        return {"parameters": {"nameServers": servers, "probeTimeout": "1s", "deletionPolicy": deletion}}
+        # Keep the default probeTimeout. One event loop builds, answers and parses the 64 concurrent queries of a
+        # round, and that work counts against each query's timeout. A short timeout fails on a busy machine.
+        return {"parameters": {"nameServers": servers, "deletionPolicy": deletion}}
 
     def set_addresses(self, domain: str, name: str, *addresses: str) -> None:
         self._zones[domain].delete_rdataset(f"{name}.", "A")
