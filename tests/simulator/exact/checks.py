@@ -205,10 +205,17 @@ def wrong_links(zone: Zone, rrsets: Collection[dns.rrset.RRset], *, is_whole_cha
             yield f"{rrset} for {names[owner]} does not list {sorted(types[names[owner]])}"
 
 
-def gaps(zone: Zone, before: Content, seen: list[dict[Key, Reply]], touched: Collection[Key] = ()) -> Iterator[str]:
+def gaps(
+    zone: Zone,
+    before: Content,
+    seen: list[dict[Key, Reply]],
+    touched: Collection[Key] = (),
+    interrupted: Collection[Key] = (),
+) -> Iterator[str]:
     """Yield the replies during a change that were neither old nor new, for the names that had records all along.
 
-    The change concerned the `touched` names, even if they have no records before and after it.
+    The change concerned the `touched` names, even if they have no records before and after it. Nothing declared the
+    `interrupted` names between two writes of the change, so those names may have no records for a moment.
     """
     has_same_names = before.keys() == zone.content.keys()
     for key in sorted({key for replies in seen for key in replies}):
@@ -218,6 +225,8 @@ def gaps(zone: Zone, before: Content, seen: list[dict[Key, Reply]], touched: Col
         if not is_own and not is_untouched:
             continue  # Such a name passes through the states of its neighbors, such as a wildcard or a delegation.
         for reply in (each[key] for each in seen if key in each):
+            if key in interrupted and not reply.records:
+                continue
             if _without_ttl(reply) not in (_without_ttl(old), _without_ttl(new)):
                 yield f"{' '.join(key)} in {zone} was {reply} between {old} and {new}"
 

@@ -185,10 +185,11 @@ class Run:
         """Note a broken promise for the next check. An exception would end up in the process that is running."""
         self._broken.append(f"{promise}: at {self.world.now:.3f}, {problem}")
 
-    def check(self, *, allows_gaps: bool = False, within_s: float = PROMPT_S) -> None:
+    def check(self, *, allows_gaps: bool = False, has_several_writes: bool = False, within_s: float = PROMPT_S) -> None:
         """Wait until every zone has the content that the declarations lead to. Raises BrokenPromiseError.
 
         Unless `allows_gaps`, each name must have had its old or its new records since the last check.
+        `has_several_writes` says that a command has written several RecordSets, one after another.
         """
         is_slow = self._is_disturbed or self._awaits_retry()
         deadline = self.world.now + max(within_s, RECOVERY_S if is_slow else 0.0) + self.world.propagation_s
@@ -205,11 +206,14 @@ class Run:
         old_addresses = self.model.forward_addresses()
         self.model.advance(self.seen)
         # An address that came or went can have a PTR record for as long as its forward record answers.
-        changed = old_addresses ^ self.model.forward_addresses()
-        touched = {(address.removeprefix(ADDRESS_PREFIX), "PTR") for _, address in changed}
+        new_addresses = self.model.forward_addresses()
+        touched = _pointer_keys(old_addresses ^ new_addresses)
+        # Suppose that an import takes an address from `www`, and then gives it to `shop`. Between the two writes, no
+        # RecordSet has the address, so the address rightly has no PTR record.
+        interrupted = touched - _pointer_keys(old_addresses & new_addresses) if has_several_writes else set()
         replies, self._replies = self._replies, {}
         for zone, seen in replies.items():
-            if not allows_gaps and (gap := next(gaps(zone, before[zone], seen, touched), None)):
+            if not allows_gaps and (gap := next(gaps(zone, before[zone], seen, touched, interrupted), None)):
                 raise BrokenPromiseError(f"name_has_old_or_new_value: {gap}")
         self._check_serials(before)
         if self.registry is not None:
@@ -258,6 +262,10 @@ class Run:
         trial = deepcopy(self.model)
         trial.advance(self.seen)
         return trial
+
+
+def _pointer_keys(addresses: set[tuple[Claim, str]]) -> set[Key]:
+    return {(address.removeprefix(ADDRESS_PREFIX), "PTR") for _, address in addresses}
 
 
 @dataclass(frozen=True, slots=True)

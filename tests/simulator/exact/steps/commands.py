@@ -92,7 +92,7 @@ def _check_shown(result: Result, before: set[Line], after: set[Line]) -> None:
 def _check_served_at_once(run: Run, keys: list[Key]) -> None:
     """Check the result of a command that has just returned. It must have waited until these names had their answers."""
     replies = run.seen.replies(run.main)
-    run.check(allows_gaps=not run.main.tenancy.replaces_in_one_step)
+    run.check(allows_gaps=not run.main.tenancy.replaces_in_one_step, has_several_writes=len(keys) > 1)
     for key in keys:
         if replies[key] != (wanted := look_up(run.main.content, *key)):
             raise BrokenPromiseError(f"command_does_what_it_says: it returned with {replies[key]}, and not {wanted}")
