@@ -294,6 +294,18 @@ class Model:
         claims = (each for zone in self.forward for each in zone.tenancy.published if each.type == "A")
         return {(each, address) for each in claims if each.published for address in each.published.values}
 
+    def pointer_requests(self) -> set[tuple[str, str]]:
+        """Return each name and address for which a PTR record is both wanted and granted."""
+        if self.reverse is None:
+            return set()
+        return {
+            (each.name, address)
+            for address, names in self._names_by_address().items()
+            for each in names
+            if each.choice != "never"
+            and self._may_point(self.reverse, each.author, address.removeprefix(ADDRESS_PREFIX))
+        }
+
     def _may_point(self, reverse: Zone, author: str, label: str) -> bool:
         if author in self.main.tenancy.unlabeled:
             return False

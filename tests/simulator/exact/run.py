@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from copy import deepcopy
 from dataclasses import dataclass
@@ -204,13 +204,14 @@ class Run:
         self._check_holders()
         before = {zone: zone.content for zone in self.model.zones}
         old_addresses = self.model.forward_addresses()
+        old_requests = self.model.pointer_requests()
         self.model.advance(self.seen)
         # An address that came or went can have a PTR record for as long as its forward record answers.
-        new_addresses = self.model.forward_addresses()
-        touched = _pointer_keys(old_addresses ^ new_addresses)
+        touched = _pointer_keys(old_addresses ^ self.model.forward_addresses())
         # Suppose that an import takes an address from `www`, and then gives it to `shop`. Between the two writes, no
-        # RecordSet has the address, so the address rightly has no PTR record.
-        interrupted = touched - _pointer_keys(old_addresses & new_addresses) if has_several_writes else set()
+        # name requests a PTR record for the address, so the address rightly has none.
+        always_requested = _pointer_keys(old_requests & self.model.pointer_requests())
+        interrupted = touched - always_requested if has_several_writes else set()
         replies, self._replies = self._replies, {}
         for zone, seen in replies.items():
             if not allows_gaps and (gap := next(gaps(zone, before[zone], seen, touched, interrupted), None)):
@@ -264,7 +265,7 @@ class Run:
         return trial
 
 
-def _pointer_keys(addresses: set[tuple[Claim, str]]) -> set[Key]:
+def _pointer_keys(addresses: Iterable[tuple[object, str]]) -> set[Key]:
     return {(address.removeprefix(ADDRESS_PREFIX), "PTR") for _, address in addresses}
 
 
