@@ -27,6 +27,9 @@ MAX_POLICY_CHARS: Final = 4096
 _DMARC_VERSION: Final = re.compile(r"\s*v\s*=\s*DMARC1\b", re.IGNORECASE)
 _DKIM_VERSION: Final = re.compile(r"\s*v\s*=\s*DKIM1\b", re.IGNORECASE)
 _DKIM_KEY_TAG: Final = re.compile(r"(?:^|;)\s*p\s*=")
+_BARE_VERSION_TAG: Final = re.compile(r"v=(?:DMARC1|DKIM1|STSv1|TLSRPTv1|BIMI1)", re.IGNORECASE)
+_BARE_DKIM_TAG: Final = re.compile(r"[ghknst]=[^;]*")
+"""Any tag of a DKIM key record can come first if the record has no version. Only `p` is enough by itself."""
 _SPF_MODIFIER: Final = re.compile(r"([a-z][a-z0-9_.-]*)=([!-~]*)")
 _SPF_MECHANISM: Final = re.compile(r"[-+~?]?(all|include|exists|ptr|mx|a|ip4|ip6)([:/][!-~]*)?")
 _SPF_MISSING_SPACE: Final = re.compile(r"(?<=[a-z0-9])(?=[-~?+]?(?:include:|ip[46]:|redirect=)|[-~?]all$)")
@@ -80,6 +83,18 @@ def policy_kind(name: str, text: str) -> str | None:
     if _DKIM_VERSION.match(text) or is_unversioned_key:
         return "DKIM"
     return None
+
+
+def is_only_first_tag(name: str, text: str) -> bool:
+    """Return whether a TXT value at `name` is a mail policy or a DKIM key that ends before its first semicolon."""
+    # The record that authorizes reports for another domain needs no other tag (RFC 7489 section 7.1).
+    if "._report._dmarc." in f".{name}.":
+        return False
+    if _BARE_VERSION_TAG.fullmatch(text):
+        return True
+    # The obsolete DomainKeys policy, such as `t=y`, is at `_domainkey` itself. A key is at a name below that one.
+    is_key_name = "._domainkey." in f"{name}."
+    return is_key_name and _BARE_DKIM_TAG.fullmatch(text) is not None
 
 
 def _closest(word: str, choices: Iterable[str]) -> str:

@@ -56,6 +56,7 @@ from operations.read.values import (
     parse_type,
 )
 from zonemodel.name import APEX, OwnerName, is_at_or_below
+from zonemodel.policies import is_only_first_tag
 from zonemodel.records import RecordType
 
 if TYPE_CHECKING:
@@ -66,15 +67,6 @@ MAX_ATTEMPTS: Final = 10
 EXIT_INCOMPLETE: Final = 3
 MAX_CONCURRENT_READS: Final = 16
 _PROXY_CELLS: Final = {True: "proxied", False: "off", None: "-"}
-_CUT_POLICY_EXAMPLES: Final = {
-    "v=DMARC1": "v=DMARC1; p=reject",
-    "v=DKIM1": "v=DKIM1; k=rsa; p=...",
-    "k=rsa": "k=rsa; p=...",
-    "v=STSv1": "v=STSv1; id=...",
-    "v=TLSRPTv1": "v=TLSRPTv1; rua=...",
-    "v=BIMI1": "v=BIMI1; l=...",
-}
-"""The first tag of each kind of mail policy, and how a whole value looks."""
 
 TtlOption = Annotated[
     str | None,
@@ -146,13 +138,10 @@ def check_policy_is_complete(name: OwnerName, args: Sequence[str]) -> None:
     A shell ends the command at the semicolon of an unquoted `v=DMARC1; p=reject`, and runs the rest as a variable
     assignment without an error. The remaining `v=DMARC1` would replace a working policy.
     """
-    # The record that authorizes reports for another domain needs no other tag (RFC 7489 section 7.1).
-    if "._report._dmarc." in f".{name}.":
-        return
     for value in args:
-        if example := _CUT_POLICY_EXAMPLES.get(value):
+        if is_only_first_tag(name, value):
             problem = f"the value is only {value}, probably because the shell ended the command at a semicolon"
-            raise InputError("values", problem, cli_fix=f'put the whole value in quotes, as in "{example}"')
+            raise InputError("values", problem, cli_fix=f'put the whole value in quotes, as in "{value}; ..."')
 
 
 def register(app: typer.Typer, subcommand: str = "") -> None:
