@@ -11,7 +11,7 @@ import pytest_asyncio
 from playwright.async_api import Page, expect
 
 from tests.cli.command import Cli
-from tests.cli.console.browser import User, browser, page
+from tests.cli.console.browser import TIMEOUT_MS, User, browser, page
 from tests.controllers.providers.cloudflare import harness
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.product.product import Product
@@ -73,6 +73,10 @@ async def test_flag_of_a_provider_that_is_off_is_visible_without_a_click(
         await user.click("shop.example")
         await user.sees("DNS only", WWW)
         await expect(advice).to_be_visible()
+
+        # A page that was loaded while the provider was on shows any other problems in a collapsed list.
+        await page.locator("#problems").evaluate("(region) => region.innerHTML = '<details id=problem-list>'")
+        await expect(advice).to_be_visible(timeout=TIMEOUT_MS)
     finally:
         without_flag.stop()
 
