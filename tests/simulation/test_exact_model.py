@@ -85,3 +85,12 @@ def test_name_that_is_missing_during_a_change_of_type_is_a_gap() -> None:
     old, new = ({("www", "A"): look_up(each, "www", "A")} for each in (before, zone.content))
     assert not list(gaps(zone, before, [old, new]))
     assert list(gaps(zone, before, [old, {("www", "A"): NO_NAME}, new]))
+
+
+def test_pointer_of_a_moving_address_may_be_missing_but_not_wrong() -> None:
+    key = ("1", "PTR")
+    old, wrong, new = ({key: RRset(60, frozenset({name}))} for name in ("www", "blog", "shop"))
+    zone = Zone("reverse", "2.0.192.in-addr.arpa", content=new)
+    assert list(gaps(zone, old, [{key: NO_NAME}]))
+    assert not list(gaps(zone, old, [{key: NO_NAME}], interrupted={key}))
+    assert list(gaps(zone, old, [{key: look_up(wrong, *key)}], interrupted={key}))
