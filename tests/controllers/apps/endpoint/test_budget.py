@@ -92,6 +92,16 @@ def test_patterns_count_by_their_instructions(pattern: str, fits: bool) -> None:
     assert all(budget.spend(size, zone, [zone]) for _ in range(500)) is fits
 
 
+@pytest.mark.parametrize(("origins", "is_searched"), [(GATEWAYS, True), ([{"kind": "Ingress"}], False)])
+def test_only_lost_targets_cause_a_search_for_replacements(
+    monkeypatch: pytest.MonkeyPatch, origins: list[dict[str, Any]], is_searched: bool
+) -> None:
+    views, search = with_sources(1, {"origins": origins}), spy(monkeypatch, selection, "_find_replacements")
+    views.view("zone")
+    assert views.plan().resolved
+    assert search.called is is_searched
+
+
 def test_views_share_one_budget(monkeypatch: pytest.MonkeyPatch) -> None:
     views, place = with_sources(4, LARGEST), spy(monkeypatch, selection, "place")
     for number in range(selection.MAX_ZONES_PER_DOMAIN):

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -153,3 +155,11 @@ async def test_hostname_options_apply_only_to_sets_without_options(set_options: 
     options = {"ttl": 30, "routing": {"sets": [{"id": "green", "weight": 1, **set_options}]}}
     plan = await SharedName(other=GREEN | {"options": options}).joined()
     assert [each.spec.ttl for each in plan.desired] == [ttl_s]
+
+
+async def test_hostname_without_other_members_needs_one_grant_check() -> None:
+    name = SharedName(other={})
+    evaluate_grant = Mock(wraps=name.context.evaluate_grant)
+    name.context = replace(name.context, evaluate_grant=evaluate_grant)
+    assert await name.members() == ["blue"]
+    assert evaluate_grant.call_count == 1

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -147,3 +148,13 @@ def test_replaced_parent_is_dropped_only_while_the_route_has_targets(targets: li
     spec = periods.resolve(HOSTNAME, desired, published(OLD, gateway="default/blue"))
     assert spec is not None
     assert (ADDRESS[0] in (spec.targets or ())) is is_kept
+
+
+def test_expired_parent_is_not_compared_with_the_zones() -> None:
+    lost = LostParent(origin(gateway="default/blue"), skip_without_targets(HOSTNAME))
+    desired = replace(wanted(ANNOTATED, gateway="default/green"), lost=(lost,))
+    find_replaced, started = Mock(return_value=()), {(HOSTNAME, lost.origin.parent_key): 0.0}
+    zones = SourceZones(Caches().context)
+    periods = GracePeriods(zones, find_replaced, {}, GRACE_S, now=GRACE_S, timestamp=NOW, previous=started)
+    periods.resolve(HOSTNAME, desired, published(OLD, gateway="default/blue"))
+    find_replaced.assert_not_called()

@@ -209,3 +209,11 @@ def test_consent_of_nested_views_takes_a_linear_number_of_lookups(cluster: Clust
     lookup = Mock(wraps=cluster.zones.get)
     assert replace(cluster.directory, zone=lookup).evaluate(cluster.zones[key(f"a/one{depth - 1}")]).result.accepted
     assert lookup.call_count <= 4 * len(cluster.zones)
+
+
+def test_new_child_in_the_same_view_is_not_evaluated(cluster: Cluster) -> None:
+    cluster.zone(PARENT)
+    cluster.declare(CHILD)
+    lookup = Mock(wraps=cluster.directory.namespace)
+    assert replace(cluster.directory, namespace=lookup).children_in_other_views(cluster.zones[key(PARENT)]) == []
+    lookup.assert_not_called()
