@@ -20,17 +20,18 @@ import "github.com/coredns/coredns/coremain"
 func main() {{ coremain.Run() }}
 """
 _MODULE: Final = "module bench/coredns\n\ngo 1.21\n"
-_PLUGINS: Final = ("bind", "cache", "errors", "file", "forward")
+_PLUGINS: Final = ("bind", "cache", "errors", "file", "forward", "loadbalance")
+"""The plugins that the benchmarks use, and those in the Corefiles of docs/guides/cluster-dns.md."""
 
 
 def build(version: str = VERSION) -> Path:
-    """Build a version, unless it exists, and return the binary.
+    """Build a version, unless it exists with all plugins, and return the binary.
 
     Raises FileNotFoundError if Go is missing, or CalledProcessError if the build fails.
     """
     folder = TARGET_DIR / f"coredns-{version}"
     binary = folder / "coredns"
-    if binary.exists():
+    if binary.exists() and _has_plugins(binary):
         return binary
     folder.mkdir(parents=True, exist_ok=True)
     imports = "".join(f'import _ "github.com/coredns/coredns/plugin/{each}"\n' for each in _PLUGINS)
@@ -43,6 +44,11 @@ def build(version: str = VERSION) -> Path:
     ):
         subprocess.run(("go", *command), cwd=folder, check=True)
     return binary
+
+
+def _has_plugins(binary: Path) -> bool:
+    listed = subprocess.check_output((binary, "-plugins"), text=True).split()
+    return {each.removeprefix("dns.") for each in listed}.issuperset(_PLUGINS)
 
 
 if __name__ == "__main__":
