@@ -12,6 +12,7 @@ from cli.connection import run_with_client
 from cli.write_flags import WriteFlags
 from kube.client import Client
 from kube.text import pluralize
+from operations.change.concern import Severity
 from operations.change.diff import format_rows
 from operations.change.plan import Plan, apply, review
 from operations.change.proposal import Proposal, WriteContext
@@ -32,6 +33,10 @@ def ask_always(plan: Plan) -> str:
     return "Apply this plan?"
 
 
+def ask_if_exposed(plan: Plan) -> str:
+    return "Publish this on the Internet?" if plan.has(Severity.EXPOSURE) else ""
+
+
 def run_change(
     flags: WriteFlags, propose: Propose, *, ask: Question | None = None, then: Report | None = None, attempts: int = 1
 ) -> Plan:
@@ -39,19 +44,23 @@ def run_change(
 
     Args:
         propose: Reads the current state. It is called again after a prompt, which can stay open for hours.
-        ask: None for a command that never asks, or with --yes.
+        ask: None for a command that has no question of its own. Any command asks before it exposes private data.
         then: Reports the result of a plan that was applied.
         attempts: How often to try after a concurrent edit. Only an edit that is safe to repeat may have several.
     """
     connection = flags.connect()
+    may_ask = ask is not None and not flags.yes
     plans: list[Plan] = []
 
     async def make_plan(client: Client) -> Plan:
         reader = CachingReader(client, connection.namespace)
-        return await review(reader, await propose(reader), is_thorough=flags.dry_run or ask is not None)
+        return await review(reader, await propose(reader), is_thorough=flags.dry_run or may_ask)
 
     def question_for(plan: Plan) -> str:
-        return ask(plan) if ask and not flags.dry_run and not plan.is_empty else ""
+        if flags.yes or flags.dry_run or plan.is_empty:
+            return ""
+        own_question = ask(plan) if ask else ""
+        return own_question or ask_if_exposed(plan)
 
     async def finish(client: Client, plan: Plan, confirmed: str | None = None) -> None:
         timeout_s = flags.timeout_s + plan.proposal.delay_s
@@ -101,13 +110,18 @@ async def _repeat_if_stale(action: Callable[[Client], Awaitable[None]], attempts
     return 0
 
 
+def is_confirmed(question: str) -> bool:
+    """Ask a question on the terminal. Ctrl-C and the end of the input mean no."""
+    try:
+        return typer.confirm(question, err=True)
+    except typer.Abort:
+        typer.echo(err=True)
+        return False
+
+
 def require_confirmation(question: str = "Apply this plan?", flag: str = "--yes") -> None:
     """Exit unless the user confirms. Call this outside the event loop, so that Ctrl-C interrupts it."""
-    try:
-        confirmed = typer.confirm(question, err=True)
-    except typer.Abort:
-        confirmed = False
-    if not confirmed:
+    if not is_confirmed(question):
         typer.echo(f"Nothing was changed. Use {flag} to continue without a prompt.", err=True)
         raise typer.Exit(1)
 

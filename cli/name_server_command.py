@@ -8,7 +8,7 @@ from typing import Annotated, Final
 
 import typer
 
-from cli.change import show_plan
+from cli.change import is_confirmed, show_plan
 from cli.connection import Connection, ContextOption, KubeconfigOption, SystemNamespaceOption, connect, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_data, with_option_groups
 from cli.run.server import parse_server_group
@@ -207,8 +207,4 @@ def _offer_records(edit: NameServerEdit, records: RecordFlags, flags: ApiFlags) 
 
 def _ask(edit: NameServerEdit) -> bool:
     hint = " Answer after the server has started." if edit.mode is ListMode.ADD else ""
-    try:
-        return typer.confirm(f"Change the NS records?{hint}", err=True)
-    except typer.Abort:
-        typer.echo(err=True)
-        return False
+    return is_confirmed(f"Change the NS records?{hint}")

@@ -54,6 +54,7 @@ class WriteFlags(CommonFlags):
     dry_run: Annotated[
         bool, typer.Option("--dry-run", help="Check the change without making it. Add -o yaml to print manifests.")
     ] = False
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask for confirmation.")] = False
     wait: Annotated[bool, typer.Option(help="Wait until the change is served.")] = True
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait.")] = "2m"
 

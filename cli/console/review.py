@@ -36,7 +36,8 @@ class Dialog:
         zone: The zone whose tabs surround the plan.
         verb: The label of the button that confirms.
         has_form: The user came from a form, and can go back to it.
-        always_asks: False if that form says all there is to say, unless the review has a warning.
+        always_asks: False if that form says all there is to say, unless the review has a warning or other records
+            follow.
         wait_s: How long to wait for the effect, if not WAIT_S. 0 is for a page that shows the progress itself.
         backup: The backup to offer, if the change deletes the `zone`.
     """
@@ -57,7 +58,7 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
     with listen(notices.append):
         plan = await review(request.cluster, proposal, is_thorough=True)
     confirmed = request.form.get("confirm")
-    must_ask = confirmed is None and (dialog.always_asks or bool(plan.concerns))
+    must_ask = confirmed is None and (dialog.always_asks or bool(plan.concerns or plan.derived))
     is_stale = confirmed not in (None, plan.token)
     if not request.is_post or must_ask or is_stale or plan.rejections:
         shown = {"plan": plan, "warnings": [*plan.warnings, *_warnings_in(notices)], "is_stale": is_stale}

@@ -549,7 +549,6 @@ def replace_command(
     zone: Annotated[
         list[str] | None, typer.Option(metavar="[NAMESPACE/]ZONE", help="Change only this zone. Repeatable.")
     ] = None,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask for confirmation.")] = False,
     force: ForceOption = False,
     flags: WriteFlags,
 ) -> None:
@@ -572,7 +571,7 @@ def replace_command(
                 raise CommandError(f"namespace {flags.namespace} has no zones; set --zone, or omit -n")
         return await renumber.propose_renumbering(reader, mapping, zones, force=force or flags.prints_manifests_only)
 
-    plan = run_change(flags, propose, ask=None if yes else ask_always)
+    plan = run_change(flags, propose, ask=ask_always)
     if not flags.dry_run and not plan.is_empty:
         flags.report(f"the new addresses are {'served' if flags.wait else 'saved'}")
     if plan.proposal.skipped:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -9,18 +10,20 @@ from typing import Final
 
 import typer
 
-from cli.change import format_plan
+from cli.change import ask_if_exposed, format_plan, is_confirmed
 from cli.connection import print_notice
 from cli.progress import show_progress
 from controllers.api.meta import NamespacedRef
 from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
+from operations.change.concern import Severity
 from operations.change.plan import Plan, apply, review
 from operations.change.proposal import WriteContext
 from operations.diagnose.comparison import Comparison
 from operations.diagnose.verify import VerifyRequest
 from operations.imports.apply import ImportOptions, ProposedImport, propose_import, verify_import
 from operations.imports.importer import ZoneImport, format_problems, format_summary
+from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.output.notices import Notice, listen, omit_repeats, warn
 from operations.output.progress import ProgressCallback
@@ -86,6 +89,7 @@ class ApplyOptions(ImportOptions):
 
     strict: bool
     dry_run: bool
+    yes: bool
     timeout_s: float
     verify: VerifyRequest
 
@@ -123,9 +127,17 @@ async def apply_import(
         if options.dry_run:
             typer.echo("nothing was changed because of --dry-run", err=True)
             return exit_code
+        confirmed = None
+        if not options.yes and (question := ask_if_exposed(plan)):
+            _confirm(plan, question)
+            confirmed = plan.token
+            with listen(lambda _: None):  # The first review has shown its notices.
+                reader = CachingReader(client, request.namespace)
+                imported = await propose_import(reader, source, request, options)
+                plan = await review(reader, imported.proposal, is_thorough=False)
         report.position = f"in {result.domain}, before its first record set was saved"
         with report.track_progress(result.domain) as on_progress:
-            await _apply_and_wait(WriteContext(client, options.timeout_s, on_progress), plan)
+            await _apply_and_wait(WriteContext(client, options.timeout_s, on_progress), plan, confirmed)
     if imported.deferred:
         return await apply_import(client, source, request, options, report)
 
@@ -139,6 +151,20 @@ async def apply_import(
     return _report_comparison(comparison, imported) or exit_code
 
 
+def _confirm(plan: Plan, question: str) -> None:
+    """Print what a plan exposes, and raise CommandError unless the user agrees. The source's other zones go on."""
+    for concern in plan.concerns:
+        if concern.severity is Severity.EXPOSURE:
+            typer.echo(f"warning: {escape_line(concern.text)}", err=True)
+    # The event loop's own handler would let the prompt continue after Ctrl-C.
+    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        if not is_confirmed(question):
+            raise CommandError("nothing was changed in this zone", "use --yes to continue without a prompt")
+    finally:
+        signal.signal(signal.SIGINT, handler)
+
+
 def _suggest_zone_dir(imported: ProposedImport) -> None:
     created = sum(each.old is None for each in imported.proposal.changes)
     if created >= LARGE_IMPORT and is_hosted(imported.zone):
@@ -146,10 +172,10 @@ def _suggest_zone_dir(imported: ProposedImport) -> None:
         typer.echo(f"importing {created:,} record sets takes a while; {alternative}", err=True)
 
 
-async def _apply_and_wait(context: WriteContext, plan: Plan) -> None:
+async def _apply_and_wait(context: WriteContext, plan: Plan, confirmed: str | None) -> None:
     with defer_warnings() as headers:  # The writes are concurrent, so their warnings arrive in any order.
         try:
-            outcome = await apply(context, plan)
+            outcome = await apply(context, plan, confirmed)
             await outcome.wait(context.timeout_s)
         finally:
             report_warnings(headers)

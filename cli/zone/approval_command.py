@@ -8,7 +8,7 @@ import typer
 
 from cli.change import run_change
 from cli.write_flags import WriteFlags
-from cli.zone.arguments import YesOption, ZoneArgument
+from cli.zone.arguments import ZoneArgument
 from operations.change.proposal import Proposal
 from operations.read.reader import Reader
 from operations.read.store import get_zone, list_records
@@ -22,7 +22,6 @@ def confirm_command(
         bool,
         typer.Option("--remove-orphans", help="Instead, show the orphaned records and confirm their deletion."),
     ] = False,
-    yes: YesOption = False,
     *,
     flags: WriteFlags,
 ) -> None:
@@ -42,7 +41,7 @@ def confirm_command(
         deletes = remove_orphans or any(isinstance(each, ConfirmRemoval) for each in proposal.steps)
         return "Delete these records?" if deletes else "Confirm this change?"
 
-    plan = run_change(flags, propose, ask=None if yes else lambda plan: question(plan.proposal))
+    plan = run_change(flags, propose, ask=lambda plan: question(plan.proposal))
     if not flags.dry_run and not plan.is_empty:
         subject = "removal of the orphaned records of" if remove_orphans else "change to"
         flags.report(f"confirmed the {subject} {plan.proposal.effects[0].zone.domain}")

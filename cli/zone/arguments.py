@@ -15,7 +15,6 @@ ZoneArgument = Annotated[str, typer.Argument(metavar="ZONE", help=ZONE_HELP)]
 WholeClassOption = Annotated[
     bool, typer.Option("--whole-class", help="Also change the other Zones that use the same ZoneClass.")
 ]
-YesOption = Annotated[bool, typer.Option("--yes", "-y", help="Apply the plan without asking.")]
 
 
 def parse_object_name(text: str, option: str) -> str:

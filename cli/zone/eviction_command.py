@@ -26,7 +26,6 @@ def evict_command(
     name: Annotated[str | None, typer.Option(help="Evict only this name. Default: all names.")] = None,
     record_type: Annotated[str | None, typer.Option("--type", help="Evict only this type. Default: all types.")] = None,
     lift: Annotated[bool, typer.Option("--lift", help="Remove an eviction, so that the records can return.")] = False,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Delete the records without asking.")] = False,
 ) -> None:
     """Delete another namespace's records from your zone, and keep them out.
 
@@ -44,7 +43,7 @@ def evict_command(
             _require_listed(found, entry)
         return await propose_eviction(reader.client, found, entry, lift=lift)
 
-    (step,) = run_change(flags, propose, ask=None if yes else _ask_if_records_go).proposal.steps_of(SetEviction)
+    (step,) = run_change(flags, propose, ask=_ask_if_records_go).proposal.steps_of(SetEviction)
     if not flags.dry_run:
         verb = "lifted the eviction of" if lift else "evicted"
         flags.report(f"{step.zone.domain}: {verb} {describe_eviction(step.entry)}")

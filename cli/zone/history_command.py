@@ -12,7 +12,7 @@ from cli.change import ask_always, run_change
 from cli.connection import print_error, run_with_client
 from cli.flags import OutputFormat, parse_duration, print_data
 from cli.write_flags import CommonFlags, WriteFlags
-from cli.zone.arguments import YesOption, ZoneArgument
+from cli.zone.arguments import ZoneArgument
 from controllers.api.zone_history import RecordChange, Revision
 from kube.client import Client
 from kube.timestamp import format_micro_time, utc_now
@@ -84,7 +84,6 @@ def rollback_command(
             help="State to restore, such as 12, 30m or 2026-05-01T08:00Z. Default: undo the latest revision.",
         ),
     ] = None,
-    yes: YesOption = False,
 ) -> None:
     """Restore a zone's records to an earlier revision, after showing a plan.
 
@@ -103,7 +102,7 @@ def rollback_command(
         )
         return await propose_rollback(reader, found.key, number)
 
-    plan = run_change(flags, propose, ask=None if yes else ask_always)
+    plan = run_change(flags, propose, ask=ask_always)
     (step,) = plan.proposal.steps_of(RollBack)
     is_applied = not flags.dry_run and not plan.is_empty
     if step.shortfall:

@@ -164,6 +164,9 @@ class ApplyFlags:
         bool, typer.Option("--prune", help="With --apply, delete the namespace's records that the source lacks.")
     ] = False
     dry_run: Annotated[bool, typer.Option("--dry-run", help="With --apply, only print and check the plan.")] = False
+    yes: Annotated[
+        bool, typer.Option("--yes", "-y", help="With --apply, do not ask before private addresses become public.")
+    ] = False
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long --apply waits.")] = "5m"
     verify_server: Annotated[
         list[str] | None, typer.Option(metavar="HOST[:PORT]", help="Name server that --apply queries. Repeatable.")
@@ -173,7 +176,7 @@ class ApplyFlags:
     context: ContextOption = None
 
     def __post_init__(self) -> None:
-        for flag, is_set in (("--prune", self.prune), ("--dry-run", self.dry_run)):
+        for flag, is_set in (("--prune", self.prune), ("--dry-run", self.dry_run), ("--yes", self.yes)):
             if is_set and not self.apply:
                 raise typer.BadParameter("requires --apply", param_hint=flag)
 
@@ -365,6 +368,7 @@ def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, 
             source_server=server,
             strict=output.strict,
             dry_run=flags.dry_run,
+            yes=flags.yes,
             timeout_s=timeout_s,
             verify=verify,
         )

@@ -107,13 +107,11 @@ def create_command(
         bool | None,
         typer.Option(
             "--delegate/--no-delegate",
-            help="Maintain the NS, glue and DS records in the parent zone. Default: if dns-api writes to the parent.",
+            help="Maintain the NS, glue and DS records in the parent zone. Default: if dns-api writes to the parent, "
+            "unless the parent is public and the name servers are not.",
             show_default=False,
         ),
     ] = None,
-    yes: Annotated[
-        bool, typer.Option("--yes", "-y", help="Do not ask before moving a parent's records or creating several zones.")
-    ] = False,
     *,
     source: SecondaryFlags,
     flags: WriteFlags,
@@ -170,7 +168,7 @@ def create_command(
                 steps += await with_parents_records(reader, creation)
         return Proposal(steps, notes=notes)
 
-    plan = run_change(flags, propose, ask=None if yes else _ask_to_create, then=partial(_report_creation, flags))
+    plan = run_change(flags, propose, ask=_ask_to_create, then=partial(_report_creation, flags))
     if flags.dry_run:
         flags.report("\n".join(_describe_creation(each, "would create") for each in _zone_steps(plan)))
 
@@ -354,9 +352,9 @@ def _format_cell(row: Mapping[str, object], field: str) -> str:
 
 def delete_command(
     name: ZoneArgument,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask if the zone has records.")] = False,
     with_records: Annotated[
-        bool, typer.Option("--with-records", help="Like --yes, but also erase the records of an imported cloud zone.")
+        bool,
+        typer.Option("--with-records", help="Erase the records without asking, even those of an imported cloud zone."),
     ] = False,
     keep_records: Annotated[
         bool,
@@ -377,11 +375,11 @@ def delete_command(
         flags.require_namespace(zone.manifest, f"zone {zone.domain}")
         records = await list_records(reader.client, [zone], reader.namespace)
         proposal = await propose_deletion(reader.client, zone, records, keep_records=keep_records, force=force)
-        if yes and not with_records:
+        if flags.yes and not with_records:
             _refuse_erasing_adopted_zone(proposal)
         return with_backup(proposal, zone, reader.namespace)
 
-    plan = run_change(flags, propose, ask=None if yes or with_records else _ask_to_delete)
+    plan = run_change(flags, propose, ask=None if with_records else _ask_to_delete)
     (deletion,) = plan.proposal.steps_of(Deletion)
     verb = "deleted" if flags.wait else "deleting"
     flags.report(f"{'would delete' if flags.dry_run else verb} {_describe_deleted(deletion)}")

@@ -10,7 +10,7 @@ import typer
 from cli.change import ask_always, run_change
 from cli.connection import run_with_client
 from cli.write_flags import WriteFlags
-from cli.zone.arguments import YesOption, ZoneArgument
+from cli.zone.arguments import ZoneArgument
 from cli.zone.secondary_command import SecondaryFlags
 from cli.zone.settings_command import format_delegation
 from kube.client import Client
@@ -43,7 +43,6 @@ def move_command(
     delete_records: Annotated[
         bool, typer.Option("--delete-records", help="Erase the records at the place that is given up.")
     ] = False,
-    yes: YesOption = False,
     *,
     source: SecondaryFlags,
     flags: WriteFlags,
@@ -84,7 +83,7 @@ def move_command(
         request = await with_cloud_account(reader.client, request)
         return await propose_start(reader, zone, request, erase=delete_records, is_preview=flags.dry_run)
 
-    plan = run_change(flags, propose, ask=None if yes else ask_always)
+    plan = run_change(flags, propose, ask=ask_always)
     if flags.wait and not flags.dry_run:
         _show_status(str(plan.proposal.effects[-1].zone.key), flags)
 

@@ -14,7 +14,7 @@ from cli.connection import SystemNamespaceOption, run_with_client
 from cli.flags import OutputFormat, print_data
 from cli.record.faults import warn_about_faults, warn_about_providers
 from cli.write_flags import CommonFlags, ForceOption, WriteFlags
-from cli.zone.arguments import ZONE_HELP, WholeClassOption, YesOption, ZoneArgument
+from cli.zone.arguments import ZONE_HELP, WholeClassOption, ZoneArgument
 from cli.zone.secondary_command import SecondaryFlags, change_source
 from cli.zone.views_command import source_rows
 from kube.client import Client
@@ -283,7 +283,6 @@ def set_command(
     remove: Annotated[bool, typer.Option("--remove", help="Remove from the lists instead of replacing them.")] = False,
     whole_class: WholeClassOption = False,
     force: ForceOption = False,
-    yes: YesOption = False,
     system_namespace: SystemNamespaceOption = SYSTEM_NAMESPACE,
     *,
     reverse_from: Annotated[
@@ -361,7 +360,7 @@ def set_command(
         return propose_settings(steps, system_namespace)
 
     report = partial(_report_class, settings.edits) if changes_class else _report_patches
-    run_change(flags, propose, ask=None if yes else ask_always, then=partial(report, flags))
+    run_change(flags, propose, ask=ask_always, then=partial(report, flags))
 
 
 async def _find_zones(reader: Reader, names: Sequence[str], flags: WriteFlags) -> list[StoredZone]:

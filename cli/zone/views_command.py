@@ -11,7 +11,7 @@ from cli.change import run_change
 from cli.connection import run_with_client
 from cli.flags import OutputFormat
 from cli.write_flags import ForceOption, WriteFlags
-from cli.zone.arguments import YesOption, ZoneArgument
+from cli.zone.arguments import ZoneArgument
 from kube.client import Client
 from kube.objects import Manifest
 from operations.change.plan import Plan
@@ -67,7 +67,6 @@ def sources_command(
         _list_option("NAME", "Turn on ignore-ingress-tls, ignore-target-annotations or cover-child-zones."),
     ] = None,
     force: ForceOption = False,
-    yes: YesOption = False,
     flags: WriteFlags,
 ) -> None:
     """Show or change which Services, Ingresses and routes a zone publishes.
@@ -101,7 +100,7 @@ def sources_command(
         return "Save the settings and delete these records?" if plan.proposal.steps_of(ConfirmRemoval) else ""
 
     if edits:
-        (step,) = run_change(flags, propose, ask=None if yes else ask).proposal.steps_of(PatchZone)
+        (step,) = run_change(flags, propose, ask=ask).proposal.steps_of(PatchZone)
         report(step.result)
     else:
         connection = flags.connect()

@@ -254,6 +254,13 @@ class AutomaticDelegation(Model):
             "Defaults to the zone's own group.",
         ),
     ] = None
+    skip_public_parents: Annotated[
+        bool | None,
+        Field(
+            description="Whether to leave out the parents at public providers, such as Route 53 and Cloudflare. "
+            "Set this if the Internet cannot reach the zone's name servers."
+        ),
+    ] = None
 
 
 class Reverse(Model):

@@ -229,8 +229,8 @@ class ZoneSources(Model):
     exclude_networks: Annotated[
         tuple[str, ...] | None,
         Field(
-            description="Networks such as 10.0.0.0/8 whose addresses sources cannot publish. The entry `private` "
-            "stands for all private, shared, link-local and loopback networks.",
+            description="Networks such as 10.0.0.0/8 whose addresses are not published for sources or copied from "
+            "an included Zone. The entry `private` stands for all private, shared, link-local and loopback networks.",
             json_schema_extra=_ATOMIC,
         ),
     ] = None
@@ -382,6 +382,12 @@ def unsupported_defaults(provider: str) -> list[str]:
 def parse_networks(text: str) -> tuple[Network, ...]:
     """Parse an entry of `excludeNetworks`. Raises ValueError."""
     return PRIVATE_NETWORKS if text == PRIVATE else (ip_network(text),)
+
+
+@lru_cache(maxsize=1024)
+def is_private_address(address: str) -> bool:
+    """Return whether the Internet cannot reach an address. Cached, because parsing is slow and names share addresses."""
+    return is_in_networks(address, PRIVATE_NETWORKS)
 
 
 def is_in_networks(address: str, networks: tuple[Network, ...]) -> bool:

@@ -480,8 +480,8 @@ spec:
                             description: The type of a Service. A headless Service does not count as ClusterIP.
                   excludeNetworks:
                     type: array
-                    description: Networks such as 10.0.0.0/8 whose addresses sources cannot publish. The entry `private` stands
-                      for all private, shared, link-local and loopback networks.
+                    description: Networks such as 10.0.0.0/8 whose addresses are not published for sources or copied from
+                      an included Zone. The entry `private` stands for all private, shared, link-local and loopback networks.
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
@@ -564,6 +564,10 @@ spec:
                     type: string
                     description: Server group of the parent, or an empty string for the default group and other providers.
                       Defaults to the zone's own group.
+                  skipPublicParents:
+                    type: boolean
+                    description: Whether to leave out the parents at public providers, such as Route 53 and Cloudflare. Set
+                      this if the Internet cannot reach the zone's name servers.
               reverse:
                 type: object
                 description: Makes a reverse zone publish a PTR record for each address in the selected forward Zones.

@@ -464,6 +464,14 @@ async def guarded_zones(evidence: Evidence) -> AsyncIterator[Concern]:
         yield Concern(f"the change guard will block this change to {domain} until you confirm it")
 
 
+async def private_data(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Warn if a public Zone is predicted to get private addresses or names that the user did not enter for it."""
+    for text in evidence.prediction.exposures:
+        yield Concern(text, Severity.EXPOSURE)
+    if evidence.prediction.is_partial:
+        yield Concern("the preview is partial: you cannot list all related Zones, whose records may change too")
+
+
 CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     retained_records,
     name_server_addresses,
@@ -479,6 +487,7 @@ CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     public_reverse_zones,
     rejected_records,
     guarded_zones,
+    private_data,
 )
 
 

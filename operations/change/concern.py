@@ -14,6 +14,8 @@ class Severity(Enum):
     """A warning that a record will be saved but not served, for example because it is below a delegation."""
     OUTAGE = auto()
     """A warning that the change affects existing records that the user did not mention, for example by hiding them."""
+    EXPOSURE = auto()
+    """A warning that a public zone gets private addresses or names. Every command asks before such a change."""
     REJECTION = auto()
     """A reason why the change would be rejected. A plan with such a concern cannot be applied."""
 

@@ -15,7 +15,7 @@ from functools import cached_property, partial
 from operations.change.checks import Evidence, run_checks
 from operations.change.concern import Concern, Severity
 from operations.change.diff import Section
-from operations.change.prediction import Prediction, predict_changes
+from operations.change.prediction import predict_proposal
 from operations.change.proposal import Proposal, Wait, WriteContext
 from operations.change.records import Change
 from operations.change.waiting import wait_for_all
@@ -32,7 +32,7 @@ class Plan:
 
     Attributes:
         derived: Lines of text that show the derived records which the manager will change as a result. Empty if the
-            review made no prediction.
+            review made no prediction. A confirmation does not cover these lines, because sources change all the time.
     """
 
     proposal: Proposal
@@ -80,8 +80,9 @@ async def review(reader: Reader, proposal: Proposal, *, is_thorough: bool) -> Pl
     """Validate a proposal on the API server, and run every check. Nothing is written.
 
     Set `is_thorough` if the user decides after seeing the plan. The review then also predicts whether the manager will
-    accept the change, which takes a command about a second. A command that applies the change without asking skips the
-    prediction, and waits for the manager's real result instead.
+    accept the change, which takes a command about a second. A command that applies the change without asking skips that
+    prediction, and waits for the manager's real result instead. The records that follow from a write of a Zone or a
+    ZoneClass are always predicted.
 
     Raises:
         CommandError, KubeError: A write is invalid or forbidden, or the provider of a zone is off.
@@ -93,7 +94,7 @@ async def review(reader: Reader, proposal: Proposal, *, is_thorough: bool) -> Pl
     with defer_warnings() as headers:
         for step in proposal.steps:
             validated += await step.validate(reader.client, is_thorough=is_thorough)
-    prediction = await predict_changes(reader, validated) if is_thorough else Prediction()
+    prediction = await predict_proposal(reader, proposal, validated, is_thorough=is_thorough)
 
     evidence = Evidence(reader, proposal.effects, prediction, proposal.is_linted)
     concerns = [Concern(each) for each in proposal.warnings]

@@ -1,21 +1,27 @@
-"""Predict whether the manager will accept a change to records, by running the manager's own rules in the command.
+"""Predict whether the manager will accept a change and which records follow, by running the manager's own rules in the command.
 
 `dns-api plan` uses the same code.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.zone_sources import is_private_address
 from kube.errors import Forbidden
 from kube.objects import Manifest, ObjectKey
 from kube.timestamp import format_now
+from operations.change.proposal import Effect, Fate, Proposal
 from operations.change.records import Change, find_overridden_copies
 from operations.read.manifests import zone_ref_key
+from operations.read.objects import servers_of
 from operations.read.reader import Reader
+from operations.read.search import networks_of
+from operations.read.selection import with_domain
 from operations.read.store import ObjectStatus, summarize_status
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import RecordType
@@ -32,13 +38,75 @@ class Prediction:
         rejections: A message for each RecordSet that would not be accepted. The message starts with the name and type.
         guarded: The domains in which the change guard would block the change.
         derived: The lines that describe the changes to derived records.
+        exposures: A warning for each public Zone that gets private addresses or names without being asked to.
+        is_partial: Whether `derived` and `exposures` can be incomplete, because the user may not list related objects.
         is_denied: Whether no prediction was possible, because the user may not read the necessary objects.
     """
 
     rejections: Mapping[ObjectKey, str] = field(default_factory=dict)
     guarded: Sequence[str] = ()
     derived: Sequence[str] = ()
+    exposures: Sequence[str] = ()
+    is_partial: bool = False
     is_denied: bool = False
+
+
+async def predict_proposal(
+    reader: Reader, proposal: Proposal, validated: Sequence[Change], *, is_thorough: bool
+) -> Prediction:
+    """Predict the manager's response to a proposal, whose RecordSet changes are `validated`. Raises KubeError.
+
+    A write of a Zone or ZoneClass is always predicted, because it can publish records anywhere. Edits of records are
+    predicted only if `is_thorough` is set, or if they may reach a public Zone.
+    """
+    written = [each for step in proposal.steps for each in await step.preview_objects(reader.client)]
+    written = [each for each in written if each["kind"] in (ZONES.kind, ZONE_CLASSES.kind)]
+    deletes_zones = any(each.fate in (Fate.DELETED, Fate.RELEASED) for each in proposal.effects)
+    if not written and not deletes_zones:
+        if is_thorough:
+            return await predict_changes(reader, validated)
+        if not await _may_reach_public_zone(reader, proposal.effects):
+            return Prediction()
+        # The command waits for the manager's real answer, so the predicted rejections are not needed.
+        return Prediction(exposures=(await predict_changes(reader, proposal.changes)).exposures)
+
+    from operations.change.predict.scope import read_zone_scope  # Slow to import.
+
+    records = await predict_changes(reader, validated) if is_thorough else Prediction()
+    zones, record_sets = [each.zone for each in proposal.effects], [each.record.manifest for each in proposal.changes]
+    scope = await read_zone_scope(reader, zones, list(map(_with_creation, written)), record_sets)
+    if not scope.has_consequences:
+        return replace(records, is_partial=scope.is_partial)
+    from operations.change.predict.zones import predict_zone_changes  # Slower still.
+
+    found = await predict_zone_changes(reader, proposal, scope)
+    return replace(found, rejections=records.rejections, guarded=records.guarded, is_denied=records.is_denied)
+
+
+async def _may_reach_public_zone(reader: Reader, effects: Sequence[Effect]) -> bool:
+    """Return whether edits of records may give a private address to a public Zone in which the user did not enter it.
+
+    This is only a cheap test, so that all other edits need no prediction.
+    """
+    for effect in effects:
+        zone, written = effect.zone, [each.new for each in effect.changes if each.new]
+        if not zone.is_readable:
+            continue
+        if zone.spec.include and servers_of(zone).is_public and any(each.removes_records for each in effect.changes):
+            return True  # The included Zone's record takes the place of a deleted record.
+        private = [each for each in written if any(is_private_address(str(net[0])) for net in networks_of(each))]
+        if not private:
+            continue
+        if zone.spec.delegation is not None and any(each.fqdn in zone.status.name_servers for each in private):
+            return True  # The address becomes glue in the parent.
+        with suppress(Forbidden):
+            views = await reader.list_zones(with_domain([zone.domain]))
+            if any(
+                each.is_readable and each.included_name == zone.key.name and servers_of(each).is_public
+                for each in views
+            ):
+                return True
+    return False
 
 
 async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Prediction:
@@ -50,10 +118,11 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
         return Prediction()
     # These are slow to import, and most commands do not predict.
     from controllers.core.preview.dry_run import make_plan
-    from operations.change.predict.derived import can_affect_derived, predict_derived
+    from operations.change.predict.consequences import format_changes, predict_consequences
+    from operations.change.predict.derived import Followers
     from operations.change.predict.dry_run import parse_state
+    from operations.change.predict.exposure import find_exposures
     from operations.change.predict.name_servers import reject_name_server_redirects
-    from operations.change.predict.report import PlanReport
     from operations.change.predict.scope import read_scope
 
     try:
@@ -64,22 +133,20 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
         return Prediction(is_denied=True)
     stored = objects[RECORD_SETS]
     before = parse_state(objects | {RECORD_SETS: _select_related(stored, changes)})
-    written = parse_state({RECORD_SETS: _as_written(stored, changes)}).record_sets
+    written = parse_state({RECORD_SETS: as_stored(stored, changes)}).record_sets
     after = replace(before, record_sets={**before.record_sets, **written})
     plan = make_plan(before, after, [each.new.key for each in changes if each.new])
 
-    derived = []
-    if can_affect_derived(before, plan):
-        everything = parse_state({RECORD_SETS: stored}).record_sets
-        old, new = replace(before, record_sets=everything), replace(before, record_sets={**everything, **written})
-        derived = predict_derived(old, new, plan)
-    plan = reject_name_server_redirects(plan, before)
-    prediction = summarize_plan(plan)
-    return replace(
-        prediction,
-        rejections=_lasting_rejections(prediction.rejections, before, after, changes),
-        derived=list(PlanReport(plan, (), (), (), derived=derived).format_derived()),
-    )
+    prediction = summarize_plan(reject_name_server_redirects(plan, before))
+    prediction = replace(prediction, rejections=_lasting_rejections(prediction.rejections, before, after, changes))
+    if not Followers.find(before, before, plan):  # Most edits need not parse the other RecordSets.
+        return prediction
+    everything = parse_state({RECORD_SETS: stored}).record_sets
+    old, new = replace(before, record_sets=everything), replace(before, record_sets={**everything, **written})
+    # One round finds all that follows directly. Further rounds would compose whole zones, which an edit need not do.
+    consequences = await predict_consequences(old, new, plan, max_rounds=1)
+    derived = list(format_changes(consequences.list_changes(shown=written)))
+    return replace(prediction, derived=derived, exposures=find_exposures(consequences, entered=written))
 
 
 def _lasting_rejections(
@@ -91,26 +158,17 @@ def _lasting_rejections(
     RecordSet is gone, and is accepted afterwards. That temporary conflict must not stop the change.
     """
     from controllers.core.preview.dry_run import make_plan
+    from operations.change.predict.served import without_record_sets
 
     deleted = {each.record.key for each in changes if not each.new}
     labels = set(map(str, deleted))
     waiting = {key for key, message in rejections.items() if not labels.isdisjoint(message.split())}
     if not waiting:
         return rejections
-    plan = make_plan(_without_record_sets(before, deleted), _without_record_sets(after, deleted), sorted(waiting))
+    plan = make_plan(without_record_sets(before, deleted), without_record_sets(after, deleted), sorted(waiting))
     later = summarize_plan(plan).rejections
     lasting = {key: message for key, message in rejections.items() if key not in waiting}
     return lasting | {key: message for key, message in later.items() if key in waiting}
-
-
-def _without_record_sets(state: ClusterState, deleted: Collection[ObjectKey]) -> ClusterState:
-    """Return the state without some RecordSets, and without their items in the ZoneUnits."""
-    units = {}
-    for key, unit in state.zone_units.items():
-        items = tuple(each for each in unit.spec.record_sets if each.key not in deleted)
-        units[key] = replace(unit, spec=unit.spec.model_copy(update={"record_sets": items}))
-    record_sets = {key: each for key, each in state.record_sets.items() if key not in deleted}
-    return replace(state, record_sets=record_sets, zone_units=units)
 
 
 def summarize_plan(plan: DryRunPlan) -> Prediction:
@@ -132,15 +190,14 @@ async def predict_move(reader: Reader, zone: ObjectKey, written: Sequence[Manife
     """
     from controllers.core.preview.dry_run import make_plan
     from operations.change.predict.dry_run import PARSERS, parse_state
+    from operations.change.predict.zones import with_written
 
     try:
         before = {ref: await reader.list_objects(ref) for ref in PARSERS}
     except Forbidden:
         return None
-    new = {"generation": 1, "creationTimestamp": format_now()}
-    stored = [each | {"metadata": new | each["metadata"]} for each in written]
-    after = {ref: [*listed, *(each for each in stored if each["kind"] == ref.kind)] for ref, listed in before.items()}
-    plan = make_plan(parse_state(before), parse_state(after), named_zones=[zone])
+    state = parse_state(before)
+    plan = make_plan(state, with_written(state, list(map(_with_creation, written))), named_zones=[zone])
     return next(each.move_obstacles for each in plan.zones if each.key == zone)
 
 
@@ -162,7 +219,12 @@ def _select_related(stored: Sequence[Manifest], changes: Sequence[Change]) -> li
     return list(filter(is_related, stored))
 
 
-def _as_written(stored: Sequence[Manifest], changes: Sequence[Change]) -> list[Manifest]:
+def _with_creation(obj: Manifest) -> Manifest:
+    """Return an object with the metadata that the API server gives it, if it is new."""
+    return obj | {"metadata": {"generation": 1, "creationTimestamp": format_now()} | obj["metadata"]}
+
+
+def as_stored(stored: Sequence[Manifest], changes: Sequence[Change]) -> list[Manifest]:
     """Return the RecordSets that `changes` affect, as the API server would have them afterwards.
 
     A deleted RecordSet gets a deletionTimestamp. So does the copy of an included record that a new record overrides.
@@ -170,4 +232,6 @@ def _as_written(stored: Sequence[Manifest], changes: Sequence[Change]) -> list[M
     new = [each.new for each in changes if each.new]
     deleted = [each.record.manifest for each in changes if not each.new] + find_overridden_copies(stored, new)
     mark = {"deletionTimestamp": format_now()}
-    return [each.manifest for each in new] + [each | {"metadata": each["metadata"] | mark} for each in deleted]
+    return [_with_creation(each.manifest) for each in new] + [
+        each | {"metadata": each["metadata"] | mark} for each in deleted
+    ]

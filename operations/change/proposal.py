@@ -90,6 +90,10 @@ class Step(ABC):
         """Return the objects that the step would create or update, for a user who commits manifests to Git instead."""
         return ()
 
+    async def preview_objects(self, client: Client) -> Sequence[Manifest]:
+        """Return at least the Zones and ZoneClasses that the step writes, as they would be stored. Raises KubeError."""
+        return () if self.is_empty else self.manifests()
+
     @abstractmethod
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         """Let the API server validate and authorize the step's writes in a dry run.

@@ -215,6 +215,9 @@ class AwaitZone(Step):
     def manifests(self) -> Sequence[Manifest]:
         return [self.zone.manifest] if self.is_declared else []
 
+    async def preview_objects(self, client: Client) -> Sequence[Manifest]:
+        return ()
+
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()
 

@@ -105,17 +105,20 @@ class PatchHeader(Step):
     def sections(self) -> Sequence[Section]:
         return ()  # What is served also depends on the RecordSets, so their step shows it.
 
+    async def preview_objects(self, client: Client) -> Sequence[Manifest]:
+        return await self._patch(client, dry_run=True)
+
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
-        await self._patch(client, dry_run=True)
-        return ()
+        return ()  # The review also calls `preview_objects`, which is a dry run.
 
     async def write(self, context: WriteContext) -> None:
         await self._patch(context.client, dry_run=False)
 
-    async def _patch(self, client: Client, *, dry_run: bool) -> None:
-        if self.parameters:
-            patch = {"spec": {"parameters": self.parameters}}
-            await client.patch_merge(ZONE_CLASSES, patch, **self.zone.class_key._asdict(), dry_run=dry_run)
+    async def _patch(self, client: Client, *, dry_run: bool) -> list[Manifest]:
+        if not self.parameters:
+            return []
+        patch = {"spec": {"parameters": self.parameters}}
+        return [await client.patch_merge(ZONE_CLASSES, patch, **self.zone.class_key._asdict(), dry_run=dry_run)]
 
 
 @dataclass(frozen=True, slots=True)

@@ -72,9 +72,11 @@ class BecomePrimary(Step):
     def effects(self) -> Sequence[Effect]:
         return ()
 
+    async def preview_objects(self, client: Client) -> Sequence[Manifest]:
+        return [await client.patch_merge(ZONES, {"spec": {"secondary": None}}, **self.zone.key._asdict(), dry_run=True)]
+
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
-        await client.patch_merge(ZONES, {"spec": {"secondary": None}}, **self.zone.key._asdict(), dry_run=True)
-        return ()
+        return ()  # The review also calls `preview_objects`, which is a dry run.
 
     async def write(self, context: WriteContext) -> None:
         # Without losses, the provider checks once more, in case the primary has added a record in the meantime.

@@ -4,18 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from ipaddress import ip_address, ip_network
-from typing import Final
 
+from controllers.api.zone_sources import is_private_address
 from operations.read.apex import ApexRecord, published_by_key
 from operations.read.objects import StoredZone
 from operations.read.published import is_secondary_or_catalog
 from operations.read.store import Record, dnssec_status
-
-_LOCAL_NETWORKS: Final = tuple(
-    map(ip_network, ("10.0.0.0/8", "100.64.0.0/10", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"))
-)
-"""RFC 1918, RFC 6598 and RFC 4193. `is_private` would also match the addresses that are reserved for documentation."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,15 +37,10 @@ class Delegation:
     def _find_notes(self) -> Iterator[str]:
         if self.glue:
             yield "Registrars call the addresses glue or host records. Add them before the name servers."
-        if local := [address for _, address in self.glue if _is_local(address)]:
+        if local := [address for _, address in self.glue if is_private_address(address)]:
             yield f"The Internet cannot reach {', '.join(local)}. For a public zone, change the name servers first."
         if len(self.name_servers) == 1:
             yield "Most registrars require two name servers."
-
-
-def _is_local(text: str) -> bool:
-    address = ip_address(text)
-    return address.is_loopback or any(address in network for network in _LOCAL_NETWORKS)
 
 
 def build_delegation(zone: StoredZone, apex: Sequence[ApexRecord], records: Sequence[Record]) -> Delegation | None:

@@ -43,6 +43,9 @@ class Approve(Step):
     def sections(self) -> Sequence[Section]:
         return [Section(self.rows)]
 
+    async def preview_objects(self, client: Client) -> Sequence[Manifest]:
+        return [_with_confirmation(self.zone, guard_hash(self.zone))]
+
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()  # One write cannot stop halfway, and those who may not approve a change can still look at it.
 
@@ -75,6 +78,9 @@ class ConfirmRemoval(Step):
     def sections(self) -> Sequence[Section]:
         return [Section(compare_changes(self._deletions), f"Left out of Zone {self.zone.key}")]
 
+    async def preview_objects(self, client: Client) -> Sequence[Manifest]:
+        return [_with_confirmation(self.zone, self.confirmation)]
+
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         return ()
 
@@ -100,6 +106,11 @@ class ConfirmRemoval(Step):
 def _count_confirmations(zone: StoredZone) -> int:
     history = zone.status.source_history
     return (history.confirmations or 0) if history is not None else 0
+
+
+def _with_confirmation(zone: StoredZone, confirmation: str) -> Manifest:
+    annotations = {**zone.meta.annotations, CONFIRM_CHANGE: confirmation}
+    return zone.manifest | {"metadata": zone.manifest["metadata"] | {"annotations": annotations}}
 
 
 async def _annotate(client: Client, zone: StoredZone, confirmation: str) -> None:

@@ -14,50 +14,109 @@ from controllers.api.group import ZONES
 from controllers.api.server_group import is_private
 from controllers.api.traits import traits_of
 from controllers.api.zone import MAX_DELEGATION_TTL_S
+from controllers.api.zone_class import parse_zone_class
+from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import Servers, nearest_above, select_delegating, view_of_delegation
 from kube.client import Client
 from kube.errors import Forbidden
-from kube.objects import Manifest
+from kube.objects import Manifest, ObjectKey
+from kube.text import format_list
 from operations.change.proposal import Proposal
+from operations.change.records import ADDRESSES
 from operations.change.steps import PatchZone
+from operations.output.notices import warn
 from operations.read.conditions import WaitState
-from operations.read.glue import read_zone_class, retains_records
+from operations.read.connection import RFC2136
+from operations.read.glue import header_of, read_glue, read_zone_class, retains_records
 from operations.read.objects import StoredZone, parse_conditions, servers_of
 from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import Reader
 from operations.read.setting import DEFAULT, parse_seconds
-from operations.read.store import describe_delegation, is_refused
+from operations.read.store import describe_delegation, is_refused, list_records
 from operations.read.values import InputError
 from operations.read.waiting import wait_for
 from operations.zones.lifecycle import read_future_group
+from zonemodel.name import with_ancestors
 
 TTL_FIELD: Final = "delegation-ttl"
+_LOCAL_DOMAINS: Final = frozenset({"localhost", "local", "home.arpa", "internal", "lan", "home", "corp"})
+"""Domains that the Internet does not resolve: those of RFC 6761, 6762 and 8375, and the usual names of private networks."""
 
 
 async def with_delegation(client: Client, manifests: Sequence[Manifest], wanted: bool | None = None) -> list[Manifest]:
     """Make the new Zone at the end of `manifests` ask for a delegation. None asks only if a parent Zone can give one."""
     *classes, zone = manifests
+    delegation: Manifest | None = {} if wanted else None
     if wanted is None:
-        new = StoredZone.parse(zone)
-        wanted = not is_secondary_or_catalog(new) and await _has_parent(client, new, classes)
-    return [*classes, zone | {"spec": zone["spec"] | {"delegation": {}}} if wanted else zone]
+        delegation = await _choose_delegation(client, StoredZone.parse(zone), classes)
+    return [*classes, zone if delegation is None else zone | {"spec": zone["spec"] | {"delegation": delegation}}]
 
 
-async def _has_parent(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> bool:
-    """Return whether a parent that would delegate to the zone is one that dns-api writes to.
+async def _choose_delegation(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> Manifest | None:
+    """Return the default `spec.delegation` of a new Zone, or None if no parent should delegate to the Zone."""
+    if is_secondary_or_catalog(zone):
+        return None
+    parents = await _find_writable_parents(client, zone, new_classes)
+    if not parents:
+        return None
+    cause = await _explain_unreachable(client, zone, new_classes)
+    if not cause:
+        return {}
+    public = [each for each in parents if servers_of(each).is_public]
+    if public:
+        problem = f"{zone.domain} is not delegated in the public zone {public[0].domain}"
+        warn(f"{problem}, because {cause}; to delegate anyway, run `dns-api zone set {zone.domain} --delegate`")
+    # The setting also applies to a public parent that is created or imported later.
+    return {"skipPublicParents": True} if len(public) < len(parents) else None
 
-    Its grants need no check. Without one, only a hand-written delegation gets the Zone accepted, and that stays.
+
+async def _find_writable_parents(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> list[StoredZone]:
+    """Return the parents that would delegate to the zone, and that dns-api writes to.
+
+    Their grants need no check. Without one, only a hand-written delegation gets the Zone accepted, and that stays.
     """
     zones: list[StoredZone] = []
     with suppress(Forbidden):
         zones = await Reader(client, zone.meta.namespace).list_zones_above([zone.domain])
     if all(each.domain == zone.domain for each in zones):
-        return False
+        return []
+    writable = []
     for parent in find_delegating_parents(zone, await read_future_group(client, zone, new_classes), zones):
         is_written = not is_secondary_or_catalog(parent) and not traits_of(parent.spec.provider.name).is_written_by_hand
         if is_written and not retains_records(await read_zone_class(client, parent)):
-            return True
-    return False
+            writable.append(parent)
+    return writable
+
+
+async def _explain_unreachable(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> str:
+    """Return why the Internet may not reach the name servers of a new zone, or empty text if nothing suggests that."""
+    if zone.spec.provider.name == RFC2136.name:  # Such a server reports its addresses only once the Zone exists.
+        return "the addresses of its name servers may be private"
+    new_class = next((each for each in new_classes if ObjectKey.parse(each) == zone.class_key), None)
+    zone_class = parse_zone_class(new_class) if new_class else await read_zone_class(client, zone)
+    header = header_of(zone_class, zone.domain)
+    unreachable = []
+    for server in header.name_servers if header else ():
+        addresses = server.addresses or await _look_up_addresses(client, zone, server.name)
+        is_local_name = not _LOCAL_DOMAINS.isdisjoint(with_ancestors([server.name]))
+        if is_local_name or any(map(is_private_address, addresses)):
+            unreachable.append(server.name)
+    return f"the Internet cannot reach {format_list(unreachable, 3)}" if unreachable else ""
+
+
+async def _look_up_addresses(client: Client, zone: StoredZone, name: str) -> list[str]:
+    """Return the addresses that the Zones which the user can read publish at a name."""
+    reader, found = Reader(client, zone.meta.namespace), list[str]()
+    with suppress(Forbidden):
+        for each in await reader.list_zones_above([name]):
+            records = [*await list_records(client, [each], reader.namespace), *(await read_glue(client, each)).values()]
+            found += (
+                value
+                for record in records
+                if record.fqdn == name and record.type in ADDRESSES
+                for value in record.values
+            )
+    return found
 
 
 def find_delegating_parents(new: StoredZone, group: str, zones: Sequence[StoredZone]) -> list[StoredZone]:
@@ -96,7 +155,10 @@ def build_delegation_patch(zone: StoredZone, *, enabled: bool | None, ttl: str |
         if ttl:
             raise InputError(TTL_FIELD, f"{domain} is not delegated automatically; turn that on to set its TTL")
         return {"delegation": None}
-    return {"delegation": {} if ttl is None else {"ttl": _parse_ttl(ttl)}}
+    delegation: Manifest = {} if ttl is None else {"ttl": _parse_ttl(ttl)}
+    if enabled and zone.spec.delegation is not None and zone.spec.delegation.skip_public_parents:
+        delegation["skipPublicParents"] = None  # The user now asks for the delegation that the default left out.
+    return {"delegation": delegation}
 
 
 def _parse_ttl(text: str) -> int | None:

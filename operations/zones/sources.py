@@ -46,13 +46,17 @@ async def _predict_removals(reader: Reader, edited: StoredZone) -> tuple[list[Co
     """Return the removals, and how to avoid those that another view causes."""
     # These are slow to import, and most commands do not predict.
     from operations.change.predict.dry_run import parse_state
-    from operations.change.predict.manifests import list_objects
-    from operations.change.predict.source_changes import predict_source_changes
+    from operations.change.predict.scope import read_zone_scope
+    from operations.change.predict.source_changes import Sources
+    from operations.change.predict.zones import with_written
 
-    objects = await list_objects(reader)
-    before = parse_state({ref: each.values() for ref, each in objects.items()})
-    after = replace(before, zones={**before.zones, **parse_state({ZONES: [edited.manifest]}).zones})
-    prediction, _ = await predict_source_changes(reader.client, before, after, (), reader.namespace)
+    scope = await read_zone_scope(reader, [edited], [edited.manifest])
+    if scope.is_partial:
+        raise Forbidden("The related objects cannot be listed.")
+    objects = {ref: {ObjectKey.parse(each): each for each in scope.objects[ref]} for ref in (ZONES, RECORD_SETS)}
+    before = parse_state(scope.objects)
+    after = with_written(before, scope.written)
+    prediction = await (await Sources.read(reader.client, before, after, scope.endpoints)).plan_next_writes(after)
 
     by_zone: dict[tuple[ObjectKey, str], list[ObjectKey]] = defaultdict(list)
     for key, each in sorted(prediction.frozen.items()):

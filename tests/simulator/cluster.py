@@ -11,7 +11,7 @@ import atexit
 import shutil
 import ssl
 import tempfile
-from collections.abc import Callable, Collection, Coroutine, Iterator, Sequence
+from collections.abc import Callable, Collection, Coroutine, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, lru_cache, partial
@@ -230,6 +230,10 @@ class Cluster:
         """Return the ready name servers that a controller must wait for. It may not yet know of one that has just come back."""
         latest = max(self._started_at, self.world.now - STABLE_READINESS_S)
         return [each for each in self.ready_servers(group) if self.ready_since[each] <= latest]
+
+    def served_zones(self, server: str) -> Mapping[bytes, Any]:
+        """Return the zones that a name server has loaded, by their apex in wire format."""
+        return self._servers[server].catalog.zones
 
     def query(self, server: str, name: str, rdtype: str, *, recursion: bool = False) -> dns.message.Message:
         """Ask a name server's responder directly, with the DO bit. Equal replies share one object, so do not change it."""

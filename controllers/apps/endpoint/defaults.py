@@ -10,10 +10,9 @@ from controllers.api.zone import Zone
 from controllers.api.zone_sources import (
     ALL_SOURCES,
     NO_DEFAULTS,
-    PRIVATE_NETWORKS,
     AddressFamily,
     SourceDefaults,
-    is_in_networks,
+    is_private_address,
 )
 from controllers.apps.endpoint.routing import has_own_options
 
@@ -91,7 +90,4 @@ def _can_be_proxied(spec: HostnameSpec) -> bool:
         return False
     # Cloudflare cannot proxy private addresses. If public and private targets are mixed, ask for the proxy anyway. An
     # error from Cloudflare is better than publishing a public address that the proxy was meant to hide.
-    return any(
-        each.type is TargetType.HOSTNAME or not is_in_networks(each.value, PRIVATE_NETWORKS)
-        for each in spec.targets or ()
-    )
+    return any(each.type is TargetType.HOSTNAME or not is_private_address(each.value) for each in spec.targets or ())

@@ -152,6 +152,7 @@ def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
         zone.meta.uid,
         zone.spec.provider,
         zone.spec.include,
+        zone.spec.sources,
         zone.spec.allowed_record_sets,
         zone.spec.read_only_reason,
         zone.deleting,

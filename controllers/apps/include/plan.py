@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from controllers.api.addresses import list_addresses
 from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.derived import INCLUDED, derivation_of, gives_way, tenant_of
 from controllers.api.include import COPY_PREFIX, FOLLOWS_ANNOTATION, may_displace_copy, overrides
@@ -17,12 +18,14 @@ from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.proxy import has_no_proxy, needs_proxy
 from controllers.api.record_set import RecordSet, RecordSetSpec, accepted_reason, is_active
 from controllers.api.reverse import PTR_ANNOTATION
+from controllers.api.routing import ROUTING
 from controllers.api.translation import translate_spec
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, find_missing_part, is_published, items_of
 from controllers.apps.shared.names import hashed_name
 from controllers.generated.derived import DerivedPlan, DerivedRecord, RecordKey, plan_derived
 from kube.objects import ObjectKey
+from kube.text import format_list
 from zonemodel.records import RecordBodies
 
 
@@ -119,7 +122,14 @@ def plan_include(target: ZoneState, source: ZoneState, tenancy: Tenancy) -> Deri
             )
         elif (spec := translate(accepted, target.zone)) is not None:
             choice = claim.meta.annotations.get(PTR_ANNOTATION) if claim is not None else None
-            desired.append(_build_copy(target.zone, source.zone, spec, tenant, choice))
+            excluded = _find_excluded(spec, target.zone)
+            allowed = _without_addresses(spec, excluded)
+            if excluded:
+                outcome = "is left out" if allowed is None else "is included only in part"
+                cause = f"spec.sources.excludeNetworks excludes {format_list(excluded, 3)}"
+                problems.append(f"{original.item.title} {outcome}, because {cause}.")
+            if allowed is not None:
+                desired.append(_build_copy(target.zone, source.zone, allowed, tenant, choice))
         else:
             problems.append(
                 f"{original.item.title} cannot be included, because it depends on features of its provider. "
@@ -172,6 +182,30 @@ def _needs_proxy(spec: RecordSetSpec) -> bool:
         targets.append(spec.cname.target)
     is_proxied = bool((spec.options or {}).get("proxied"))
     return any(needs_proxy(each, is_proxied=is_proxied) for each in targets)
+
+
+def _find_excluded(spec: RecordSetSpec, zone: Zone) -> list[str]:
+    """Return the addresses of a record set that are in the networks which a Zone excludes."""
+    sources = zone.spec.sources
+    if sources is None or not sources.exclude_networks:
+        return []
+    return list(filter(sources.excludes, list_addresses(spec)))
+
+
+def _without_addresses(spec: RecordSetSpec, excluded: Sequence[str]) -> RecordSetSpec | None:
+    """Return the spec without the `excluded` addresses, or None if the whole record set must be left out.
+
+    Only a plain list of addresses can be shortened. A routing policy would mean something else without a member.
+    """
+    if not excluded:
+        return spec
+    body = spec.a or spec.aaaa
+    if body is None or ROUTING in (spec.options or {}):
+        return None
+    remaining = tuple(each for each in body.addresses if each not in excluded)
+    if not remaining:
+        return None
+    return spec.model_copy(update={spec.type.lower(): body.model_copy(update={"addresses": remaining})})
 
 
 def _build_copy(zone: Zone, source: Zone, spec: RecordSetSpec, tenant: str, ptr_choice: str | None) -> DerivedRecord:

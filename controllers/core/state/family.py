@@ -188,8 +188,12 @@ class Child:
         """Return whether `parent` may publish NS records for this child.
 
         A public parent may not publish the name servers of an internal child. Nor does a parent delegate if its
-        `coverChildZones` setting makes the parent publish the child's hostnames itself.
+        `coverChildZones` setting makes the parent publish the child's hostnames itself, or if the parent is public
+        and the child sets `skipPublicParents`.
         """
+        delegation = self.zone.spec.delegation
+        if delegation is not None and delegation.skip_public_parents and parent.servers.is_public:
+            return False
         return can_delegate(parent.servers, self.servers, self.view) and not covers_child(parent.zone, self.zone)
 
 

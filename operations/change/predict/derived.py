@@ -1,123 +1,135 @@
-"""Predict how a change affects derived records, by running the planners of the controllers that write them.
+"""Run the planners of the controllers that write derived records, on a predicted cluster.
 
-Suppose that the Zone `internal` includes `public`, and a user adds `www` to `public`. The prediction shows that
-`internal` will get a copy of `www`. Automatic PTR records and delegations are predicted in the same way.
+Suppose that the Zone `internal` includes `public`, and a user adds `www` to `public`. The include controller's planner
+then returns a copy of `www` for `internal`. Automatic PTR records and delegations are planned in the same way.
 """
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, replace
-from typing import Any, Final
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field, replace
 
+from controllers.api.condition import ConditionResult
 from controllers.api.derived import INCLUDED, REVERSE, WILDCARD, derivation_of
-from controllers.api.meta import ApiObject
-from controllers.api.record_set import RecordSet, RecordSetSpec, parse_record_set
-from controllers.api.zone import Zone, place_key_of
-from controllers.api.zone_unit import ZoneUnit, ZoneUnitStatus, part_name, select_active
+from controllers.api.record_set import RecordSet, parse_record_set
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import ZoneUnit
 from controllers.apps.include.plan import Tenancy, ZoneState, find_include_problem, plan_include
 from controllers.apps.include.wildcard import with_stand_ins
 from controllers.apps.reverse.plan import Lookups, ReversePlanner
+from controllers.core.delegation.plan import plan_delegations
 from controllers.core.preview.dry_run import ClusterState, DryRunPlan
-from controllers.core.state.inputs import zone_key_of
-from controllers.generated.derived import DerivedPlan, plan_removal
+from controllers.core.state import family
+from controllers.core.state.inputs import child_keys_of, class_key_of, zone_key_of
+from controllers.generated.derived import DerivedPlan, DerivedWrite, plan_removal
 from kube.objects import ObjectKey
-from operations.change.predict.delegation import UNKNOWN_SERVER, find_delegated, predict_delegations
-from operations.read.store import Record
-from zonemodel.name import Fqdn
-
-_UNKNOWN_NS: Final = re.compile(rf" NS {re.escape(UNKNOWN_SERVER)}\.?$")
+from kube.timestamp import format_now
+from operations.change.predict.served import units_by_zone
+from zonemodel.name import ancestors
 
 
-@dataclass(frozen=True, slots=True, order=True)
-class DerivedChange:
-    """The records that one derived record set loses and gains, as lines in the style of a zone file."""
+@dataclass(frozen=True, slots=True)
+class Followers:
+    """The Zones whose derived records a change can affect.
 
-    zone: ObjectKey
-    name: str
-    origin: str
-    removed: tuple[str, ...]
-    added: tuple[str, ...]
-
-    def format_lines(self) -> Iterator[str]:
-        for symbol, lines in (("-", self.removed), ("+", self.added)):
-            yield from (f"{symbol} {line}, from {self.origin}" for line in lines)
-
-    def to_json(self) -> dict[str, Any]:
-        lines = {"removed": list(self.removed), "added": list(self.added)}
-        return {"zone": str(self.zone), "origin": self.origin, **lines}
-
-
-def can_affect_derived(state: ClusterState, plan: DryRunPlan) -> bool:
-    """Return whether a change can affect derived records.
-
-    If not, the caller can skip `predict_derived`, which needs every RecordSet to be parsed.
+    Attributes:
+        zones: The Zones that have, or had, included records or automatic PTR records.
+        children: The namespace and the domain of each Zone that has, or had, an automatic delegation.
     """
-    return bool(_deriving_zones(state, plan) or find_delegated(state, state, plan))
+
+    zones: Collection[ObjectKey]
+    children: Collection[ObjectKey]
+
+    def __bool__(self) -> bool:
+        return bool(self.zones or self.children)
+
+    @classmethod
+    def find(cls, before: ClusterState, after: ClusterState, plan: DryRunPlan) -> Followers:
+        edited = [zone for zone in before.zones.values() if _is_edited(zone, before, after)]
+        changed = [*edited, *(after.zones[each.key] for each in plan.zones if each.key in after.zones)]
+        namespaces = {each.meta.namespace for each in changed}
+        domains = {each.spec.domain_name for each in changed}
+        zones, children = set(), set()
+        for zone in (*before.zones.values(), *after.zones.values()):
+            namespace, domain = zone.meta.namespace, zone.spec.domain_name
+            derives_records = zone.spec.include is not None or zone.spec.reverse is not None
+            # The names of sources can move to a parent Zone, and so into the views of the parent's namespace.
+            is_above_change = any(domain in ancestors(each) for each in domains)
+            if derives_records and (namespace in namespaces or is_above_change):
+                zones.add(zone.key)
+            if zone.spec.delegation is not None and not domains.isdisjoint((domain, *ancestors(domain))):
+                children.add(ObjectKey(namespace, domain))
+        return cls(zones, children)
 
 
-def predict_derived(before: ClusterState, after: ClusterState, plan: DryRunPlan) -> list[DerivedChange]:
-    """Return the changes to derived records that `plan` causes directly.
+def _is_edited(zone: Zone, before: ClusterState, after: ClusterState) -> bool:
+    class_key = class_key_of(zone)
+    return zone != after.zones.get(zone.key) or before.zone_classes.get(class_key) != after.zone_classes.get(class_key)
 
-    Changes that the manager would make even without `plan`, because it has not caught up yet, are left out.
+
+@dataclass(slots=True)
+class DerivedWrites:
+    """The next writes of the controllers.
+
+    Attributes:
+        record_sets: The RecordSets as they would be stored. A deleted RecordSet has a deletionTimestamp.
+        delegated: The Delegated condition of each child Zone.
     """
-    zones = {*_deriving_zones(before, plan), *_deriving_zones(after, plan)}
-    domains = find_delegated(before, after, plan)
-    changes = set(_predict(after, zones, domains, plan))
-    return sorted(changes.difference(_predict(before, zones, domains))) if changes else []
+
+    record_sets: dict[ObjectKey, RecordSet] = field(default_factory=dict)
+    delegated: dict[ObjectKey, ConditionResult] = field(default_factory=dict)
+
+    def add(self, plan: DerivedPlan) -> None:
+        self.record_sets.update((each.key, as_deleted(each)) for each in plan.deletions)
+        self.record_sets.update((each.key, _as_written(each)) for each in plan.writes)
 
 
-def _predict(
-    state: ClusterState, zones: Collection[ObjectKey], domains: Collection[ObjectKey], plan: DryRunPlan | None = None
-) -> Iterator[DerivedChange]:
-    """Yield the changes to the derived records in `zones`, and to the delegations of `domains`."""
-    if zones:
-        indexed = _State(state, plan)
-        yield from (change for key in zones for change in indexed.changes_in(key))
-    for parent, old, new in predict_delegations(state, domains, plan):
-        yield from _describe(parent, old, new)
+def as_deleted(record_set: RecordSet) -> RecordSet:
+    return replace(record_set, meta=replace(record_set.meta, deletion_timestamp=format_now()))
 
 
-def _deriving_zones(state: ClusterState, plan: DryRunPlan) -> list[ObjectKey]:
-    """Return the Zones with included or automatic PTR records in the namespaces of the Zones that `plan` changes."""
-    namespaces = {each.key.namespace for each in plan.zones}
-    zones = (zone for zone in state.zones.values() if zone.meta.namespace in namespaces)
-    return [zone.key for zone in zones if zone.spec.include is not None or zone.spec.reverse is not None]
+def _as_written(write: DerivedWrite) -> RecordSet:
+    new = parse_record_set(write.record.manifest(write.key))
+    if write.existing is None:
+        return replace(new, meta=replace(new.meta, creation_timestamp=format_now(), generation=1))
+    old = write.existing.meta
+    edited = {name: getattr(new.meta, name) for name in ("labels", "annotations", "owner_uids")}
+    return replace(write.existing, meta=replace(old, generation=old.generation + 1, **edited), spec=new.spec)
 
 
-class _State:
-    """A cluster's objects by zone, with the ZoneUnits that `plan` would write."""
+def plan_derived_records(state: ClusterState, followers: Followers) -> DerivedWrites:
+    """Return what the include, reverse and delegation controllers would write next for the `followers`."""
+    planner, writes = _Planner(state), DerivedWrites()
+    for zone in filter(None, map(state.zones.get, sorted(followers.zones))):
+        if not zone.deleting:
+            writes.add(planner.plan_include(zone))
+            writes.add(planner.plan_reverse(zone))
+    for namespace, domain in sorted(followers.children):
+        planner.plan_delegation(namespace, domain, writes)
+    return writes
 
-    def __init__(self, state: ClusterState, plan: DryRunPlan | None = None) -> None:
+
+class _Planner:
+    """The controllers' planners, with a cluster's objects in the indexes that the planners read."""
+
+    def __init__(self, state: ClusterState) -> None:
         self._state = state
+        self._units = units_by_zone(state)
         self._claims: dict[ObjectKey, list[RecordSet]] = defaultdict(list)
         self._pointers: dict[tuple[ObjectKey, str], list[RecordSet]] = defaultdict(list)
-        self._units: dict[ObjectKey, list[ZoneUnit]] = defaultdict(list)
+        self._delegations: dict[ObjectKey, list[RecordSet]] = defaultdict(list)
+        self._zones_at: dict[str, list[Zone]] = defaultdict(list)
         for claim in state.record_sets.values():
             self._claims[zone_key_of(claim)].append(claim)
             if derivation_of(claim) is REVERSE:
                 self._pointers[zone_key_of(claim), claim.spec.name].append(claim)
-        for unit in select_active(state.zone_units.values()):
-            self._units[unit.spec.zone.ref.key].append(unit)
-        for diff in plan.zones if plan is not None else ():
-            if diff.parts is not None and (zone := state.zones.get(diff.key)) is not None:
-                metas = {part: replace(zone.meta, name=part_name(place_key_of(zone).name, part)) for part in diff.parts}
-                units = [ApiObject(metas[part], spec, ZoneUnitStatus()) for part, spec in diff.parts.items()]
-                self._units[diff.key] = units
+            for child in child_keys_of(claim):
+                self._delegations[child].append(claim)
+        for zone in state.zones.values():
+            self._zones_at[zone.spec.domain_name].append(zone)
 
-    def changes_in(self, key: ObjectKey) -> Iterator[DerivedChange]:
-        zone = self._state.zones.get(key)
-        if zone is None or zone.deleting:
-            return
-        for plan in (self._plan_include(zone), self._plan_reverse(zone)):
-            for write in plan.writes:
-                yield from _describe(zone, write.existing, parse_record_set(write.record.manifest(write.key)))
-            for deleted in plan.deletions:
-                yield from _describe(zone, deleted, None)
-
-    def _plan_reverse(self, zone: Zone) -> DerivedPlan:
+    def plan_reverse(self, zone: Zone) -> DerivedPlan:
         if zone.spec.reverse is None:
             return plan_removal((REVERSE,), self._claims.get(zone.key, ()))
         state = self._state
@@ -137,7 +149,7 @@ class _State:
         units = (unit for key, found in self._units.items() if key.namespace == namespace for unit in found)
         return [unit for unit in units if not unit.spec.part]
 
-    def _plan_include(self, zone: Zone) -> DerivedPlan:
+    def plan_include(self, zone: Zone) -> DerivedPlan:
         if zone.spec.include is None:
             return plan_removal((INCLUDED, WILDCARD), self._claims.get(zone.key, ()))
         source = self._state.zones.get(ObjectKey(zone.meta.namespace, zone.spec.include.name))
@@ -151,20 +163,20 @@ class _State:
         claims = {each.key: each for each in self._claims.get(zone.key, ())}
         return ZoneState(zone, claims, self._units.get(zone.key, ()))
 
-
-def _describe(zone: Zone, old: RecordSet | None, new: RecordSet | None) -> Iterator[DerivedChange]:
-    claim = new or old
-    derivation = derivation_of(claim) if claim is not None else None
-    assert claim is not None, "a change has at least one version"
-    assert derivation is not None, "a planner changes only derived records"
-    before, after = (_lines(each.spec, zone) if each is not None else () for each in (old, new))
-    if before != after:
-        origin = derivation.describe_origin(claim.meta.namespace, claim.meta.annotations)
-        removed = tuple(line for line in before if line not in after)
-        added = tuple(line for line in after if line not in before)
-        yield DerivedChange(zone.key, claim.spec.name, origin, removed, added)
-
-
-def _lines(spec: RecordSetSpec, zone: Zone) -> tuple[str, ...]:
-    lines = Record({"spec": spec.dump()}, Fqdn(zone.spec.domain_name)).format_lines()
-    return tuple(_UNKNOWN_NS.sub(" NS (known when the zone is live)", line) for line in lines)
+    def plan_delegation(self, namespace: str, domain: str, writes: DerivedWrites) -> None:
+        """Add the NS and glue records for one namespace's Zones of a domain to `writes`."""
+        state = self._state
+        lookups = family.Lookups(
+            zones_at=self._zones_at.__getitem__,
+            units_at=lambda name: [unit for zone in self._zones_at[name] for unit in self._units[zone.key]],
+            units_of=self._units.__getitem__,
+            zone=state.zones.get,
+            zone_class=state.zone_classes.get,
+            provider=state.providers.get,
+            record_set=state.record_sets.get,
+        )
+        relatives = family.read_family(lookups, namespace, domain)
+        existing = [claim for child in relatives.children for claim in self._delegations[child.key]]
+        plan = plan_delegations(relatives, existing, ())
+        writes.add(plan.changes)
+        writes.delegated.update(plan.results)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_set import parse_record_set
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
@@ -14,10 +16,11 @@ from kube.client import Client
 from kube.discovery import Discovery
 from kube.documents import Document, DocumentError
 from kube.errors import Forbidden, ResourceNotServed
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import Manifest, ObjectKey, ResourceRef
 from kube.ratelimit import map_concurrently
-from operations.change.predict.derived import predict_derived
+from operations.change.predict.consequences import MAX_ROUNDS, predict_consequences
 from operations.change.predict.dry_run import PARSERS, AdmittedManifest, DryRun, IgnoredManifest, Objects
+from operations.change.predict.exposure import find_exposures
 from operations.change.predict.name_servers import reject_name_server_redirects
 from operations.change.predict.report import PlanReport, Rejection
 from operations.change.predict.review import review_plan
@@ -26,6 +29,9 @@ from operations.read.glue import glue_of
 from operations.read.reader import Reader
 from operations.read.store import Record
 from zonemodel.name import Fqdn
+
+if TYPE_CHECKING:
+    from operations.change.predict.source_changes import Sources
 
 
 async def list_objects(reader: Reader, *, allow_filtered: bool = False) -> Objects:
@@ -142,8 +148,12 @@ async def build_report(
     plan = _name_sources(reject_name_server_redirects(plan, after), sources.origins)
     errors = [*unserved, *(each for each in outcomes if isinstance(each, DocumentError))]
     rejections = [*map(Rejection, load_errors), *_assign_to_zones(errors, documents, namespace)]
-    derived = predict_derived(before, after, plan)
-    plan, concerns = await review_plan(reader, dry_run, after, plan)
+    # For a change of only RecordSets, some Zones were read in part, and one round finds all that follows directly.
+    max_rounds = 1 if all(map(_is_whole_record_set, documents)) else MAX_ROUNDS
+    consequences = await predict_consequences(before, after, plan, sources.remaining, max_rounds)
+    derived = consequences.list_changes(shown={each.key for zone in plan.zones for each in zone.record_sets})
+    exposures = find_exposures(consequences, entered={key for ref, key in dry_run.writes if ref is RECORD_SETS})
+    plan, concerns = await review_plan(reader, dry_run, after, plan, exposures)
     glue = _find_replaced_glue(plan, before)
     return PlanReport(plan, admitted, sources.ignored, rejections, glue, derived, concerns, unchecked, sources.notes)
 
@@ -156,12 +166,14 @@ class _SourceEffects:
         state: The cluster after the RecordSets of the sources have been updated.
         ignored: The manifests that affect neither zones nor sources.
         origins: The source of each RecordSet that changes, such as `Ingress shop/web`.
+        remaining: The sources, from which further changes can follow once other controllers have acted.
     """
 
     state: ClusterState
     ignored: Sequence[IgnoredManifest]
     origins: Mapping[ObjectKey, str] = field(default_factory=dict)
     notes: Sequence[str] = ()
+    remaining: Sources | None = None
 
 
 async def _follow_sources(
@@ -175,21 +187,28 @@ async def _follow_sources(
     changed = {each.ref for each in admitted if each.created or each.changes}
     if not others and changed.isdisjoint({ZONES, ZONE_CLASSES, NAMESPACES}):
         return _SourceEffects(after, others)
-    from operations.change.predict.source_changes import predict_source_changes  # Slow to import.
+    from operations.change.predict.source_changes import Sources  # Slow to import.
 
     documents = [each.document for each in others]
     try:
-        found, used = await predict_source_changes(client, dry_run.before, after, documents, namespace)
+        sources = await Sources.read(client, dry_run.before, after, await _list_endpoints(client), documents, namespace)
     except Forbidden:
         return _SourceEffects(after, others, notes=["their records are not predicted, because you cannot list them"])
-    ignored = [each for each in others if each.document.location not in used]
+    found = await sources.plan_first_writes(dry_run.before, after)
+    ignored = [each for each in others if each.document.location not in sources.used]
     notes = [
         f"{each.source} would not publish {each.hostname}: {each.reason}: {each.message}" for each in found.unpublished
     ]
     for key, frozen in sorted(found.frozen.items()):
         records = f"{frozen.hostname} {frozen.record_set.spec.type} of {found.sources[key]}"
         notes.append(f"{records} is left out of Zone {frozen.zone.key}, and stays published until that is confirmed")
-    return _SourceEffects(found.apply_to(after), ignored, found.sources, notes)
+    return _SourceEffects(found.apply_to(after), ignored, found.sources, notes, sources)
+
+
+async def _list_endpoints(client: Client) -> list[Manifest]:
+    with suppress(ResourceNotServed):
+        return (await client.list(ENDPOINT_RECORD_SETS, allow_filtered=True)).items
+    return []
 
 
 def _name_sources(plan: DryRunPlan, origins: Mapping[ObjectKey, str]) -> DryRunPlan:

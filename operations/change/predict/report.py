@@ -7,7 +7,6 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import groupby
 from typing import Any, Final
 
 from controllers.api.condition import ConditionResult, ConditionStatus
@@ -26,7 +25,7 @@ from kube.documents import DocumentError
 from kube.objects import ObjectKey
 from kube.text import format_list
 from operations.change.concern import Concern, Severity
-from operations.change.predict.derived import DerivedChange
+from operations.change.predict.consequences import DerivedChange, format_changes
 from operations.change.predict.dry_run import AdmittedManifest, IgnoredManifest
 from operations.read.store import Record
 
@@ -163,7 +162,7 @@ class PlanReport:
         for rejection in self.rejections:
             if rejection.zone not in known:
                 yield from _error_lines(rejection.error, "")
-        yield from self.format_derived()
+        yield from format_changes(self.derived)
         yield from (f"sources: {each}" for each in self.source_notes)
         for key in sorted(set(self.unchecked.values())):
             yield f"assumed: Zone {key} accepts the changes; you cannot read its grants or its ZoneClass"
@@ -175,11 +174,6 @@ class PlanReport:
         yield from (f"warning: {each}" for each in self._warnings)
         yield from (f"rejected: {each}" for each in self._check_rejections)
         yield _format_summary(self.counts)
-
-    def format_derived(self) -> Iterator[str]:
-        for zone, changes in groupby(self.derived, key=lambda each: each.zone):
-            yield f"Derived records in Zone {zone}:"
-            yield from (f"  {line}" for change in changes for line in change.format_lines())
 
     def to_json(self) -> dict[str, Any]:
         zones = {zone.key: _zone_to_json(zone, self.replaced_glue) for zone in self.plan.zones}

@@ -19,14 +19,14 @@ from operations.read.reader import Reader
 
 
 async def review_plan(
-    reader: Reader, dry_run: DryRun, after: ClusterState, plan: DryRunPlan
+    reader: Reader, dry_run: DryRun, after: ClusterState, plan: DryRunPlan, exposures: Sequence[str]
 ) -> tuple[DryRunPlan, list[Concern]]:
     """Run the checks on the writes of a dry run.
 
     Return `plan` with the RecordSets that the checks reject marked as rejected. Also return the remaining concerns,
     which the plan does not show at a RecordSet. `after` includes the RecordSets that sources would write.
     """
-    prediction = summarize_plan(plan)
+    prediction = replace(summarize_plan(plan), exposures=exposures)
     rejected = {(RECORD_SETS, key) for key in prediction.rejections}
     rejected |= {(ZONES, each.key) for each in plan.zones if _is_rejection(each.result)}
     writes = {(RECORD_SETS, key): each for key, each in _list_record_changes(dry_run.before, after, plan)}

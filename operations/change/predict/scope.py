@@ -1,4 +1,4 @@
-"""Read only the objects that are needed to predict a change to some RecordSets, instead of the whole cluster.
+"""Read only the objects that are needed to predict a change, instead of the whole cluster.
 
 Suppose that a user changes `www A` in example.com. The prediction needs that Zone, and the Zones at, above and below
 its domain. If a reverse Zone generates PTR records for the addresses, it also needs those PTR records, and the Zones
@@ -7,22 +7,29 @@ with other names for the same addresses.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+import json
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final
 
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
+from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.diagnose.references import Neighborhood
 from operations.read.manifests import domain_of, in_list_order, zone_ref_key
 from operations.read.moves import classes_in_use
-from operations.read.objects import StoredZone, parse_object
+from operations.read.objects import StoredZone, parse_object, servers_of
 from operations.read.reader import Reader
 from operations.read.selection import (
+    EVERYTHING,
+    Selection,
     in_zones,
+    mentioning,
     named,
     of_types,
     units_of,
@@ -60,8 +67,116 @@ async def read_scope(reader: Reader, changed: Sequence[Manifest], *, with_audit:
     stored = await _add_stored_versions(near, changed)
     if with_audit:
         await near.add_change(stored, changed)
-    excerpts = await _add_reverse_zones(near, homes, changed)
+    excerpts = await _add_reverse_zones(near, homes, partial(_find_addresses, near, homes, changed))
+    return await _list_scope(near, homes, stored, excerpts)
 
+
+@dataclass(frozen=True, slots=True)
+class ZoneScope:
+    """The objects that are related to a change of some Zones or ZoneClasses.
+
+    Attributes:
+        written: The Zones and ZoneClasses as they will be stored.
+        endpoints: The EndpointRecordSets that may have hostnames in the changed Zones.
+        is_partial: Whether objects can be missing, because the user may not list them.
+    """
+
+    objects: Listed
+    written: Sequence[Manifest]
+    endpoints: Sequence[Manifest]
+    is_partial: bool
+
+    @property
+    def written_zones(self) -> list[StoredZone]:
+        return _parse_zones(each for each in self.written if each["kind"] == ZONES.kind)
+
+    @property
+    def can_affect_sources(self) -> bool:
+        """Whether a source has a hostname in the Zones. With a Zone's default targets, any source can get one."""
+        return bool(self.endpoints) or any(each.spec.sources is not None for each in self.written_zones)
+
+    @property
+    def has_consequences(self) -> bool:
+        """Whether anything can happen that the proposal does not show. That is not so for a lone, healthy zone."""
+        zones = [*_parse_zones(self.objects[ZONES]), *self.written_zones]
+        has_relatives = len({each.key for each in zones}) > 1
+        has_waiting_records = any(summarize_status(each) != ObjectStatus.LIVE for each in self.objects[RECORD_SETS])
+        can_become_public = any(each.spec.moves or (not each.meta.uid and servers_of(each).is_public) for each in zones)
+        return has_relatives or has_waiting_records or can_become_public or self.can_affect_sources
+
+
+async def read_zone_scope(
+    reader: Reader, zones: Sequence[StoredZone], written: Sequence[Manifest], record_sets: Sequence[Manifest] = ()
+) -> ZoneScope:
+    """List what is needed to predict a change to `zones`, as far as the user may. Raises KubeError.
+
+    `written` has the new versions of the Zones and ZoneClasses, and `record_sets` the RecordSets that change with them.
+    """
+    visible = _VisibleReader(reader)
+    near, homes, domains = Neighborhood(visible), {each.key for each in zones}, {each.domain for each in zones}
+    await near.add_domains(with_ancestors(domains))
+    await near.add_children(domains)
+    endpoints: list[Manifest] = []
+    with suppress(ResourceNotServed):
+        endpoints = await visible.list_objects(ENDPOINT_RECORD_SETS, where=mentioning(domains))
+    # Kubernetes ignores the search.
+    endpoints = [each for each in endpoints if _mentions(each, domains)]
+    new_zones = [each for each in written if each["kind"] == ZONES.kind]
+    class_names = set(_class_names(new_zones))
+
+    async def find_addresses() -> list[str]:
+        """Any address in the related Zones can come or go, because views copy and child zones hide records."""
+        stored = await visible.list_objects(
+            ZONE_CLASSES, where=named({*class_names, *_class_names(near.zones.values())})
+        )
+        found = [text for each in (*near.record_sets.values(), *record_sets) for text in _addresses_in(each)]
+        found += (text for each in _name_servers([*stored, *written]) for text in _texts(each.child("addresses")))
+        targets = (target for each in endpoints for target in Field("", each).at("spec.targets").items())
+        return found + [each.child("value").text or "" for each in targets]
+
+    if any(each["spec"].get("reverse") is not None for each in new_zones):
+        await near.add_everything()  # Every forward zone is related to a reverse Zone.
+    excerpts = await _add_reverse_zones(near, homes, find_addresses)
+    objects = await _list_scope(near, homes, (), excerpts, class_names)
+    return ZoneScope(objects, written, endpoints, visible.is_partial)
+
+
+def _mentions(endpoint: Manifest, domains: Collection[str]) -> bool:
+    text = json.dumps(endpoint).lower()
+    return any(each in text for each in domains)
+
+
+class _VisibleReader(Reader):
+    """A reader that lists only the user's own namespaces, or nothing, where `reader` is denied a complete list."""
+
+    def __init__(self, reader: Reader) -> None:
+        super().__init__(reader.client, reader.namespace)
+        self._reader = reader
+        self.is_partial = False
+
+    async def list_objects(
+        self, ref: ResourceRef, namespace: str = "", where: Selection = EVERYTHING
+    ) -> list[Manifest]:
+        with suppress(Forbidden):
+            return await self._reader.list_objects(ref, namespace, where)
+        self.is_partial = True
+        with suppress(Forbidden):
+            if not ref.namespaced:
+                return (await self.client.list(ref, allow_filtered=True)).items
+            if not namespace:
+                return await self._reader.list_visible(ref, where=where)
+        return []
+
+
+async def _list_scope(
+    near: Neighborhood,
+    homes: set[ObjectKey],
+    stored: Sequence[Manifest],
+    excerpts: Sequence[_Excerpt],
+    class_names: Iterable[str] = (),
+) -> Listed:
+    """Return the Zones and RecordSets that have been found, with the other objects that their composition reads."""
+    reader = near.reader
     # RecordSets and ZoneUnits can refer to a Zone that does not exist, so list them even if the Zone was not found.
     waiting = await reader.list_objects(RECORD_SETS, where=in_zones(homes - near.zones.keys()))
     keys = {*near.zones, *homes}
@@ -75,7 +190,7 @@ async def read_scope(reader: Reader, changed: Sequence[Manifest], *, with_audit:
     listed = {
         NAMESPACES: await reader.list_objects(NAMESPACES),
         PROVIDERS: await reader.list_objects(PROVIDERS),
-        ZONE_CLASSES: await reader.list_objects(ZONE_CLASSES, where=named(_class_names(zones))),
+        ZONE_CLASSES: await reader.list_objects(ZONE_CLASSES, where=named({*class_names, *_class_names(zones)})),
         ZONES: zones,
         RECORD_SETS: record_sets,
         RECORD_WITHDRAWALS: await reader.list_objects(RECORD_WITHDRAWALS, where=in_zones(keys)),
@@ -124,22 +239,23 @@ class _Excerpt:
     units: Sequence[Manifest]
 
 
-async def _add_reverse_zones(near: Neighborhood, homes: set[ObjectKey], changed: Sequence[Manifest]) -> list[_Excerpt]:
-    """Load what is needed to predict the automatic PTR records for the addresses that `changed` affects.
+async def _add_reverse_zones(
+    near: Neighborhood, homes: set[ObjectKey], find_addresses: Callable[[], Awaitable[list[str]]]
+) -> list[_Excerpt]:
+    """Load what is needed to predict the automatic PTR records for the addresses that a change affects.
 
     Add to `near` the forward Zones that have names for these addresses, and return the matching excerpts of the reverse
     Zones. If excerpts are not enough, for example because a reverse Zone itself is edited, add all Zones to `near`.
-    `homes` are the Zones of the changed RecordSets.
+    `homes` are the changed Zones. `find_addresses` is called only if there is a reverse Zone.
     """
     reader = near.reader
     followers = await _list_reverse_zones(reader, {each.namespace for each in homes})
     if not followers:
         return []
-    addresses = set(_parse_addresses(await _find_addresses(near, homes, changed)))
+    addresses = set(_parse_addresses(await find_addresses()))
     addresses = {each for each in addresses if any(reverse_owner(each, zone.domain) for zone in followers)}
     covering = [zone for zone in followers if any(reverse_owner(each, zone.domain) for each in addresses)]
-    is_edited = any(each.key in homes for each in followers)
-    if is_edited or await _has_name_server_at(reader, addresses):
+    if any(each.key in homes for each in followers):
         await near.add_everything()
         return []
     return await _add_pointers(near, covering, addresses) if covering else []
@@ -151,6 +267,7 @@ async def _add_pointers(near: Neighborhood, covering: Sequence[StoredZone], addr
     sources = filter(None, (StoredRecordSet(pointer).source_zone for each in excerpts for pointer in each.record_sets))
     await near.add_zones(sources)
     await near.add_zones_of(await _list_users(reader, addresses))
+    await near.add_domains(with_ancestors(await _list_name_servers_at(reader, addresses)))
     if _depends_on_other_addresses(covering, near):
         await near.add_everything()
     return excerpts
@@ -198,16 +315,15 @@ async def _find_addresses(near: Neighborhood, homes: set[ObjectKey], changed: Se
     return found
 
 
-async def _has_name_server_at(reader: Reader, addresses: set[Address]) -> bool:
-    """Return whether a ZoneClass gives one of the addresses to a name server.
+async def _list_name_servers_at(reader: Reader, addresses: set[Address]) -> list[str]:
+    """Return the names of the name servers to which a ZoneClass gives one of the addresses.
 
-    Any Zone of that ZoneClass can then publish the address without a RecordSet, so a search of RecordSets would miss
-    it.
+    A Zone that contains such a name can publish the address without a RecordSet, so a search of RecordSets would miss
+    that Zone.
     """
-    if not addresses:
-        return False
     servers = _name_servers(await reader.list_objects(ZONE_CLASSES, where=with_addresses(addresses)))
-    return any(not addresses.isdisjoint(_parse_addresses(_texts(each.child("addresses")))) for each in servers)
+    matching = (each for each in servers if not addresses.isdisjoint(_parse_addresses(_texts(each.child("addresses")))))
+    return [name for each in matching if (name := each.child("name").text)]
 
 
 async def _read_excerpt(reader: Reader, zone: StoredZone, addresses: Iterable[Address]) -> _Excerpt:

@@ -5,9 +5,9 @@ A manifest can be a source itself, or can be a Zone, ZoneClass or Namespace that
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 
 from controllers.api.endpoint import EndpointRecordSet, EndpointRecordSetSpec, parse_endpoint_record_set
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
@@ -28,39 +28,77 @@ from operations.output.errors import CommandError
 from operations.read.switches import read_switches
 
 
-async def predict_source_changes(
-    client: Client, before: ClusterState, after: ClusterState, documents: Sequence[Document], namespace: str
-) -> tuple[SourcePrediction, set[str]]:
-    """Predict the changes to the RecordSets of sources that applying the manifests would cause.
+@dataclass(slots=True)
+class Sources:
+    """The EndpointRecordSets before and after a change, and the state of their prediction.
 
-    Changes that the manager would make even without the manifests are left out. Also return the locations of the
-    `documents` whose kinds the source controllers read. `namespace` is the default for the documents.
-
-    Raises KubeError, or CommandError for a malformed source.
+    Attributes:
+        namespace: The manager's `--endpoint-recordset-namespace`.
+        pending: The keys of the EndpointRecordSets to plan in the next round.
+        planned: The keys of the EndpointRecordSets for which some round has found work.
+        used: The locations of the manifests whose kinds the source controllers read.
     """
-    config = await _read_config(client)
-    refs = {ENDPOINT_RECORD_SETS, *(ref for each in SOURCES if each.name in config.sources for ref in each.watches)}
-    by_kind = {(ref.group, ref.kind): ref for ref in refs}
-    manifests = {}
-    for document in documents:
-        group, _, version = document.api_version.rpartition("/")
-        if ref := by_kind.get((group, document.kind)):
-            manifests[document.location] = await _as_applied(client, replace(ref, version=version), document, namespace)
 
-    old = await _list_endpoints(client)
-    edited: Endpoints = {}
-    if manifests or _settings_for_sources(before) != _settings_for_sources(after):
-        edited = await _predict_edited(client, config, before, after, old, list(manifests.values()))
-    new = {**old, **edited}
-    keys = _find_affected(before, after, old, edited)
-    due = await predict_record_sets(client, before, old, keys, config.record_set_namespace)
-    found = await predict_record_sets(client, after, new, keys, config.record_set_namespace)
-    for key, each in due.record_sets.items():
-        same = found.record_sets.get(key)
-        if same is not None and (same.spec, same.deleting) == (each.spec, each.deleting):
-            del found.record_sets[key]
-    found.unpublished = sorted(set(found.unpublished).difference(due.unpublished))
-    return found, set(manifests)
+    client: Client
+    namespace: str | None
+    old: Endpoints
+    new: Endpoints
+    pending: set[ObjectKey]
+    planned: set[ObjectKey] = field(default_factory=set)
+    used: Collection[str] = ()
+
+    @classmethod
+    async def read(
+        cls,
+        client: Client,
+        before: ClusterState,
+        after: ClusterState,
+        endpoints: Iterable[Manifest],
+        documents: Sequence[Document] = (),
+        namespace: str = "",
+    ) -> Sources:
+        """Predict what becomes of the stored `endpoints`, if the state changes and `documents` are applied.
+
+        `namespace` is the default for the documents. Raises KubeError, or CommandError for a malformed source.
+        """
+        config = await _read_config(client)
+        refs = {ENDPOINT_RECORD_SETS, *(ref for each in SOURCES if each.name in config.sources for ref in each.watches)}
+        by_kind = {(ref.group, ref.kind): ref for ref in refs}
+        manifests = {}
+        for document in documents:
+            group, _, version = document.api_version.rpartition("/")
+            if ref := by_kind.get((group, document.kind)):
+                served = replace(ref, version=version)
+                manifests[document.location] = await _as_applied(client, served, document, namespace)
+
+        old = _parse_endpoints(endpoints)
+        edited: Endpoints = {}
+        if manifests or _settings_for_sources(before) != _settings_for_sources(after):
+            edited = await _predict_edited(client, config, before, after, old, list(manifests.values()))
+        affected = _find_affected(before, after, old, edited)
+        return cls(client, config.record_set_namespace, old, {**old, **edited}, affected, used=manifests.keys())
+
+    async def plan_next_writes(self, state: ClusterState) -> SourcePrediction:
+        """Return the endpoint controller's next writes in `state`, and leave the finished sources out from now on."""
+        found = await predict_record_sets(self.client, state, self.new, self.pending, self.namespace)
+        self.pending = found.unsettled
+        self.planned |= found.unsettled
+        return found
+
+    def before_change(self) -> Sources:
+        """Return the sources that have had work so far, as they are without the change."""
+        return Sources(self.client, self.namespace, self.old, self.old, set(self.planned))
+
+    async def plan_first_writes(self, before: ClusterState, after: ClusterState) -> SourcePrediction:
+        """Return the writes that the change causes at once, without those that the manager would make anyway."""
+        due = await predict_record_sets(self.client, before, self.old, self.pending, self.namespace)
+        found = await self.plan_next_writes(after)
+        for key, each in due.record_sets.items():
+            same = found.record_sets.get(key)
+            if same is not None and (same.spec, same.deleting) == (each.spec, each.deleting):
+                del found.record_sets[key]
+        found.unpublished = sorted(set(found.unpublished).difference(due.unpublished))
+        return found
 
 
 def _settings_for_sources(state: ClusterState) -> dict[ObjectKey, ZoneSources]:
@@ -104,12 +142,11 @@ async def _as_applied(client: Client, ref: ResourceRef, document: Document, name
     return obj | {"status": live.get("status", {})}
 
 
-async def _list_endpoints(client: Client) -> Endpoints:
+def _parse_endpoints(manifests: Iterable[Manifest]) -> Endpoints:
     endpoints = {}
-    with suppress(ResourceNotServed):
-        for obj in (await client.list(ENDPOINT_RECORD_SETS, allow_filtered=True)).items:
-            with suppress(ValueError):  # Skip a malformed EndpointRecordSet, as the manager does.
-                endpoints[ObjectKey.parse(obj)] = parse_endpoint_record_set(obj)
+    for obj in manifests:
+        with suppress(ValueError):  # Skip a malformed EndpointRecordSet, as the manager does.
+            endpoints[ObjectKey.parse(obj)] = parse_endpoint_record_set(obj)
     return endpoints
 
 
@@ -146,7 +183,8 @@ def _find_affected(before: ClusterState, after: ClusterState, old: Endpoints, ed
     """
     if (before.zone_classes, before.namespaces) != (after.zone_classes, after.namespaces):
         return {*old, *edited}
-    names = {zone.spec.domain_name for key, zone in after.zones.items() if zone != before.zones.get(key)}
+    zones = {**before.zones, **after.zones}
+    names = {zone.spec.domain_name for key, zone in zones.items() if before.zones.get(key) != after.zones.get(key)}
     for key, each in edited.items():
         names.update(each.spec.hostnames, old.get(key, each).spec.hostnames)
     return {*edited, *(key for key, each in old.items() if not names.isdisjoint(_names_and_domains(each)))}

@@ -36,6 +36,7 @@ from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
 from kube.objects import Manifest, ObjectKey
 from kube.timestamp import format_now
+from operations.change.predict.derived import as_deleted
 from operations.output.errors import CommandError
 from operations.output.notices import warn
 from operations.read.store import describe_source
@@ -64,6 +65,7 @@ class SourcePrediction:
         frozen: The RecordSets that an edit of a Zone leaves out. They stay published until a user confirms the
             deletion.
         outside: The requested hostnames that no Zone contains.
+        unsettled: The EndpointRecordSets whose RecordSets change now, or may change once other controllers have acted.
     """
 
     record_sets: dict[ObjectKey, RecordSet] = field(default_factory=dict)
@@ -71,6 +73,7 @@ class SourcePrediction:
     unpublished: list[UnpublishedHostname] = field(default_factory=list)
     frozen: dict[ObjectKey, FrozenRecordSet] = field(default_factory=dict)
     outside: set[str] = field(default_factory=set)
+    unsettled: set[ObjectKey] = field(default_factory=set)
 
     def apply_to(self, state: ClusterState) -> ClusterState:
         marked = {key: _as_frozen(each) for key, each in self.frozen.items()}
@@ -123,6 +126,8 @@ async def predict_record_sets(
             if key not in decisions:
                 decisions[key] = await decide(gather(context, informers, key, namespace), convert, DeletionDelay(0))
                 _add_writes(prediction, endpoint, decisions[key])
+            if not _is_settled(decisions[key]):
+                prediction.unsettled.add(endpoint.key)
             if key.name in endpoint.spec.hostnames:
                 _add_problems(prediction, endpoint, decisions[key])
         for skipped in find_skipped(endpoint, context):
@@ -147,9 +152,14 @@ def _build_caches(client: Client, state: ClusterState, endpoints: Endpoints) -> 
     return context, informers
 
 
+def _is_settled(decision: Decision) -> bool:
+    planned = (each for plan in decision.plans for each in (*plan.desired, *plan.previous))
+    return not decision.unplanned and all(each.up_to_date for each in planned)
+
+
 def _add_writes(prediction: SourcePrediction, endpoint: EndpointRecordSet, decision: Decision) -> None:
     for orphan in decision.deleted:
-        prediction.record_sets[orphan.key] = _as_deleted(orphan)
+        prediction.record_sets[orphan.key] = as_deleted(orphan)
         prediction.sources[orphan.key] = _describe(decision.inputs.labeled_owner(orphan) or endpoint)
     for each in chain(*(plan.desired for plan in decision.plans), decision.previous):
         if not each.up_to_date:
@@ -205,7 +215,3 @@ def _as_frozen(frozen: FrozenRecordSet) -> RecordSet:
     meta = frozen.record_set.meta
     annotations = {**meta.annotations, FROZEN_BY_ANNOTATION: frozen.settings.digest}
     return replace(frozen.record_set, meta=replace(meta, annotations=annotations))
-
-
-def _as_deleted(record_set: RecordSet) -> RecordSet:
-    return replace(record_set, meta=replace(record_set.meta, deletion_timestamp=format_now()))

@@ -46,7 +46,7 @@ from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import PRIVATE_NETWORKS, is_in_networks
+from controllers.api.zone_sources import is_private_address
 from controllers.apps.endpoint.conversion_client import EndpointFailure
 from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, plan_without_zone, report_unused_targets
@@ -309,19 +309,13 @@ def _warn_of_private_addresses(zone: Zone, verdict: Verdict, inputs: HostnameInp
     if not inputs.servers_of(zone).is_public:
         return None
     addresses = [each.value for each in verdict.targets if each.type is TargetType.IP_ADDRESS]
-    private = list(filter(_is_private, addresses))
+    private = list(filter(is_private_address, addresses))
     if not private:
         return None
     return (
         f"The public Zone {zone.key} gets the private address {format_list(private, 1)}. "
         "To prevent that, set spec.sources.excludeNetworks to [private] in the Zone."
     )
-
-
-@lru_cache(maxsize=1024)
-def _is_private(address: str) -> bool:
-    """Return whether an address is private. Cached, because parsing is slow and hostnames share addresses."""
-    return is_in_networks(address, PRIVATE_NETWORKS)
 
 
 def find_private_addresses(status: EndpointRecordSetStatus) -> Iterator[str]:

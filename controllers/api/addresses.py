@@ -1,0 +1,44 @@
+"""Find the IP addresses that a RecordSet can disclose in an answer."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from ipaddress import ip_address
+from typing import Final
+
+from controllers.api.record_set import RecordSetSpec
+from controllers.api.routing import ROUTING
+
+_HINTS: Final = re.compile(r'ipv[46]hint="?([^\s"]+)')
+
+
+def list_addresses(spec: RecordSetSpec) -> list[str]:
+    """Return the addresses in an A or AAAA RecordSet, including its routing, or the hints of SVCB records (RFC 9460)."""
+    texts: list[str] = []
+    if body := spec.a or spec.aaaa:
+        texts += body.addresses
+    if spec.type in ("A", "AAAA"):
+        texts += _walk_strings((spec.options or {}).get(ROUTING))
+    if bindings := spec.https or spec.svcb:
+        for hints in _HINTS.findall(" ".join(each.params or "" for each in bindings.records)):
+            texts += hints.split(",")
+    addresses = []
+    for text in dict.fromkeys(texts):
+        with suppress(ValueError):  # A routing policy also has other text, such as the IDs of its members.
+            ip_address(text)
+            addresses.append(text)
+    return addresses
+
+
+def _walk_strings(value: object) -> Iterator[str]:
+    """Yield the values of a routing policy. Providers define their own policies, so any nested text can be a value."""
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, Mapping):
+        # The host of a health check is never part of an answer.
+        yield from _walk_strings([each for name, each in value.items() if name != "healthCheck"])
+    elif isinstance(value, list | tuple):
+        for each in value:
+            yield from _walk_strings(each)

@@ -1,0 +1,88 @@
+"""Find what a change would make public although the user did not enter it for a public zone.
+
+Suppose that `nas` has the address 10.0.0.5 in a hosted zone. The address becomes public if a Zone at Cloudflare
+includes that zone, if the zone moves to Cloudflare, or if `nas` becomes a name server that a public parent needs glue
+for. All of these show as the same difference between two predicted states, so one check covers them.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator
+from typing import Final
+
+from controllers.api.addresses import list_addresses
+from controllers.api.move import MoveStep
+from controllers.api.record_set import RecordSet
+from controllers.api.server_group import group_of_class
+from controllers.api.zone import Zone, pending_move
+from controllers.api.zone_sources import is_private_address
+from controllers.api.zone_tree import Servers
+from controllers.core.preview.dry_run import ClusterState
+from controllers.core.state.inputs import zone_key_of
+from kube.objects import ObjectKey
+from kube.text import format_list
+from operations.change.predict.consequences import Consequences, Settled
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn
+
+_MAX_LISTED: Final = 10
+
+
+def find_exposures(consequences: Consequences, entered: Collection[ObjectKey]) -> list[str]:
+    """Return a warning for each public Zone that gains private addresses, or starts to include a Zone that is private.
+
+    `entered` are the RecordSets that the user writes on purpose to the Zones that they are in.
+    """
+    old, new = consequences.old, consequences.new
+    candidates = (each for each in new.published.values() if each.key not in entered)
+    gained = set(_find_private_addresses(new, candidates))
+    known = {record for _, record in _find_private_addresses(old, old.published.values())} if gained else set()
+    by_zone: dict[ObjectKey, list[str]] = defaultdict(list)
+    for zone, record in sorted(gained):
+        if record not in known:
+            by_zone[zone].append(record)
+    warnings = [
+        f"the public Zone {zone} gets private addresses, which anyone can then look up: {format_list(records, _MAX_LISTED)}"
+        for zone, records in by_zone.items()
+    ]
+    for zone, included in sorted(_find_private_includes(new.state) - _find_private_includes(old.state)):
+        warnings.append(
+            f"the public Zone {zone} includes Zone {included}, so that Zone's present and future names become public"
+        )
+    return warnings
+
+
+def _find_private_addresses(settled: Settled, record_sets: Iterable[RecordSet]) -> Iterator[tuple[ObjectKey, str]]:
+    """Yield the Zone, and the name, type and address as text, for each private address that a public Zone has."""
+    public = {key: zone for key, zone in settled.state.zones.items() if _is_public(zone, settled.state)}
+    for record_set in record_sets if public else ():
+        zone, spec = public.get(zone_key_of(record_set)), record_set.spec
+        if zone is None:
+            continue
+        for address in filter(is_private_address, list_addresses(spec)):
+            name = owner_fqdn(OwnerName(spec.name), Fqdn(zone.spec.domain_name))
+            yield zone.key, f"{name} {spec.type} {address}"
+
+
+def _find_private_includes(state: ClusterState) -> set[tuple[ObjectKey, ObjectKey]]:
+    """Return each public Zone that includes a Zone which is not public, together with the included Zone."""
+    found = set()
+    for zone in state.zones.values():
+        if zone.spec.include is None or not _is_public(zone, state):
+            continue
+        included = state.zones.get(ObjectKey(zone.meta.namespace, zone.spec.include.name))
+        if included is not None and not _is_public(included, state):
+            found.add((zone.key, included.key))
+    return found
+
+
+def _is_public(zone: Zone, state: ClusterState) -> bool:
+    """Return whether a Zone is at a public provider, or is moving to one. A move publishes at its destination at once."""
+    places = [zone.spec]
+    if (move := pending_move(zone)) is not None and move.step is not MoveStep.CANCEL:
+        places.append(zone.spec.at(move))
+    for place in places:
+        key = place.zone_class_ref.resolve_key(zone.meta.namespace)
+        if Servers.build(place.provider.name, group_of_class(state.zone_classes.get(key)), key).is_public:
+            return True
+    return False

@@ -1,0 +1,77 @@
+"""Predict what a command that writes a Zone or a ZoneClass does to the records of all zones."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.core.preview.dry_run import ClusterState, make_plan
+from kube.errors import Forbidden
+from kube.objects import Manifest, ObjectKey
+from operations.change.predict.consequences import format_changes, predict_consequences
+from operations.change.predict.dry_run import parse_state
+from operations.change.predict.exposure import find_exposures
+from operations.change.predict.scope import ZoneScope
+from operations.change.predict.served import with_finished_moves, without_zone
+from operations.change.prediction import Prediction, as_stored
+from operations.change.proposal import Fate, Proposal
+from operations.output.notices import inform
+from operations.read.objects import servers_of
+from operations.read.reader import Reader
+
+_SLOW_PREDICTION: Final = 5000
+
+
+async def predict_zone_changes(reader: Reader, proposal: Proposal, scope: ZoneScope) -> Prediction:
+    """Predict the records that follow from a proposal, whose related objects are in `scope`. Raises KubeError."""
+    if (count := len(scope.objects[RECORD_SETS]) + len(proposal.changes)) > _SLOW_PREDICTION:
+        inform(f"predicting the effect on {count:,} record sets")
+    before = parse_state(scope.objects)
+    record_sets = parse_state({RECORD_SETS: as_stored(scope.objects[RECORD_SETS], proposal.changes)}).record_sets
+    after = with_written(replace(before, record_sets={**before.record_sets, **record_sets}), scope.written)
+    for effect in proposal.effects:
+        if effect.fate in (Fate.DELETED, Fate.RELEASED):
+            after = without_zone(after, effect.zone.key)
+    after = with_finished_moves(after)
+
+    sources, is_partial = None, scope.is_partial
+    if scope.can_affect_sources:
+        from operations.change.predict.source_changes import Sources  # Slow to import.
+
+        try:
+            sources = await Sources.read(reader.client, before, after, scope.endpoints)
+        except Forbidden:
+            is_partial = True
+    named = [each.zone.key for each in proposal.effects if each.zone.key in after.zones]
+    consequences = await predict_consequences(before, after, make_plan(before, after, named_zones=named), sources)
+    return Prediction(
+        derived=[*format_changes(consequences.list_changes(shown=record_sets)), *consequences.describe_ds_changes()],
+        exposures=find_exposures(consequences, _find_entered(proposal)),
+        is_partial=is_partial,
+    )
+
+
+def with_written(state: ClusterState, written: Sequence[Manifest]) -> ClusterState:
+    """Return `state` with the ZoneClasses, Zones and RecordSets that are `written`."""
+    kinds = (ZONE_CLASSES, ZONES, RECORD_SETS)
+    new = parse_state({ref: [each for each in written if each["kind"] == ref.kind] for ref in kinds})
+    return replace(
+        state,
+        zone_classes={**state.zone_classes, **new.zone_classes},
+        zones={**state.zones, **new.zones},
+        record_sets={**state.record_sets, **new.record_sets},
+    )
+
+
+def _find_entered(proposal: Proposal) -> set[ObjectKey]:
+    """Return the RecordSets that the user has chosen for a public Zone, or that its provider has already.
+
+    Other records of a new Zone do not count. They come from a file or a parent zone that may be meant for the LAN.
+    """
+    entered = set()
+    for effect in proposal.effects:
+        is_existing_public_zone = bool(effect.zone.meta.uid) and servers_of(effect.zone).is_public
+        entered |= {each.record.key for each in effect.changes if is_existing_public_zone or each.record.adoption}
+    return entered
