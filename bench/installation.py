@@ -86,7 +86,11 @@ class Installation:
 
     def add_small_zone(self) -> int:
         """Add an unsigned zone with one record set, and return its number when it is served."""
-        return self._add_zones(1, "bench", 1)[0]
+        return self.add_zone(records=1)
+
+    def add_zone(self, records: int) -> int:
+        """Add an unsigned zone with this many record sets, and return its number when they are served."""
+        return self._add_zones(1, "bench", records)[0]
 
     def add_record(self, zone_number: int, number: int) -> None:
         """Add a record set, and wait until it is served."""

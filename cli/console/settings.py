@@ -87,7 +87,11 @@ async def delegation(request: Request) -> Page | Redirect:
         with collect_errors(errors):
             enabled = request.field("delegation") == "on"
             ttl = request.field(TTL_FIELD) if enabled else None
-            proposal = await propose_delegation(client, zone, enabled=enabled, ttl=ttl, force=False)
+            # Saving another TTL must not also delegate from the public parents that the Zone skips.
+            stays_on = enabled and zone.spec.delegation is not None
+            proposal = await propose_delegation(
+                client, zone, enabled=None if stays_on else enabled, ttl=ttl, force=False
+            )
             done = Redirect(f"{zone_path(zone)}/delegation", "Saved. The parent zone follows within a few seconds.")
             return await review_change(request, proposal, Dialog(done, zone, always_asks=False, wait_s=0))
     stored = zone.manifest["spec"].get("delegation")

@@ -109,7 +109,8 @@ class PatchHeader(Step):
         return await self._patch(client, dry_run=True)
 
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
-        return ()  # The review also calls `preview_objects`, which is a dry run.
+        await self._patch(client, dry_run=True)
+        return ()
 
     async def write(self, context: WriteContext) -> None:
         await self._patch(context.client, dry_run=False)

@@ -41,6 +41,11 @@ COMMANDS = (
     "zone export small.example",
     "zone history small.example",
     "zone set small.example --allow-transfer 192.0.2.1",
+    "zone create sub.small.example --name-server ns.sub.small.example=10.0.0.53",
+    "zone sources small.example --select all",
+    "zone delete sub.small.example --dry-run",
+    "zone set sub.small.example --no-delegate --yes",
+    "zone delete sub.small.example --yes --timeout 10m",
     "zone delete small.example --yes",
 )
 
@@ -143,18 +148,18 @@ def test_cost_does_not_depend_on_unrelated_zones(tmp_path: Path) -> None:
 @contextmanager
 def reading_everything() -> Iterator[None]:
     """Act as Kubernetes 1.30 does, and give each preview the whole installation."""
-    send, add_zones = Reader._send, Neighborhood.add_zones
+    send, add_domains = Reader._send, Neighborhood.add_domains
 
     async def reject_selectors(reader: Reader, request: ListRequest) -> Any:
         if "spec." in (request.field_selector or ""):
             raise BadRequest("field label not supported", code=400)
         return await send(reader, request._replace(search=()))
 
-    async def add_all(near: Neighborhood, keys: Any) -> None:
+    async def add_all(near: Neighborhood, domains: Any) -> None:
         await near.add_everything()
-        await add_zones(near, keys)
+        await add_domains(near, domains)
 
-    with patch.object(Reader, "_send", reject_selectors), patch.object(Neighborhood, "add_zones", add_all):
+    with patch.object(Reader, "_send", reject_selectors), patch.object(Neighborhood, "add_domains", add_all):
         yield
 
 
@@ -166,6 +171,8 @@ def test_previews_find_what_depends_on_other_zones(tmp_path: Path) -> None:
             "PTR twin.f.example",
         ],
         "zone delete a.example --dry-run": ["breaks near.b.example", "breaks far.c.example"],
+        "zone delete sub.a.example --dry-run": ["- sub.a.example 300 NS", "- 2.0.0.10.in-addr.arpa"],
+        "zone create g.example --name-server ns.g.example=10.0.0.8 --dry-run": ["PTR ns.g.example"],
         "record add x.any.b.example A 10.0.0.7 --dry-run": ["breaks wild.c.example", "PTR x.any.b.example"],
         "record add new.f.example CNAME gone.old.d.example. --dry-run": ["gone.a.example"],
         "record add x.sub.a.example A 10.0.0.2 --zone a.example --dry-run": ["is not served"],

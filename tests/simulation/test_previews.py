@@ -11,15 +11,20 @@ import pytest
 from controllers.api.zone_sources import is_private_address
 from tests.cli.command import Cli
 from tests.simulator.cluster import Cluster, Features, run_cluster
-from tests.simulator.previews import ROWS, ZONE_FILES, Row
+from tests.simulator.previews import ROWS, SECONDARY_TEXT, ZONE_FILES, Row
 from tests.simulator.published import Line, read_published, read_shown
 from tests.simulator.site import PLATFORM, Change, View, create_namespaces, wait_until_programmed
 from tests.support.gateway_move import ingress
+from tests.support.objects import to_yaml
 
 pytestmark = pytest.mark.slow
 
 SETTLE_S = 90
-ZONE_NAMES = {("cloud", "shop.test"): "public", ("ns-internal", "shop.test"): "lan"}
+ZONE_NAMES = {
+    ("cloud", "shop.test"): "public",
+    ("ns-internal", "shop.test"): "lan",
+    ("ns-internal", "0.0.10.in-addr.arpa"): "0.0.10.in-addr.arpa-internal",
+}
 CLOUDS = pytest.mark.parametrize("provider", ["cloudflare", "route53"])
 INTERNAL = "--provider hosted --server-group internal"
 SET_UP = (
@@ -83,6 +88,9 @@ def is_header(line: Line, row: Row, lines: set[Line]) -> bool:
 def compare(cluster: Cluster, cli: Cli, row: Row, folder: Path) -> Iterator[str]:
     """Run a command without --yes if it must ask, and yield each difference between its preview and DNS."""
     arguments = row.line.format(folder=folder).split()
+    for line in row.preparation:
+        cli.ok(*line.split(), "--yes")
+        settle(cluster)
     before = read_published(cluster, ZONE_NAMES)
     preview = cli.run(*arguments, "--dry-run")
     if ("the public Zone" in preview.stderr) != row.exposes:
@@ -93,7 +101,7 @@ def compare(cluster: Cluster, cli: Cli, row: Row, folder: Path) -> Iterator[str]
     if result.code or ("the public Zone" in result.stderr) != row.exposes:
         yield f"with --yes: {result.output}"
     after = settle(cluster)
-    if (before != after) != row.changes_records:
+    if any(not is_header(each, row, before | after) for each in before ^ after) != row.changes_records:
         yield "the row is wrong about whether records change"
     for sign, shown, real in zip(
         "-+", read_shown(preview.stdout, row.zone), (before - after, after - before), strict=True
@@ -114,6 +122,108 @@ def test_preview_shows_what_all_zones_publish_afterwards(provider: str, tmp_path
             add_ingress(cluster, label, ingress_class, address)
         waiting_for_grant = Change("shop", "blog", "192.0.2.30")
         cluster.apply(View(cluster, "public", "shop.test", provider).record_set(waiting_for_grant))
+        cluster.primary.add_zone("copy.test", SECONDARY_TEXT)
         settle(cluster)
         problems = [f"{row.line}: {each}" for row in ROWS for each in compare(cluster, cli, row, tmp_path)]
         assert not problems, "\n".join(problems)
+
+
+@CLOUDS
+def test_lan_child_is_delegated_in_a_public_parent_only_on_request(provider: str) -> None:
+    with run_with_public_zone(provider) as (cluster, cli):
+        create = ("zone", "create", "home.shop.test", "--provider", "hosted", "--name-server")
+        for server in ("ns.home.shop.test=127.0.0.1", "ns.home.shop.test=192.168.1.2", "router.lan"):
+            preview = cli.run(*create, server, "--dry-run")
+            assert ("Derived" in preview.stdout, "the Internet cannot reach" in preview.stderr) == (False, True)
+        assert "+ home.shop.test 300 NS ns.example.net." in cli.ok(*create, "ns.example.net", "--dry-run")
+        cli.ok(*create, "ns.home.shop.test=192.168.1.2")
+        assert in_public(cluster) == set()
+
+        assert "ns.home.shop.test A 192.168.1.2" in cli.fails("zone", "set", "home.shop.test", "--delegate")
+        cli.ok("zone", "set", "home.shop.test", "--delegate", "--yes")
+        assert in_public(cluster) == {("home.shop.test", "ns.home.shop.test"), ("ns.home.shop.test", "192.168.1.2")}
+
+        # A record at the name server's name replaces the glue.
+        assert "A 192.168.1.3" in cli.fails("record", "set", "ns.home.shop.test", "A", "192.168.1.3")
+        cli.ok("record", "add", "tv.home.shop.test", "A", "192.168.1.3")
+
+
+@CLOUDS
+def test_public_parent_that_comes_later_does_not_delegate_a_lan_child(provider: str) -> None:
+    with run_with_public_zone(provider, has_zone=False) as (cluster, cli):
+        cli.ok("zone", "create", "shop.test", "--provider", "hosted", "--name-server", "ns.shop.test=192.168.1.2")
+        cli.ok("zone", "create", "home.shop.test", "--provider", "hosted")
+        cli.ok("zone", "create", "shop.test", "--name", "public", "--zone-class", "public")
+        assert in_public(cluster) == set()
+        assert Line("shop.test", "home.shop.test", "NS", "ns.shop.test") in settle(cluster)
+        assert "NotDelegated" not in cli.ok("get", "zone", "home.shop.test", "-o", "yaml")
+
+        cli.ok("zone", "set", "home.shop.test", "--delegation-ttl", "60", "--yes")
+        assert in_public(cluster) == set()
+        cli.ok("zone", "set", "home.shop.test", "--delegate", "--yes")
+        assert in_public(cluster) == {("home.shop.test", "ns.shop.test")}
+
+
+@CLOUDS
+def test_names_of_a_deleted_lan_child_reach_the_public_parent_only_after_a_question(provider: str) -> None:
+    with run_with_public_zone(provider) as (cluster, cli):
+        cli.ok("zone", "create", "home.shop.test", "--provider", "hosted", "--name-server", "router.lan")
+        add_ingress(cluster, "nas.home", "internal", "192.168.1.20")
+        assert in_public(cluster) == set()
+        delete = ("zone", "delete", "home.shop.test", "--with-records", "--force")
+        refused = cli.run(*delete)
+        assert (refused.code, "+ nas.home.shop.test 300 A 192.168.1.20" in refused.stdout) == (1, True)
+        assert in_public(cluster) == set()
+        cli.ok(*delete, stdin="y\n")
+        assert in_public(cluster) == {("nas.home.shop.test", "192.168.1.20")}
+
+
+@CLOUDS
+def test_move_and_new_public_zone_warn_of_private_addresses(provider: str) -> None:
+    with run_with_public_zone(provider, has_zone=False) as (cluster, cli):
+        cli.ok("zone", "create", "shop.test", "--provider", "hosted", "--name-server", "ns.example.net")
+        cli.ok("record", "add", "nas.lab.shop.test", "A", "10.0.0.5")
+        add_ingress(cluster, "wiki", "internal", "10.0.0.20")
+        settle(cluster)
+        move = cli.run("zone", "move", "shop.test", "--zone-class", "public", "--dry-run").stderr
+        assert "nas.lab.shop.test A 10.0.0.5" in move
+        assert "wiki.shop.test A 10.0.0.20" in move
+        assert "nas.lab.shop.test A 10.0.0.5" in cli.fails("zone", "create", "lab.shop.test", "--zone-class=public")
+
+        # The Ingress stays in the hosted Zone until that is deleted.
+        cli.ok("zone", "create", "shop.test", "--name=public", "--zone-class=public")
+        assert in_public(cluster) == set()
+        delete = ("zone", "delete", f"{PLATFORM}/shop.test", "--with-records", "--force")
+        assert "wiki.shop.test A 10.0.0.20" in cli.fails(*delete)
+
+
+@CLOUDS
+def test_included_zone_reaches_a_public_zone_only_as_confirmed(provider: str, tmp_path: Path) -> None:
+    with run_with_public_zone(provider) as (cluster, cli):
+        cli.ok(*SET_UP[2].split())
+        assert "present and future names" in cli.fails("zone", "include", "public", "lan")
+        cli.ok("record", "add", "nas.shop.test", "A", "10.0.0.5", "192.0.2.5", "--zone", "lan")
+        cli.ok("record", "add", "www.shop.test", "A", "10.0.0.6", "--zone", "lan")
+        cli.ok("record", "add", "www.shop.test", "A", "192.0.2.6", "--zone", "public")
+
+        manifest = tmp_path / "zone.yaml"
+        manifest.write_text(to_yaml(View(cluster, "public", "shop.test", provider).zone(include={"name": "lan"})))
+        assert "warning: the public Zone platform/public gets private" in cli.run("plan", "-f", str(manifest)).stdout
+
+        cli.ok("zone", "sources", "public", "--exclude-network", "private")
+        included = cli.run("zone", "include", "public", "lan", "--yes").stderr
+        assert ("gets private" in included, "excludeNetworks excludes 10.0.0.5" in included) == (False, True)
+        assert in_public(cluster) == {("nas.shop.test", "192.0.2.5"), ("www.shop.test", "192.0.2.6")}
+        assert "excludeNetworks excludes 10.0.0.5" in cli.ok("describe", "zone", "public")
+
+        assert "nas.shop.test A 10.0.0.5" in cli.fails("zone", "sources", "public", "--exclude-network", "none")
+        cli.ok("zone", "sources", "public", "--exclude-network", "none", "--yes")
+        assert "www.shop.test A 10.0.0.6" in cli.fails("record", "delete", "www.shop.test", "A", "--zone", "public")
+        assert [value for _, value in in_public(cluster) if is_private_address(value)] == ["10.0.0.5"]
+
+
+def test_ds_records_get_a_sentence() -> None:
+    with run_with_public_zone("route53") as (_, cli):
+        cli.ok("zone", "create", "lab.shop.test", "--provider", "hosted", "--name-server", "ns.example.net")
+        assert "gets the DS records of lab.shop.test" in cli.ok("dnssec", "enable", "lab.shop.test")
+        assert "loses the generated DS" in cli.ok("dnssec", "disable", "lab.shop.test", "--dry-run")

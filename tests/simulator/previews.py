@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from tests.simulator.cluster import PRIMARY_PORT
+
 
 @dataclass(frozen=True, slots=True)
 class Row:
@@ -18,6 +20,7 @@ class Row:
         zone: The Zone of the lines that the preview shows without a heading.
         exposes: Whether the command must ask first, because a public zone gets something private.
         changes_records: False for a command that must show nothing and change nothing.
+        preparation: The commands to run first.
         own_header: Whether the command creates, deletes or moves `zone`. The NS records at the apex and the addresses
             of the name servers then come or go with the zone, and the preview does not list them.
     """
@@ -26,16 +29,22 @@ class Row:
     zone: str = ""
     exposes: bool = False
     changes_records: bool = True
+    preparation: tuple[str, ...] = ()
     own_header: bool = False
 
 
 LAB: Final = "lab.shop.test"
+QA: Final = "qa.shop.test"
 ZONE_FILES: Final = {
     "dev.zone": "$ORIGIN dev.shop.test.\n@ 300 SOA ns1 admin 1 3600 600 86400 60\n@ 300 NS ns1\n"
     "ns1 300 A 192.0.2.60\ngit 300 A 192.0.2.61\n",
     "cloud.zone": "$ORIGIN cloud.test.\n@ 300 SOA ns1 admin 1 3600 600 86400 60\n@ 300 NS ns.example.net.\n"
     "printer 300 A 10.0.0.9\n",
 }
+SECONDARY_TEXT: Final = (
+    "@ 300 SOA ns.example.net. admin 1 3600 600 86400 60\n@ 300 NS ns.example.net.\nmail 300 A 192.0.2.70\n"
+)
+HOSTED: Final = "--provider hosted --name-server ns.example.net"
 ROWS: Final = (
     Row("zone include public lan", exposes=True),
     Row("record add tv.shop.test A 10.0.0.7 --zone lan", "lan", exposes=True),
@@ -54,17 +63,29 @@ ROWS: Final = (
     Row(f"zone set {LAB} --no-delegate"),
     Row(f"zone set {LAB} --delegate --delegation-ttl 60"),
     Row(f"dnssec enable {LAB}", changes_records=False),
+    Row(f"dnssec disable {LAB}", changes_records=False),
     Row("zone set public --allow-all-namespaces"),
     Row("zone evict public shop", "public"),
     Row("zone evict public shop --lift"),
+    # The child lacks the parent's name `old.qa`, so it is delegated only after the confirmation.
+    Row(
+        f"zone confirm {QA}",
+        preparation=(
+            f"zone create {QA} {HOSTED} --no-delegate",
+            f"record add old.{QA} A 192.0.2.40 --zone public",
+            f"zone set {QA} --delegate --no-wait",
+        ),
+    ),
+    Row(f"zone undelete {QA}", preparation=(f"zone delete {QA} --no-wait",)),
+    Row("zone convert copy.test", preparation=(f"zone create copy.test {HOSTED} --primary 127.0.0.1:{PRIMARY_PORT}",)),
     Row("zone import {folder}/dev.zone --apply --with-zone-class", "dev.shop.test", own_header=True),
     Row("zone set dev.shop.test --delegate"),
     Row("zone import {folder}/dev.zone --apply --name-server ns.example.net", "dev.shop.test"),
-    Row("zone move dev.shop.test --zone-class public", "dev.shop.test", own_header=True),
+    Row("zone move dev.shop.test --zone-class public", "dev.shop.test", changes_records=False, own_header=True),
     Row("zone move dev.shop.test --finish --delete-records", "dev.shop.test", own_header=True),
     Row("zone import {folder}/cloud.zone --apply --zone-class public", "cloud.test", exposes=True, own_header=True),
     Row(
-        "zone create 198.51.100.0/24 --provider hosted --name-server ns.example.net",
+        f"zone create 198.51.100.0/24 {HOSTED}",
         "100.51.198.in-addr.arpa",
         own_header=True,
     ),

@@ -170,6 +170,7 @@ async def predict_consequences(
 
 async def _settle(state: ClusterState, followers: Followers, sources: Sources | None, max_rounds: int) -> Settled:
     origins: dict[ObjectKey, str] = {}
+    writes: dict[ObjectKey, RecordSet] = {}
     for number in range(1, max_rounds + 1):
         derived = plan_derived_records(state, followers)
         writes, zones = derived.record_sets, dict(state.zones)
@@ -185,16 +186,15 @@ async def _settle(state: ClusterState, followers: Followers, sources: Sources | 
         previous, state = state, replace(state, record_sets={**state.record_sets, **writes})
         if number < max_rounds:
             state = assume_served(state, make_plan(previous, state))
-    return Settled(state, _select_published(state), origins)
+    return Settled(state, _select_published(state, uncomposed=writes), origins)
 
 
-def _select_published(state: ClusterState) -> dict[ObjectKey, RecordSet]:
+def _select_published(state: ClusterState, uncomposed: Collection[ObjectKey]) -> dict[ObjectKey, RecordSet]:
+    """Return the RecordSets that the ZoneUnits have. The writes of the last round are assumed to be accepted."""
     items = {item.key for unit in state.zone_units.values() for item in unit.spec.record_sets}
     published = {}
     for key, each in state.record_sets.items():
-        # The writes of the last round have not been composed.
-        is_just_derived = not each.status.conditions and derivation_of(each) is not None
         is_active = not each.deleting and not each.spec.disabled and zone_key_of(each) in state.zones
-        if is_active and (key in items or is_just_derived):
+        if is_active and (key in items or key in uncomposed):
             published[key] = each
     return published

@@ -159,7 +159,8 @@ class _VisibleReader(Reader):
     ) -> list[Manifest]:
         with suppress(Forbidden):
             return await self._reader.list_objects(ref, namespace, where)
-        self.is_partial = True
+        # The other kinds, such as withdrawals, give no zone further records.
+        self.is_partial |= ref in (ZONES, ZONE_CLASSES, RECORD_SETS, ZONE_UNITS, ENDPOINT_RECORD_SETS)
         with suppress(Forbidden):
             if not ref.namespaced:
                 return (await self.client.list(ref, allow_filtered=True)).items

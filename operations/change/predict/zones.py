@@ -10,7 +10,7 @@ from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.core.preview.dry_run import ClusterState, make_plan
 from kube.errors import Forbidden
 from kube.objects import Manifest, ObjectKey
-from operations.change.predict.consequences import format_changes, predict_consequences
+from operations.change.predict.consequences import MAX_ROUNDS, format_changes, predict_consequences
 from operations.change.predict.dry_run import parse_state
 from operations.change.predict.exposure import find_exposures
 from operations.change.predict.scope import ZoneScope
@@ -44,8 +44,11 @@ async def predict_zone_changes(reader: Reader, proposal: Proposal, scope: ZoneSc
             sources = await Sources.read(reader.client, before, after, scope.endpoints)
         except Forbidden:
             is_partial = True
-    named = [each.zone.key for each in proposal.effects if each.zone.key in after.zones]
-    consequences = await predict_consequences(before, after, make_plan(before, after, named_zones=named), sources)
+    # The Zones that the command names are composed even if only their ZoneClass changes. But without the ZoneClass,
+    # a Zone would be rejected, and so would every record that follows. So a partial prediction has only one round.
+    named = [each.zone.key for each in proposal.effects if each.zone.key in after.zones and not is_partial]
+    plan = make_plan(before, after, named_zones=named)
+    consequences = await predict_consequences(before, after, plan, sources, 1 if is_partial else MAX_ROUNDS)
     return Prediction(
         derived=[*format_changes(consequences.list_changes(shown=record_sets)), *consequences.describe_ds_changes()],
         exposures=find_exposures(consequences, _find_entered(proposal)),

@@ -88,8 +88,9 @@ class Operation:
     exempt: Sequence[object] = ()
 
 
-# The manager's answer is predicted for RecordSets that are written to a running primary zone.
-UNPREDICTED = checks.rejected_records, checks.guarded_zones
+# The manager's answer is predicted for RecordSets that are written to a running primary zone. For the
+# addresses that a change of a Zone makes public, see tests/simulation/test_previews.py.
+UNPREDICTED = checks.rejected_records, checks.guarded_zones, checks.private_data
 # Each predicts a controller's rule. For the first two, see tests/conformance/test_existing_zones.py.
 REFUSING = checks.retained_records, checks.name_server_addresses, checks.rejected_records
 FIELDS = {"name": "{name}", "type": "{type}", "values": "{value}"}
@@ -111,7 +112,9 @@ OPERATIONS = {
         "//search",
         {"value": "192.0.2.1", "new": "{value}", "force": ""},
     ),
-    "import": Operation("add edit", "zone import {file} --origin z.test --apply", "/import", {"text": "{line}"}),
+    "import": Operation(
+        "add edit", "zone import {file} --origin z.test --apply --name z", "/import", {"text": "{line}"}
+    ),
     # It leaves what a tool manages.
     "prune": Operation("remove", "zone import {file} --origin z.test --apply --prune", exempt=[checks.managed_records]),
     "import zone": Operation("create", "zone import {file} --origin z.test --apply --zone-class c"),
@@ -183,6 +186,10 @@ PROXIED_AAAA = {
     "provider": CLOUDFLARE,
     "options": {"proxied": True, "ttl": "Auto"},
 }
+PUBLIC_VIEW = [
+    zone("public", provider=ROUTE53, zoneClassRef={"name": "public"}, include={"name": "z"}),
+    zone_class("public", provider=ROUTE53),
+]
 GUARD = {"changeGuard": {"maxPercent": 1, "minRecords": 0}}
 SITUATIONS = [
     Situation(
@@ -248,6 +255,13 @@ SITUATIONS = [
         "ZoneNotAccepted",
         new=WWW,
         class_spec={"controllerName": "another.example/controller"},
+    ),
+    Situation(
+        "add",
+        checks.private_data,
+        "gets private addresses",
+        new=content("nas", "10.0.0.5"),
+        others=PUBLIC_VIEW,
     ),
     Situation("edit", checks.guarded_zones, "change guard will block", WWW, MOVED, class_spec=GUARD),
     Situation("remove", checks.guarded_zones, "change guard will block", WWW, class_spec=GUARD),

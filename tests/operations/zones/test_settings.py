@@ -186,7 +186,9 @@ async def test_sources_are_shown_without_a_write(api: FakeApi, run: Run) -> None
     store(api, zone())
     assert "no other Zone of the domain selects" in await run("zone sources z")
     assert requests(api) == []
-    warning, shown = (await run("zone sources z --fallback all")).splitlines()
+    refuse(api, "GET", "endpointrecordsets")
+    warning, partial, shown = (await run("zone sources z --fallback all")).splitlines()
+    assert partial.startswith("warning: the preview is partial")
     assert ("you cannot list all sources" in warning, shown.split()) == (True, ["Fallback:", "all"])
     assert (await run("zone sources z --fallback none --select all")).splitlines()[-1].split() == ["Select:", "all"]
     assert "Select:" not in await run("zone sources z -o yaml")

@@ -102,6 +102,36 @@ def test_copy_has_the_content_of_the_zone_unit(zones: Zones, edit: Any) -> None:
     assert zones.outcome() == ""
 
 
+def _https(params: str) -> dict[str, Any]:
+    return {"type": "HTTPS", "a": None, "https": {"records": [{"priority": 1, "target": ".", "params": params}]}}
+
+
+def _routed(**routing: Any) -> dict[str, Any]:
+    return {"options": {"routing": {"healthCheck": {"protocol": "HTTP", "host": "10.0.0.9"}, **routing}}}
+
+
+@pytest.mark.parametrize(
+    ("original", "without_copy", "with_copy"),
+    [
+        ({}, "create", ""),
+        ({"a": {"addresses": ["10.0.0.5"]}}, "warn", "delete copy warn"),
+        ({"a": {"addresses": ["10.0.0.5", "192.0.2.1"]}}, "create warn", "warn"),
+        ({"type": "AAAA", "a": None, "aaaa": {"addresses": ["::ffff:10.0.0.5"]}}, "warn", "delete copy warn"),
+        (_routed(backup=["10.0.0.5"]), "warn", "delete copy warn"),
+        (_routed(backup=["192.0.2.5"]), "create", "update"),
+        (_https('alpn=h2 ipv4hint="192.0.2.1,10.0.0.5"'), "warn", "delete copy warn"),
+        (_https("ipv6hint=fd00::1"), "warn", "delete copy warn"),
+        (_https("ipv4hint=192.0.2.1"), "create", "create delete copy"),
+    ],
+)
+def test_excluded_networks_are_not_copied(zones: Zones, original: Any, without_copy: str, with_copy: str) -> None:
+    zones.zone("inside", spec={"include": {"name": "zone"}, "sources": {"excludeNetworks": ["private"]}})
+    zones.publish(SOURCE, ORIGINAL, build_item(zones.original(original), original))
+    assert zones.outcome() == without_copy
+    zones.copy()
+    assert zones.outcome() == with_copy
+
+
 def test_copy_stays_while_the_original_is_unknown(zones: Zones) -> None:
     item = build_item(zones.copy()).model_copy(update={"record_set_name": "missing"})
     zones.publish(SOURCE, item.key, item)
