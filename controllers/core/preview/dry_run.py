@@ -7,7 +7,7 @@ accepted, and the plan lists that assumption.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any, Final
@@ -37,6 +37,7 @@ from controllers.api.zone import BlockedChange, Zone
 from controllers.api.zone_class import ZoneClass, ZoneClassStatus
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus, select_active
 from controllers.core.declaration.hostname import guess_endpoint_namespaces
+from controllers.core.delegation.plan import is_live
 from controllers.core.move.preview import preview_move
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract, ContractCache
@@ -314,17 +315,24 @@ def make_plan(
     named: Iterable[ObjectKey] = (),
     named_zones: Iterable[ObjectKey] = (),
     named_withdrawals: Iterable[ObjectKey] = (),
+    *,
+    skips_live: bool = False,
 ) -> DryRunPlan:
     """Return the effects of changing the cluster from `before` to `after`.
 
     Rejections of the `named` RecordSets, `named_zones` and `named_withdrawals` are reported even if they are not
     new.
+
+    Validating RecordSets takes most of the time. With `skips_live`, the published RecordSets at unchanged names are not
+    validated again. Their records stay anyway, but the plan cannot say whether the change would reject them.
     """
+    skipped = _find_unaffected(before, after) if skips_live else set()
     assumed = [
         key for key, item in after.zone_classes.items() if _is_new_or_changed(item, before.zone_classes.get(key))
     ]
     accepted = {key: _assume_accepted(after.zone_classes[key]) for key in assumed}
-    old, new = _IndexedState(before), _IndexedState(replace(after, zone_classes={**after.zone_classes, **accepted}))
+    old = _IndexedState(before, skipped)
+    new = _IndexedState(replace(after, zone_classes={**after.zone_classes, **accepted}), skipped)
     requested = _RequestedClaims(frozenset(named), frozenset(named_withdrawals))
     named_zones = frozenset(named_zones)
     selected = {
@@ -340,6 +348,14 @@ def make_plan(
     zones = tuple(item for item in plans if item.key in selected or _should_report_zone(item))
     zones = tuple(new.with_move_obstacles(item) if item.key in named_zones else item for item in zones)
     return DryRunPlan(zones, tuple(new.assumption(key) for key in sorted(assumed)))
+
+
+def _find_unaffected(before: ClusterState, after: ClusterState) -> set[ObjectKey]:
+    """Return the keys of the Programmed RecordSets at names where no RecordSet changes."""
+    changed = (each for key, each in after.record_sets.items() if each is not before.record_sets.get(key))
+    names = {(zone_key_of(each), name) for each in changed for name in _names_of(each)}
+    live = (each for each in after.record_sets.values() if is_live(each))
+    return {each.key for each in live if names.isdisjoint((zone_key_of(each), name) for name in _names_of(each))}
 
 
 def find_rejection(
@@ -378,9 +394,9 @@ def diff_fields(before: Any, after: Any, path: str = "") -> Iterator[FieldChange
 
 
 class _IndexedState:
-    """A ClusterState indexed by zone."""
+    """A ClusterState indexed by zone. The zones are composed without the `skipped` RecordSets, whose items stay."""
 
-    def __init__(self, state: ClusterState) -> None:
+    def __init__(self, state: ClusterState, skipped: Collection[ObjectKey]) -> None:
         self._state = state
         self._contracts = ContractCache()
         self._places = PlaceReader(state.zone_classes.get, state.providers.get, self._contracts)
@@ -390,7 +406,8 @@ class _IndexedState:
         self._withdrawals: dict[ObjectKey, list[RecordWithdrawal]] = defaultdict(list)
         self._waivers: dict[str, list[RecordWithdrawalWaiver]] = defaultdict(list)
         for claim in state.record_sets.values():
-            self._claims[zone_key_of(claim)].append(claim)
+            if claim.key not in skipped:
+                self._claims[zone_key_of(claim)].append(claim)
             for settings_key in settings_keys_of(claim):
                 self._by_settings[settings_key].append(claim.key)
         self._all_units: dict[ObjectKey, list[ZoneUnit]] = defaultdict(list)

@@ -185,7 +185,7 @@ async def _settle(state: ClusterState, followers: Followers, sources: Sources | 
             break
         previous, state = state, replace(state, record_sets={**state.record_sets, **writes})
         if number < max_rounds:
-            state = assume_served(state, make_plan(previous, state))
+            state = assume_served(state, make_plan(previous, state, skips_live=True))
     return Settled(state, _select_published(state, uncomposed=writes), origins)
 
 
