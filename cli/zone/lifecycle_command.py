@@ -33,8 +33,9 @@ from operations.output.errors import CommandError
 from operations.output.notices import warn
 from operations.output.ordering import zone_order
 from operations.read.classless import is_classless_zone, reverse_zones
+from operations.read.installation import find_up_address
 from operations.read.moves import describe_move, is_moving
-from operations.read.objects import StoredZone, parse_each
+from operations.read.objects import StoredZone, parse_each, servers_of
 from operations.read.orphans import tracked_places
 from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import CachingReader, Reader, fetch_zone
@@ -191,6 +192,11 @@ async def _continue_creation(
         warn(f"zone {zone.domain} already exists and keeps its settings; only its records are left to move")
     else:
         _require_same(zone, request, delegate)
+        # Under `dns-api up`, the default is a hosted zone. A user who expects one would go on to add LAN addresses.
+        if request.provider is None and servers_of(zone).is_public and await find_up_address(reader.client):
+            provider = zone.spec.provider.name.partition(".")[0]
+            problem = f"zone {zone.domain} already exists at {provider}, where all its records are public"
+            raise CommandError(problem, "for a separate zone on this machine, set --name, such as --name lan")
     return steps
 
 

@@ -19,10 +19,11 @@ from controllers.api.zone import Zone, pending_move
 from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import Servers
 from controllers.core.preview.dry_run import ClusterState
-from controllers.core.state.inputs import zone_key_of
+from controllers.core.state.inputs import class_key_of, zone_key_of
 from kube.objects import ObjectKey
 from kube.text import format_list
 from operations.change.predict.consequences import Consequences, Settled
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 
 _MAX_LISTED: Final = 10
@@ -65,13 +66,22 @@ def _find_private_addresses(settled: Settled, record_sets: Iterable[RecordSet]) 
 
 
 def _find_private_includes(state: ClusterState) -> set[tuple[ObjectKey, ObjectKey]]:
-    """Return each public Zone that includes a Zone which is not public, together with the included Zone."""
+    """Return each Zone that includes a Zone with a narrower audience, together with the included Zone.
+
+    If both views are hosted, the default server group is the public one by convention.
+    """
     found = set()
     for zone in state.zones.values():
-        if zone.spec.include is None or not _is_public(zone, state):
+        included = (
+            state.zones.get(ObjectKey(zone.meta.namespace, zone.spec.include.name)) if zone.spec.include else None
+        )
+        if included is None or _is_public(included, state):
             continue
-        included = state.zones.get(ObjectKey(zone.meta.namespace, zone.spec.include.name))
-        if included is not None and not _is_public(included, state):
+        own_group, other_group = (
+            group_of_class(state.zone_classes.get(class_key_of(each))) for each in (zone, included)
+        )
+        is_default_over_internal = own_group == DEFAULT_SERVER_GROUP and other_group != DEFAULT_SERVER_GROUP
+        if _is_public(zone, state) or is_default_over_internal:
             found.add((zone.key, included.key))
     return found
 

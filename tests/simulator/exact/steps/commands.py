@@ -80,7 +80,11 @@ def _lines(run: Run, claims: list[Claim]) -> set[Line]:
 
 
 def _check_shown(result: Result, before: set[Line], after: set[Line]) -> None:
-    """Compare the lines that start with - and + with the change in the main zone."""
+    """Compare the lines that start with - and + with the change in the main zone.
+
+    The derived records are left out. They are in other zones, which `before` and `after` do not describe, and a command
+    that does not ask shows none. `tests/simulation/test_previews.py` compares them with DNS.
+    """
     shown: dict[str, set[Line]] = {"-": set(), "+": set()}
     for sign, name, ttl_s, rdtype, text in _DIFF_LINE.findall(_DERIVED_LINES.sub("", result.stdout)):
         shown[sign].add((name, int(ttl_s), rdtype, parse_value(rdtype, text)))
