@@ -84,6 +84,15 @@ class Servers:
         """Whether the zone is a private cloud zone. A VPC's resolver finds such a zone without any delegation."""
         return self.group == PRIVATE_GROUP
 
+    @property
+    def is_public(self) -> bool:
+        """Whether the provider serves the zone to the whole Internet.
+
+        A cloud zone whose group is unknown counts as public, which is the safe assumption. Who can query any other
+        zone depends on its network, so the result is false there.
+        """
+        return traits_of(self.provider).is_public and not self.is_private
+
     def are_shared_with(self, other: Servers) -> bool:
         """Return whether both zones are known to be hosted zones in the same server group.
 

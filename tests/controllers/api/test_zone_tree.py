@@ -21,6 +21,7 @@ from controllers.apps.endpoint.status import reach
 from controllers.core.state.family import Lookups, read_family
 from controllers.core.state.relatives import Relatives
 from controllers.providers.hosted.dnssec.managed_parent import find_managed_parent
+from kube.objects import ObjectKey
 from operations.change import checks
 from operations.change.proposal import Effect
 from operations.read.objects import StoredZone
@@ -253,3 +254,18 @@ def test_parent_answers_for_an_undelegated_child_on_other_servers(parent: str, c
 )
 def test_child_is_in_another_view_only_if_certainly_unreachable(parent: str, child: str, expected: bool) -> None:
     assert is_in_other_view(node(f"top-{parent}").servers, node(f"bottom-{child}").servers) is expected
+
+
+@pytest.mark.parametrize(
+    ("provider", "group", "is_public"),
+    [
+        ("cloudflare", "default", True),
+        ("route53", "default", True),
+        ("route53", None, True),
+        ("route53", PRIVATE_GROUP, False),
+        ("hosted", "default", False),
+        ("rfc2136", "default", False),
+    ],
+)
+def test_only_cloud_zones_that_are_not_private_are_public(provider: str, group: str | None, is_public: bool) -> None:
+    assert Servers.build(f"{provider}.{GROUP}", group, ObjectKey(NAMESPACE, "class")).is_public is is_public

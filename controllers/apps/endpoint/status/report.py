@@ -45,7 +45,6 @@ from controllers.api.endpoint import (
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
-from controllers.api.traits import traits_of
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import PRIVATE_NETWORKS, is_in_networks
 from controllers.apps.endpoint.conversion_client import EndpointFailure
@@ -307,7 +306,7 @@ def _placement_statuses(source: EndpointRecordSet, inputs: HostnameInputs) -> tu
 
 
 def _warn_of_private_addresses(zone: Zone, verdict: Verdict, inputs: HostnameInputs) -> str | None:
-    if not traits_of(zone.spec.provider.name).is_public or inputs.servers_of(zone).is_private:
+    if not inputs.servers_of(zone).is_public:
         return None
     addresses = [each.value for each in verdict.targets if each.type is TargetType.IP_ADDRESS]
     private = list(filter(_is_private, addresses))
