@@ -50,6 +50,11 @@ class Authority:
     def find(self, name: str, record_type: str) -> Record | None:
         return self.records.find(name, record_type) if self.records else None
 
+    def find_unconfirmed(self, domain: str) -> Record | None:
+        """Return the NS RecordSet for a child if it is pending or refused, and so says nothing about the answers."""
+        record = self.find(domain, "NS")
+        return record if record and record.status in (ObjectStatus.PENDING, ObjectStatus.NOT_LIVE) else None
+
     def owner_of(self, name: str, record_type: str) -> str:
         record = self.find(name, record_type)
         return owner_of(record) if record else self.owner

@@ -165,7 +165,7 @@ class Observer:
     async def _ask_for_referral(self, parent: Authority, domain: str) -> Referral | None:
         response = await self._ask(parent, Question(domain, NS))
         if response is None:
-            return _declared_referral(parent, domain)
+            return None if parent.find_unconfirmed(domain) else _declared_referral(parent, domain)
         reply, answer = response
         if answer.outcome is not AnswerKind.DATA:
             return Referral()

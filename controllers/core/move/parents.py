@@ -65,10 +65,11 @@ def _have_same_identity(first: ZoneClass | None, second: ZoneClass | None) -> bo
 
 def find_missing_glue(family: Family, destination: Child) -> Iterator[str]:
     """Yield the reason why an automatic delegation could not follow the zone."""
-    if destination.zone.spec.delegation is None or not family.parents:
+    if destination.zone.spec.delegation is None:
         return
     try:
-        build_referral(destination, family.parents[0])
+        for parent in filter(destination.is_in_view_of, family.parents):
+            build_referral(destination, parent)
     except MissingGlueError as error:
         yield str(error)
 

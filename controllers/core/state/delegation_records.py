@@ -38,7 +38,7 @@ Glue = dict[tuple[str, RecordType], set[bytes]]
 
 
 class MissingGlueError(Exception):
-    """A name server inside the child zone has no known address, so the parent cannot get glue.
+    """A name server inside the child zone has no usable address, so the parent cannot get glue.
 
     The message has the fix.
     """
@@ -80,8 +80,25 @@ def build_referral(child: Child, parent: Parent) -> list[RecordSetSpec]:
         _build_spec(parent, parent.name, RecordType.NS, ttl_s, {"ns": {"nameServers": sorted(child.name_servers)}})
     ]
     for (server, kind), addresses in sorted(_find_glue(child).items()):
+        if parent.servers.is_public and (local := find_local_address(sorted(addresses))):
+            raise MissingGlueError(
+                f"Zone {parent.key} is public, so it does not get the address {local} of the name server {server}. "
+                "Give that server an address that resolvers can reach, or turn delegation off."
+            )
         specs.append(_build_spec(parent, server.removesuffix(f".{origin}"), kind, ttl_s, decode_rrset(kind, addresses)))
     return specs
+
+
+def find_local_address(addresses: Iterable[str | bytes]) -> str | None:
+    """Return the first address that would send each resolver to its own machine or link instead of a name server.
+
+    Private addresses do not count, because companies delegate to their internal servers on purpose.
+    """
+    for address in map(ip_address, addresses):
+        host = getattr(address, "ipv4_mapped", None) or address
+        if host.is_loopback or host.is_unspecified or host.is_link_local:
+            return str(address)
+    return None
 
 
 def build_ds(parent: Parent, records: Iterable[str], ns_ttl_s: int | None) -> RecordSetSpec | None:

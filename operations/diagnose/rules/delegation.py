@@ -13,6 +13,7 @@ from operations.diagnose.directory import ZoneRecords, advise
 from operations.diagnose.finding import Finding, Origin, Status
 from operations.diagnose.observation import Authority, Referral, ZoneObservation
 from operations.diagnose.zone_servers import is_example_name, published_names
+from operations.read.conditions import pending_reasons
 from operations.read.objects import StoredZone
 from operations.read.store import describe_delegation, short_name
 from operations.read.views import server_group_of
@@ -34,6 +35,10 @@ def parent_answers(seen: ZoneObservation) -> Iterator[Finding]:
     if seen.is_served and seen.referral is None and not seen.is_private:
         reason = f"no server of {seen.parent} answered for it" if seen.parent else "no parent zone was found"
         yield _report(seen, Status.NOTE, f"the delegation of {seen.domain} was not checked, because {reason}")
+        if seen.parent and (record := seen.parent.find_unconfirmed(seen.domain)):
+            message = f"{record} is refused or pending, so {seen.parent} may still answer for the names below it"
+            fix = " ".join(pending_reasons(record.manifest, plain=True))
+            yield _report(seen, Status.WARNING, message, seen.parent.owner_of(seen.domain, "NS"), fix)
 
 
 def delegation_exists(seen: ZoneObservation) -> Iterator[Finding]:

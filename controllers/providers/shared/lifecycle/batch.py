@@ -3,8 +3,8 @@
 A service rejects a batch as a whole. Suppose that one batch has a valid `www` of `shop` and an invalid `api` of `blog`.
 The rejected batch is split, and both parts are sent again. So `www` is published, and only `api` reports the error.
 
-A batch consists of groups, which are never split. A group is the change of one RecordSet, or a deletion together with
-the creations that replace it.
+A batch consists of groups, which are never split. A group is the change of one RecordSet, a deletion together with
+the creations that replace it, or generated NS records together with their glue.
 
 The number of rejected requests per sync is limited, because the service may be rejecting everything. Edits and
 deletions of existing records are sent first, and have a separate limit. So rejected creations and retries cannot delay
@@ -196,7 +196,7 @@ def _group(plans: Iterable[Plan]) -> list[tuple[Plan, ...]]:
     changing = [plan for plan in plans if plan.change is not None]
     groups: dict[str | ObjectKey, list[Plan]] = {}
     for plan in sorted(changing, key=lambda plan: not plan.item.deleting):
-        groups.setdefault(plan.item.name if plan.is_atomic else plan.key, []).append(plan)
+        groups.setdefault(plan.item.name if plan.is_atomic else plan.sent_with or plan.key, []).append(plan)
     return [tuple(group) for group in groups.values()]
 
 

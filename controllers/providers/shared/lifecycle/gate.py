@@ -43,6 +43,7 @@ AWAITS_DELETION: Final = condition_false(
     "Waiting until the deletion of another namespace's records has taken effect.",
     Cause.QUEUED,
 )
+AWAITS_REFERRAL: Final = replace(AWAITS_DELETION, message="Waiting until both NS records and glue can be published.")
 
 
 def is_gated(item: Item, saved: RecordSetState, zone_namespace: str) -> bool:
@@ -199,6 +200,38 @@ def _is_lost(record: RemoteRecord, cut: Item) -> bool:
     # The address of one of the delegation's name servers is still served, as glue. But a delegation that dns-api
     # generates for a child Zone comes with its own glue, so there an existing address counts like any other record.
     return not is_glue or is_generated_delegation(cut.source.record_set_name, None)
+
+
+def couple_glue(plans: list[Plan], items: Sequence[Item]) -> list[Plan]:
+    """Send generated NS records and their glue in one request, and delay either if the other is blocked or missing.
+
+    Glue alone would reveal a server's address without delegating anything. NS records alone would lead nowhere, and
+    could replace a delegation that works. `items` are all items of the zone, including those that need no plan.
+    """
+    if not any(map(_writes_referral, plans)):
+        return plans
+    # An address that is published keeps working while its edit is blocked. Blocked NS records may name other servers.
+    unusable = {plan.key for plan in plans if plan.blocked and (plan.item.source.ns or not plan.held)}
+    usable = [item for item in items if not item.deleting and item.key not in unusable]
+    with_address = {item.name for item in usable if item.source.a or item.source.aaaa}
+    cut_of: dict[str, Fqdn] = {}
+    for cut in usable:
+        servers = cut.source.ns.name_servers if cut.source.ns else ()
+        needing_glue = [each for each in servers if is_at_or_below(each, cut.name)]
+        if servers and with_address.issuperset(needing_glue):
+            cut_of |= dict.fromkeys([cut.name, *needing_glue], cut.name)
+
+    def couple(plan: Plan) -> Plan:
+        cut = cut_of.get(plan.item.name)
+        return replace(plan, sent_with=cut) if cut else plan.block(AWAITS_REFERRAL)
+
+    return [couple(plan) if _writes_referral(plan) else plan for plan in plans]
+
+
+def _writes_referral(plan: Plan) -> bool:
+    source = plan.item.source
+    is_referral = source.type is not RecordType.DS and is_generated_delegation(source.record_set_name, None)
+    return is_referral and plan.change is not None and not plan.item.deleting
 
 
 def detach_rejected(plans: Sequence[Plan], zone_namespace: str) -> list[Plan]:

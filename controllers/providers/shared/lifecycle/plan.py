@@ -99,6 +99,7 @@ class Plan:
         is_atomic: The change is part of a replacement, such as a CNAME for an A record, which is sent in one batch.
         replaced_by: If this plan is the deletion in a replacement, one of the RecordSets that take its place.
         stands_alone: The plan is never made part of a replacement, even if other items have the same name.
+        sent_with: The name of the delegation that the change is part of. Its changes are sent in one batch.
     """
 
     item: Item
@@ -112,6 +113,7 @@ class Plan:
     is_atomic: bool = False
     replaced_by: ObjectKey | None = None
     stands_alone: bool = False
+    sent_with: Fqdn | None = None
 
     @property
     def key(self) -> ObjectKey:

@@ -134,6 +134,10 @@ def defer_next_holders(plans: list[Plan], inputs: SendingInputs) -> Iterable[Pla
     return gate.defer_next_holders(plans, inputs.store.is_propagating)
 
 
+def couple_glue(plans: list[Plan], inputs: SendingInputs) -> Iterable[Plan]:
+    return gate.couple_glue(plans, inputs.store.items)
+
+
 def detach_rejected(plans: list[Plan], inputs: SendingInputs) -> Iterable[Plan]:
     return gate.detach_rejected(plans, inputs.zone_namespace)
 
@@ -166,6 +170,8 @@ SENDING_RULES: Final[Sequence[Rule[SendingInputs]]] = (
     # This rule precedes `couple_replacements`, so that a deferred creation also delays the deletion of the records that
     # the creation replaces.
     defer_next_holders,
+    # This rule follows the rules that can block a delegation's NS records or its glue, because it then delays the rest.
+    couple_glue,
     # This rule acts on rejected RecordSets, so it follows every rule that can reject one. That includes `back_off`,
     # which reports the service's last rejection again.
     detach_rejected,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
@@ -146,8 +147,39 @@ def test_restored_item_keeps_its_name_while_its_creation_is_delayed() -> None:
 def test_delegation_hides_no_foreign_record(claim: str, existing: Record, is_blocked: bool) -> None:
     cluster = SearchingCluster(a("own.dev"))
     cluster.service.records.append(existing)
-    cluster.apply(a("own.dev"), item(claim, name="dev", type="NS", ns={"nameServers": [f"ns.dev.{DOMAIN}"]}))
+    glue = [glue_for("ns.dev")] if claim == DELEGATION_PREFIX else []
+    cluster.apply(a("own.dev"), cut_to("ns.dev", claim=claim), *glue)
     assert cluster.condition(claim).reason == (Reason.PROVIDER_INVALID_REQUEST if is_blocked else Reason.PROGRAMMED)
+
+
+def cut_to(*servers: str, claim: str = DELEGATION_PREFIX) -> Any:
+    return item(claim, name="dev", type="NS", ns={"nameServers": [f"{each}.{DOMAIN}" for each in servers]})
+
+
+def glue_for(server: str) -> Any:
+    return item(f"{DELEGATION_PREFIX}{server}", name=server, type="A", a={"addresses": [OTHER_ADDRESS]})
+
+
+@pytest.mark.parametrize(
+    ("servers", "glue", "taken", "expected"),
+    [
+        (["ns.dev"], ["ns.dev"], None, {"dev", "ns.dev"}),
+        (["dev"], ["dev"], None, {"dev"}),
+        (["outside"], [], None, {"dev"}),
+        (["ns.dev"], [], None, set()),
+        ([], ["ns.dev"], None, set()),
+        (["ns.dev", "ns2.dev"], ["ns.dev"], None, set()),
+        (["ns.dev"], ["ns.dev"], "www.dev", set()),
+    ],
+)
+def test_generated_delegation_is_published_whole_or_not_at_all(
+    servers: list[str], glue: list[str], taken: str | None, expected: set[str]
+) -> None:
+    cluster = SearchingCluster(a("other"))
+    if taken:
+        cluster.service.records.append(foreign(taken, "A"))
+    cluster.apply(a("other"), *([cut_to(*servers)] if servers else []), *map(glue_for, glue))
+    assert {each.name.removesuffix(f".{DOMAIN}") for each in cluster.service.records} - {"other", taken} == expected
 
 
 def test_zones_own_name_servers_do_not_close_the_apex() -> None:
