@@ -29,7 +29,7 @@ from operations.change.occlusion import ZoneAfterChanges, find_answered_below, f
 from operations.change.prediction import Prediction
 from operations.change.proposal import Effect, Fate
 from operations.change.records import ADDRESSES, Change, split_replacements
-from operations.read.apex import is_hosted
+from operations.read.apex import is_hosted, read_copied_records
 from operations.read.classless import is_private_reverse_zone
 from operations.read.glue import read_standby_class, read_zone_class, retains_records
 from operations.read.objects import StoredZone, parse_each, servers_of
@@ -85,6 +85,14 @@ class Evidence:
 
     async def read_parents(self, child: Effect) -> list[StoredZone]:
         return find_parents(child, await self.read_zones(with_domain(with_ancestors([child.zone.domain]))))
+
+    async def read_answers(self, parent: StoredZone, child: Effect) -> list[Record]:
+        """Return the records of a parent that a new child can hide. A secondary parent has them in its copy."""
+        if parent.spec.secondary is None:
+            return await self.read_records(parent)
+        # A secondary zone gets no delegation from dns-api, so only a child on the same servers takes names from it.
+        is_neighbor = servers_of(parent).are_shared_with(Servers.of_zone(child.zone, child.server_group))
+        return await read_copied_records(self.reader.client, parent) if is_neighbor else []
 
     async def read_records(self, zone: StoredZone) -> list[Record]:
         """Return the records that a zone publishes now, as far as the user can see them."""
@@ -217,11 +225,13 @@ async def names_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
         own = (change for each in evidence.effects if each.zone.key == child.zone.key for change in each.changes)
         taken_over = {str(each.new) for each in own if each.new and not each.new.disabled}
         for parent in await evidence.read_parents(child):
-            below = find_answered_below(await evidence.read_records(parent), child.zone.domain)
+            below = find_answered_below(await evidence.read_answers(parent, child), child.zone.domain)
             staying = [each for each in below if not _follows_source(each, child.zone)]
             if hidden := [each for each in staying if str(each) not in taken_over]:
                 problem = f"the new zone {child.zone.domain} hides {format_list(hidden, _MAX_LISTED)}"
                 fix = "it takes over only after you add them to it, or confirm their loss"
+                if parent.spec.secondary is not None:
+                    fix = "they stop resolving at once, so import them into the new zone, or delegate it on the primary"
                 yield Concern(f"{problem} of Zone {short_name(parent.key)}; {fix}", Severity.OUTAGE)
             # A command moves records from the parent to the new zone. Manifests can only add copies, so remind the user
             # to delete the originals.
@@ -315,7 +325,7 @@ async def wildcards_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
     for child in evidence.having(Fate.CREATED):
         domain = child.zone.domain
         for parent in await evidence.read_parents(child):
-            if found := find_wildcard_above(await evidence.read_records(parent), parent.domain, domain):
+            if found := find_wildcard_above(await evidence.read_answers(parent, child), parent.domain, domain):
                 problem = f"{format_list(found, _MAX_LISTED)} will no longer answer for {domain} and the names below it"
                 yield Concern(f"{problem}; the new zone needs its own records for those that are in use")
 

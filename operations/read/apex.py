@@ -20,6 +20,7 @@ from operations.read.objects import StoredZone
 from operations.read.published import is_secondary_or_catalog, read_published_zone
 from operations.read.store import Record, summarize_status
 from zonemodel.name import APEX, OwnerName, owner_fqdn
+from zonemodel.records import RecordType
 from zonemodel.records.rdata import format_rdata
 from zonemodel.rrset import RRset
 
@@ -77,6 +78,13 @@ async def read_apex_records(client: Client, zone: StoredZone, records: Sequence[
         return [ApexRecord(zone, APEX, "NS", None, tuple(f"{each.removesuffix('.')}." for each in servers))]
     snapshot = await read_snapshot(client, zone)
     return build_apex_records(zone, header, snapshot["spec"].get("serial") if snapshot else None, records)
+
+
+async def read_copied_records(client: Client, zone: StoredZone) -> list[Record]:
+    """Return the records below a secondary zone's apex as RecordSets without values, if they can be RecordSets."""
+    copied = (each for each in await read_apex_records(client, zone, ()) if each.name != APEX)
+    specs = ({"name": each.name, "type": each.type} for each in copied if RecordType.parse(each.type))
+    return [Record({"metadata": zone.key._asdict(), "spec": spec}, zone.domain) for spec in specs]
 
 
 def _from_rrset(zone: StoredZone, rrset: RRset) -> ApexRecord:

@@ -170,10 +170,19 @@ class _Planner:
             if record.is_overridable and record.source_zone in scope:
                 self._warn_if_pointer_is_lost(zone, record)
                 continue
+            if record.is_for_child_zone and self._follows_child(record, scope):
+                continue
             try:
                 self._groups.append((record, self._build_group(record)))
             except CommandError as error:
                 self._skip(record, error)
+
+    def _follows_child(self, glue: Record, scope: Mapping[ObjectKey, StoredZone]) -> bool:
+        """Return whether glue comes from the settings or RecordSets of a child in `scope`, and not only its server."""
+        child = scope.get(glue.source_zone) if glue.source_zone else None
+        if child is None:
+            return False
+        return is_hosted(child) or any(str(each) == str(glue) for each in self._records[child.key])
 
     def _warn_if_pointer_is_lost(self, zone: StoredZone, record: Record) -> None:
         address = address_of_name(record.fqdn)

@@ -35,15 +35,8 @@ def is_transferred(zone: Manifest | None) -> WaitState:
     """Check that a secondary zone is served. A failed transfer ends the wait, because it rarely passes by itself."""
     if zone is None or parse_conditions(zone).find_current(ConditionType.PROGRAMMED) is None:
         return is_served(zone)
-    parsed = StoredZone.parse(zone)
-    transfer = secondary_status(parsed)
-    error = transfer.get("error")
-    if error:
-        return WaitState(False, error, terminal=True)
-    requested = parsed.spec.secondary.retransfer if parsed.spec.secondary else None
-    if requested not in (None, transfer.get("retransfer")):
-        return WaitState(False, "waiting for the transfer")
-    return is_served(zone)
+    error = secondary_status(StoredZone.parse(zone)).get("error")
+    return WaitState(False, error, terminal=True) if error else is_served(zone)
 
 
 async def wait_for_transfer(client: Client, zone: StoredZone, timeout_s: float) -> None:

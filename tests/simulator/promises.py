@@ -1003,6 +1003,7 @@ def copy_follows_its_primary(trial: Trial) -> None:
 
     primary.add_zone(view.domain, f"{SecondaryPath.ZONE_TEXT}www A 192.0.2.77\n")
     trial.assert_stays("www", change.value)
+    faults.lag_watches(cluster, lambda component, _: (2.0, 2.0) if component == "ns-1" else (0.0, 0.0))
     assert "serial 1," in cluster.cli.ok("zone", "retransfer", view.name, "-n", view.namespace)
     assert view.answers("www") == only("192.0.2.77")
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Final
 
-from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.condition import ConditionResult, ConditionType, Reason, condition_false, is_condition_true
 from controllers.api.zone import Secondary, describe_read_only, is_following
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.providers.hosted.parameters import ZoneHeader, parse_address_port
@@ -28,6 +28,7 @@ from zonemodel.name import APEX
 from zonemodel.snapshot import Snapshot, name_server_addresses
 
 FIRST_TRANSFER: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Waiting for the first transfer.")
+REFRESHING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Refreshing the zone.")
 _MAX_NAMES_IN_MESSAGE: Final = 5
 _FORCE: Final = "To go ahead anyway, run `dns-api zone convert --accept-losses` or set spec.secondary.forceConversion."
 
@@ -63,7 +64,12 @@ class SecondaryZones:
         source = _build_source(main, spec, decision) if decision.action is PublishAction.SERVE else None
         now = self._wall_clock()  # Read first, so that `track` starts the refresh that the result may wait for.
         self._refresher.track(view.key, source, _notifications(view))
-        return follow_primary(main.spec.zone.domain_name, spec, state, decision.header, now)
+        generation = follow_primary(main.spec.zone.domain_name, spec, state, decision.header, now)
+        # An edit, such as a new primary or a request for a transfer, is not in effect before the refresh that it causes.
+        # If Programmed became True now, it would stay True while the name servers load the new copy, because a brief
+        # lag is not reported. A command would then stop waiting too early.
+        awaits_refresh = source is not None and state.attempted is None and not _is_programmed(main)
+        return replace(generation, problem=generation.problem or REFRESHING) if awaits_refresh else generation
 
     async def _recover(self, view: HostedView, main: ZoneUnit) -> RefreshState:
         """Return the state that an earlier manager has left in the snapshot and the status."""
@@ -77,6 +83,13 @@ class SecondaryZones:
         refreshed = datetime.fromisoformat(status.last_refresh_time) if status.last_refresh_time else self._wall_clock()
         copy = ZoneCopy.from_snapshot(snapshot)
         return RefreshState(None, copy, refreshed, status.primary, status.tsig_key, retransfer=status.retransfer)
+
+
+def _is_programmed(main: ZoneUnit) -> bool:
+    """Return whether the stored status reports the Zone's current generation as Programmed."""
+    stored = main.status.zone.conditions if main.status.zone is not None else ()
+    current = (each for each in stored if each.observed_generation == main.spec.zone.observed_generation)
+    return is_condition_true(current, ConditionType.PROGRAMMED)
 
 
 def _stored_status(main: ZoneUnit) -> SecondaryStatus:
@@ -108,9 +121,7 @@ def follow_primary(
         return Generation(None, item_message, state.failure or FIRST_TRANSFER, data)
 
     if state.needs_last_attempt(now):
-        return Generation(
-            None, item_message, condition_false(Reason.PROVIDER_CHANGE_PENDING, "Refreshing the zone."), data
-        )
+        return Generation(None, item_message, REFRESHING, data)
 
     has_expired = state.has_expired(now)
     secondary = SecondaryState(primaries=_hosts(spec.primaries), expired=has_expired)
