@@ -148,10 +148,13 @@ spec:
                                       type: string
                         names:
                           type: array
-                          description: Domain names; each includes its subdomains.
+                          description: Domain names; each includes its subdomains, unless exact is set.
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
+                        exact:
+                          type: boolean
+                          description: Allows only the names themselves, without subdomains.
                   adoption:
                     type: object
                     description: Namespaces whose Zones may take over existing zones. Defaults to all allowed namespaces.

@@ -152,7 +152,8 @@ async def _create_zones(request: Request, namespace: str) -> Page | Redirect:
     steps = [await CreateZone.build(client, each, delegate=delegate, key_text=key_text) for each in missing]
     reader = Reader(client, request.cluster.namespace)
     with_records = [each for step in steps for each in await with_parents_records(reader, step)]
-    proposal = Proposal(with_records, notes=describe_network(text, domains) or [f"This creates {steps[0]}."])
+    notes = describe_network(text, domains) or [f"This creates {steps[0]}."]
+    proposal = Proposal(with_records, notes=[*notes, *steps[0].account_notes])
 
     dialog = Dialog(Redirect("/", f"Created {pluralize(len(steps), 'reverse zone')}."), verb="Create all of them")
     if len(domains) == 1:

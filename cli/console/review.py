@@ -25,6 +25,7 @@ LIFE_CYCLE_WAIT_S: Final = 60
 class Download:
     file_name: str
     path: str
+    notes: Sequence[str]
 
 
 @dataclass(frozen=True, slots=True)

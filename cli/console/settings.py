@@ -12,7 +12,7 @@ from cli.console.review import LIFE_CYCLE_WAIT_S, Dialog, Download, review_chang
 from cli.console.server import Page, Redirect, Request
 from kube.text import pluralize
 from operations.backup.archive import encode_backup
-from operations.backup.zone_backup import backup_name, collect_zone_backup
+from operations.backup.zone_backup import backup_name, collect_zone_backup, describe_secrets
 from operations.output.errors import CommandError
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, fetch_zone
@@ -131,7 +131,8 @@ async def delete(request: Request, *, keep_records: bool = False) -> Page | Redi
         proposal = replace(proposal, notes=[*proposal.notes, hint])
     done = Redirect("/", f"Deleted {deletion.subject}.")
     heading = f"Delete {deletion.subject}"
-    download = Download(backup_name(zone), f"{zone_path(zone)}/backup?erasure={deletion.erasure}")
+    path = f"{zone_path(zone)}/backup?erasure={deletion.erasure}"
+    download = Download(backup_name(zone), path, await describe_secrets(client, zone))
     dialog = Dialog(done, zone, heading, "Delete zone", wait_s=LIFE_CYCLE_WAIT_S, backup=download)
     if proposal.delay_s >= LIFE_CYCLE_WAIT_S:
         dialog = replace(dialog, done=Redirect("/", f"The deletion of {deletion.subject} has started."), wait_s=0)

@@ -379,7 +379,7 @@ def delete_command(
         proposal = await propose_deletion(reader.client, zone, records, keep_records=keep_records, force=force)
         if yes and not with_records:
             _refuse_erasing_adopted_zone(proposal)
-        return with_backup(proposal, zone, reader.namespace)
+        return await with_backup(reader, proposal, zone)
 
     plan = run_change(flags, propose, ask=None if yes or with_records else _ask_to_delete)
     (deletion,) = plan.proposal.steps_of(Deletion)
@@ -446,7 +446,7 @@ def undelete_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
             warning = f"records that `zone delete` has already removed return only with `{command}`"
             proposal = replace(proposal, warnings=[warning])
         # For a moment, the objects exist only in this process.
-        return with_backup(proposal, zone, reader.namespace)
+        return await with_backup(reader, proposal, zone)
 
     proposal = run_change(flags, propose).proposal
     detail = f"{proposal.effects[0].zone.domain} and {pluralize(len(proposal.changes), 'deleted record set')}"

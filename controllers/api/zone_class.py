@@ -11,6 +11,7 @@ from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, LabelSelector, ProviderRef, make_parser
 from controllers.api.zone import ATOMIC
 from zonemodel.model import Model
+from zonemodel.name import is_at_or_below
 
 
 class NamespacesFrom(StrEnum):
@@ -44,8 +45,12 @@ class AllowedDomains(Model):
     selector: Annotated[LabelSelector, Field(description="Namespace label selector. Must not be empty.")]
     names: Annotated[
         tuple[str, ...],
-        Field(description="Domain names; each includes its subdomains.", json_schema_extra=ATOMIC),
+        Field(description="Domain names; each includes its subdomains, unless exact is set.", json_schema_extra=ATOMIC),
     ]
+    exact: Annotated[bool | None, Field(description="Allows only the names themselves, without subdomains.")] = None
+
+    def allows(self, domain: str) -> bool:
+        return domain in self.names if self.exact else any(is_at_or_below(domain, name) for name in self.names)
 
 
 class AllowedZones(Model):

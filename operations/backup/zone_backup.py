@@ -26,7 +26,7 @@ from operations.output.errors import CommandError
 from operations.read.objects import StoredZone, select_active_units
 from operations.read.reader import Reader, is_partial
 from operations.read.selection import Selection, named, units_of
-from operations.zones.connection import connection_objects
+from operations.zones.connection import TOKEN_KEY, connection_objects
 from operations.zones.deletion import Deletion, Erasure
 from operations.zones.tsig import secret_key_of
 from operations.zones.undelete import without_deletion
@@ -76,16 +76,27 @@ def first_backup_file(zone: StoredZone) -> Path:
         raise CommandError("there is no home directory for the backup of the zone", _CHOOSE_DIRECTORY) from error
 
 
-def with_backup(proposal: Proposal, zone: StoredZone, namespace: str) -> Proposal:
-    """Save a zone before the steps of a proposal. `namespace` is the user's own. Raises CommandError."""
+async def with_backup(reader: Reader, proposal: Proposal, zone: StoredZone) -> Proposal:
+    """Save a zone before the steps of a proposal. Raises CommandError or KubeError."""
     first = file = first_backup_file(zone)
     # An interrupted deletion has removed some records, so its backup must not be replaced.
     numbers = count(2)
     while zone.deleting and file.exists():
         file = first.with_stem(f"{first.stem}-{next(numbers)}")
     erasure = next((each.erasure for each in proposal.steps_of(Deletion)), Erasure.NOTHING)
-    steps = [SaveBackup(zone, namespace, file, erasure), *proposal.steps]
-    return replace(proposal, steps=steps, notes=[*proposal.notes, f"A backup is saved first, as {file}."])
+    steps = [SaveBackup(zone, reader.namespace, file, erasure), *proposal.steps]
+    notes = [f"A backup is saved first, as {file}.", *await describe_secrets(reader.client, zone)]
+    return replace(proposal, steps=steps, notes=[*proposal.notes, *notes])
+
+
+async def describe_secrets(client: Client, zone: StoredZone) -> list[str]:
+    """Return a sentence for each credential that this user's backup of a zone would contain. Raises KubeError."""
+    notes = []
+    for ref, key in dict.fromkeys(_dependencies(zone)):
+        if ref == SECRETS and (secret := await _get_generated(client, ref, key)):
+            kind = "API token" if TOKEN_KEY in secret.get("data", {}) else "TSIG key"
+            notes.append(f"The backup contains the {kind} from Secret {key}, so keep the file as safe as a password.")
+    return notes
 
 
 async def collect_zone_backup(reader: Reader, zone: StoredZone, erasure: Erasure) -> Backup:
@@ -105,8 +116,7 @@ async def collect_zone_backup(reader: Reader, zone: StoredZone, erasure: Erasure
     histories = await _list(reader, ZONE_HISTORIES, key.namespace, named([key.name, archive_name(key.name)]))
     objects[ZONE_HISTORIES] = _by_key(histories)
     for ref, dependency in _dependencies(zone):
-        found = await _get(client, ref, dependency)
-        if found is not None and DEDICATED_ANNOTATION in found["metadata"].get("annotations", {}):
+        if found := await _get_generated(client, ref, dependency):
             objects[ref][dependency] = found
     for name in sorted({each.namespace for found in objects.values() for each in found}):
         if namespace := await _get(client, NAMESPACES, ObjectKey("", name)):
@@ -195,6 +205,11 @@ async def _get(client: Client, ref: ResourceRef, key: ObjectKey) -> Manifest | N
     with suppress(Forbidden, NotFound, ResourceNotServed):
         return await client.get(ref, **key._asdict())
     return None
+
+
+async def _get_generated(client: Client, ref: ResourceRef, key: ObjectKey) -> Manifest | None:
+    found = await _get(client, ref, key)
+    return found if found and DEDICATED_ANNOTATION in found["metadata"].get("annotations", {}) else None
 
 
 def _by_key(objects: Iterable[Manifest]) -> dict[ObjectKey, Manifest]:

@@ -69,7 +69,7 @@ async def propose_start(
 
     steps: list[Step] = [CreateClass(new.zone, destination.new_class, request.connection)]
     notes = [f"Publish {zone.domain} at {new.location} too. It stays at {old.location} until you finish the move."]
-    notes += describe_account(new.zone, request.connection)
+    notes += await describe_account(client, new.zone, request.connection)
     if addresses := _keep_name_servers(old, new, outside.records, await reader.list_zones()):
         steps.append(WriteRecords([Effect(zone, addresses)], FIELD_MANAGER))
         notes.append("Other zones use name servers inside this one, so their addresses become records.")

@@ -5,14 +5,16 @@ Only commands may call this module. The environment of the console belongs to it
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 
 from controllers.api.meta import ProviderRef
-from controllers.providers.shared.zone_access import MissingCredentialsError
+from controllers.providers.shared.zone_access import CloudAccess, MissingCredentialsError
 from kube.client import Client
 from operations.output.errors import CommandError
+from operations.read.objects import StoredZone
 from operations.read.zone_access import find_cloud_access, is_domain, resolve_zone_id
-from operations.zones.connection import CloudConnection
+from operations.zones.connection import CloudConnection, read_class_account
 from operations.zones.lifecycle import NoZoneClassError, ZoneRequest, build_zone
 from ownership.errors import BackendError
 
@@ -24,7 +26,10 @@ async def with_cloud_account(client: Client, request: ZoneRequest) -> ZoneReques
     """
     if request.provider is None or (cloud := find_cloud_access(request.provider.name)) is None:
         return request
-    if await _has_class(client, request):
+    with suppress(NoZoneClassError):
+        *_, zone = await build_zone(client, request)
+        if request.adopted_id:
+            await _require_same_account(client, cloud, StoredZone.parse(zone), request.adopted_id)
         return request
     try:
         account = await cloud.read_account(request.adopted_id)
@@ -34,12 +39,16 @@ async def with_cloud_account(client: Client, request: ZoneRequest) -> ZoneReques
     return replace(request, connection=CloudConnection(request.provider, account, bool(request.adopted_id)))
 
 
-async def _has_class(client: Client, request: ZoneRequest) -> bool:
-    try:
-        await build_zone(client, request)
-    except NoZoneClassError:
-        return False
-    return True
+async def _require_same_account(client: Client, cloud: CloudAccess, zone: StoredZone, zone_id: str) -> None:
+    """Refuse to adopt a zone of the user's account through an existing ZoneClass of another account."""
+    # A team can adopt a zone by its ID without any credentials. The manager then checks the account.
+    with suppress(MissingCredentialsError, BackendError):
+        own, used = (await cloud.read_account(zone_id)).name, await read_class_account(client, zone)
+        if used is not None and used != own:
+            raise CommandError(
+                f"your credentials are for {own}, but ZoneClass {zone.class_key} uses {used}",
+                "choose a ZoneClass of the zone's account, or exclude the zone in this class's spec.allowedZones",
+            )
 
 
 async def resolve_adopted_zone(provider: ProviderRef | None, text: str | None) -> str | None:

@@ -15,6 +15,7 @@ from controllers.api.condition import Reason
 from controllers.api.group import SECRETS, ZONE_CLASSES
 from controllers.api.identities import IDENTITY_SECRET_REFS
 from controllers.api.meta import ProviderRef
+from controllers.api.traits import traits_of
 from controllers.api.zone_class import parse_zone_class
 from controllers.probe.address import parse_server
 from kube.client import Client
@@ -24,6 +25,7 @@ from operations.change.builder import DEDICATED_ANNOTATION
 from operations.output.errors import CommandError
 from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.connection import RFC2136, RFC2136_IDENTITIES
+from operations.read.glue import read_zone_class
 from operations.read.installation import is_embedded_api
 from operations.read.objects import StoredZone, parse_each
 from operations.read.store import short_name, summarize_status
@@ -39,10 +41,10 @@ from operations.zones.tsig import (
 )
 
 if TYPE_CHECKING:
-    from controllers.providers.shared.zone_access import CloudAccount
+    from controllers.providers.shared.zone_access import AccountName, CloudAccount
 
 _ACCOUNT_CHECK_TIMEOUT_S: Final = 60
-_TOKEN_KEY: Final = "token"
+TOKEN_KEY: Final = "token"
 _KEY_LOAD_TIMEOUT_S: Final = 10
 _TURNED_AWAY: Final = (Reason.EXTERNAL_RESOURCE_NOT_FOUND, Reason.PROVIDER_ACCESS_DENIED)
 
@@ -82,7 +84,7 @@ class CloudConnection:
 
     @property
     def location(self) -> str:
-        return self.account.label
+        return str(self.account.name)
 
     @property
     def parameters(self) -> Manifest:
@@ -97,7 +99,7 @@ class CloudConnection:
         """Return the identity for the ZoneClass of a Zone. The identity only refers to the token's Secret."""
         kind, spec = self.account.identity_kind, dict(self.account.identity_spec)
         if self.account.token is not None:
-            reference: Manifest = {"name": _token_key_of(zone).name, "key": _TOKEN_KEY}
+            reference: Manifest = {"name": _token_key_of(zone).name, "key": TOKEN_KEY}
             for name in reversed(IDENTITY_SECRET_REFS[kind]):
                 reference = {name: reference}
             spec |= reference
@@ -107,16 +109,32 @@ class CloudConnection:
 Connection = ServerConnection | CloudConnection
 
 
-def describe_account(zone: StoredZone, connection: Connection | None) -> list[str]:
-    """Return the lines of a plan that name a newly connected cloud account, and say which credentials are stored."""
-    if not isinstance(connection, CloudConnection):
+async def read_class_account(client: Client, zone: StoredZone) -> AccountName | None:
+    """Return the account behind a Zone's existing class, or None if it has none or the user cannot find out which."""
+    from operations.read.zone_access import find_cloud_access  # Slow to import.
+
+    cloud, zone_class = find_cloud_access(zone.spec.provider.name), await read_zone_class(client, zone)
+    if cloud is None or zone_class is None or zone_class.spec.identity_ref is None:
+        return None
+    kind, key = connection_objects(zone)[0]
+    with suppress(Forbidden, NotFound):
+        return cloud.account_of(await client.get(kind, namespace=key.namespace, name=zone_class.spec.identity_ref.name))
+    return None
+
+
+async def describe_account(client: Client, zone: StoredZone, connection: Connection | None) -> list[str]:
+    """Return the lines of a plan that name the cloud account of a new zone, and say which credentials are stored."""
+    if not traits_of(zone.spec.provider.name).is_public:
         return []
+    if not isinstance(connection, CloudConnection):
+        label = await read_class_account(client, zone) or "unknown to you"
+        return [f"Account: {label}, through the existing ZoneClass {short_name(zone.class_key)}"]
     account = connection.account
     credentials = "your keys are not stored; the manager uses its own credentials for this account"
     if account.token is not None:
         credentials = f"your API token will be stored in Secret {short_name(_token_key_of(zone))}"
     identity = f"{account.identity_kind.kind} {short_name(zone.class_key)}"
-    return [f"Account: {account.label}, through the new {identity}", f"Credentials: {credentials}"]
+    return [f"Account: {connection.location}, through the new {identity}", f"Credentials: {credentials}"]
 
 
 def _token_key_of(zone: StoredZone) -> ObjectKey:
@@ -145,7 +163,10 @@ async def build_connected_class(client: Client, key: ObjectKey, domain: str, con
     parameters = connection.parameters
     if connection.tracks_ownership:
         parameters["ownership"] = track_ownership(await choose_owner_id(client, key.namespace))
+    # The credentials can reach other zones, and whoever may create Zones in the namespace can use this class.
+    own_namespace = {"matchLabels": {"kubernetes.io/metadata.name": key.namespace}}
     spec = {
+        "allowedZones": {"domains": [{"selector": own_namespace, "names": [domain], "exact": True}]},
         "provider": connection.provider.dump(),
         "controllerName": f"{connection.provider.name}/controller",
         "identityRef": {"name": key.name},
@@ -170,7 +191,7 @@ async def _store_account(client: Client, zone: StoredZone, connection: CloudConn
     """
     account = connection.account
     if account.token is not None:
-        data = {_TOKEN_KEY: b64encode(account.token.encode()).decode()}
+        data = {TOKEN_KEY: b64encode(account.token.encode()).decode()}
         secret = build_generated(SECRETS, _token_key_of(zone), zone.domain, data=data)
         await store_generated(client, SECRETS, secret, dry_run=dry_run)
     identity = await store_generated(client, account.identity_kind, connection.build_identity(zone), dry_run=dry_run)
@@ -180,7 +201,7 @@ async def _store_account(client: Client, zone: StoredZone, connection: CloudConn
     if not problems:
         return
     await delete_connection(client, zone)
-    lines = [f"the manager cannot use {account.label}, so nothing was saved", *problems]
+    lines = [f"the manager cannot use {connection.location}, so nothing was saved", *problems]
     if account.token is None:
         lines.append(await _advise_on_credentials(client))
     raise CommandError("\n  ".join(lines))

@@ -34,6 +34,7 @@ class CreateZone(Step):
         objects: The result of `build_zone`.
         key_text: The TSIG key of a secondary zone.
         precedes_records: Later steps write to the zone, so this one waits until it is accepted.
+        account_notes: The lines of the plan that name the cloud account.
     """
 
     request: ZoneRequest
@@ -41,6 +42,7 @@ class CreateZone(Step):
     server_group: str
     key_text: str | None = field(default=None, repr=False)
     precedes_records: bool = False
+    account_notes: Sequence[str] = ()
 
     @classmethod
     async def build(
@@ -51,8 +53,10 @@ class CreateZone(Step):
         Raises CommandError or KubeError, or ZoneImportError if `request.apex` is needed and invalid.
         """
         *classes, zone = await with_delegation(client, await build_zone(client, request), delegate)
-        group = await read_future_group(client, parse_required(StoredZone.parse, zone), classes)
-        return cls(request, [*classes, zone], group, key_text)
+        parsed = parse_required(StoredZone.parse, zone)
+        group = await read_future_group(client, parsed, classes)
+        notes = await describe_account(client, parsed, request.connection)
+        return cls(request, [*classes, zone], group, key_text, account_notes=notes)
 
     @property
     def zone(self) -> StoredZone:
@@ -61,10 +65,6 @@ class CreateZone(Step):
     @property
     def creates_class(self) -> bool:
         return len(self.objects) > 1
-
-    @property
-    def account_notes(self) -> list[str]:
-        return describe_account(self.zone, self.request.connection)
 
     def __str__(self) -> str:
         name, class_name = format_keys([self.zone.key, self.zone.class_key])

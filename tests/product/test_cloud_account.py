@@ -92,6 +92,12 @@ def reveals(text: str, *secrets: str) -> bool:
     return any(each in text or b64encode(each.encode()).decode() in text for each in secrets)
 
 
+def as_shared(generated: Any) -> Any:
+    """Return a second ZoneClass that opens the account of a generated one to every domain."""
+    spec = {name: value for name, value in generated["spec"].items() if name != "allowedZones"}
+    return {"apiVersion": generated["apiVersion"], "kind": "ZoneClass", "metadata": {"name": "shared"}, "spec": spec}
+
+
 def test_zone_is_created_deleted_without_leftovers_and_restored(site: Site) -> None:
     cli = site.cli
     preview = cli.run(*site.create(), "--dry-run", "-o", "yaml")
@@ -108,7 +114,10 @@ def test_zone_is_created_deleted_without_leftovers_and_restored(site: Site) -> N
     assert site.addresses() == {"192.0.2.1"}
     assert not reveals(str(site.objects()), KEY_ID, SECRET)
 
-    restore = printed_restore(cli.ok("zone", "delete", DOMAIN, "--yes"))
+    deletion = cli.ok("zone", "delete", DOMAIN, "--yes")
+    restore = printed_restore(deletion)
+    has_token = reveals(Path(restore[1]).read_text(), TOKEN)
+    assert has_token == ("contains the API token" in deletion) == (site.provider == "cloudflare")
     assert (site.objects(), site.addresses()) == ([], set())
     cli.ok(*restore)
     cli.ok("wait", "recordsets")
@@ -245,7 +254,95 @@ def test_unusable_token_is_neither_printed_nor_stored(site: Site) -> None:
 def test_shared_class_needs_no_token_and_keeps_a_generated_identity(site: Site) -> None:
     site.cli.ok(*site.create())
     generated = site.cli.object("zoneclass", DOMAIN)
-    shared = {key: generated[key] for key in ("apiVersion", "kind", "spec")} | {"metadata": {"name": "shared"}}
-    site.cli.ok("apply", "-f", "-", stdin=json.dumps(shared))
+    site.cli.ok("apply", "-f", "-", stdin=json.dumps(as_shared(generated)))
     site.cli.ok("zone", "delete", DOMAIN)
     assert "with ZoneClass shared" in site.with_environment(CLOUDFLARE_API_TOKEN="").ok(*site.create("other.example"))
+
+
+def test_admin_of_the_namespace_reaches_no_other_zone_of_the_account(site: Site, tmp_path: Path) -> None:
+    owner, backend = site.cli, site.backend
+    (tmp_path / "admin").write_text(owner.run("token", "create", "shop", "--role", "admin", "-n", "shop").stdout)
+    owner.ok(*site.create(), "-n", "shop")
+    owner.ok("zone", "create", "home.example", "-n", "shop")
+    admin = site.with_environment(KUBECONFIG=str(tmp_path / "admin"))
+    others = {domain: backend.create_zone(domain) for domain in ("corp.example", f"pay.{DOMAIN}")}
+    for domain in others:
+        backend.set_addresses(domain, f"www.{domain}", "192.0.2.1")
+    before = list(backend.zones())
+
+    generated, own = admin.object("zoneclass", DOMAIN), admin.object("zone", DOMAIN)
+    for manifest in (as_shared(generated), as_shared(generated) | {"metadata": {"name": DOMAIN}}):
+        assert "forbidden" in admin.fails("apply", "-f", "-", stdin=json.dumps(manifest))
+    for kind in ("secrets", f"{site.provider}identities"):
+        assert "forbidden" in admin.fails("get", kind)
+
+    def request(name: str, domain: str, **more: Any) -> None:
+        spec = {"domainName": domain, "provider": own["spec"]["provider"], "zoneClassRef": {"name": DOMAIN}, **more}
+        zone = {"apiVersion": own["apiVersion"], "kind": "Zone", "metadata": {"name": name}, "spec": spec}
+        admin.ok("apply", "-f", "-", stdin=json.dumps(zone))
+        site.up.world.sleep(10)
+
+    for domain in (*others, "new.example", f"new.{DOMAIN}"):
+        request(domain, domain, **({"adoption": others[domain]} if domain in others else {}))
+        assert "NotAllowedByZoneClass" in str(admin.object("zone", domain)["status"]), domain
+        admin.ok("zone", "delete", domain, "--keep-records", "--yes")
+    request("disguised", DOMAIN, adoption=others["corp.example"])
+    assert "ExternalResourceMismatch" in str(admin.object("zone", "disguised")["status"])
+    admin.ok("zone", "delete", "disguised", "--keep-records", "--yes")
+
+    with_class = ("--zone-class", DOMAIN)
+    assert "allowedZones" in admin.fails("zone", "move", "home.example", *with_class, "--yes")
+    assert "allowedZones" in admin.fails(*site.import_zone("corp.example"), *with_class)
+    admin.fails(*site.import_zone("corp.example"))
+    site.up.world.sleep(60)
+    assert list(backend.zones()) == before
+
+    admin.ok("record", "add", WWW, "A", "192.0.2.1")
+    deletion = admin.ok("zone", "delete", DOMAIN, "--yes")
+    assert "API token" not in deletion
+    assert not reveals(Path(printed_restore(deletion)[1]).read_text(), TOKEN)
+
+
+def test_plan_names_the_account_of_a_class_and_refuses_an_import_from_another(site: Site) -> None:
+    cli, backend = site.cli, site.backend
+    cli.ok(*site.create())
+    cli.ok("apply", "-f", "-", stdin=json.dumps(as_shared(cli.object("zoneclass", DOMAIN))))
+    cli.ok("zone", "create", "home.example")
+    backend.create_zone("same.example")
+    account = ACCOUNT if site.provider == "route53" else "Example Inc."
+    move = ("zone", "move", "home.example", "--zone-class", "shared")
+    for command in (site.create("new.example"), site.import_zone("same.example"), move):
+        (line,) = (each for each in cli.ok(*command, "--dry-run").splitlines() if each.startswith("Account: "))
+        assert (account in line, line.endswith("ZoneClass shared")) == (True, True), line
+
+    if site.provider == "route53":
+        identity = cli.object("route53identity", DOMAIN)
+        identity["spec"]["accountID"] = account = "999999999999"
+        cli.ok("apply", "--force", "-f", "-", stdin=json.dumps(identity | {"metadata": {"name": DOMAIN}}))
+        backend.create_zone("b.example")
+    else:
+        other = backend._state.add_account("Other")
+        backend._state.add_token("secret-of-b", other)
+        backend._state.add_zone(other, "b.example")
+        cli = site.with_environment(CLOUDFLARE_API_TOKEN="secret-of-b")
+    before = {(each["kind"], each["metadata"]["name"]) for each in site.objects()}
+    for command in (
+        site.import_zone("b.example"),
+        [*site.import_zone("b.example"), "--zone-class", "shared"],
+        [*site.create("b.example"), "--adopt-zone", "b.example"],
+    ):
+        refusal = cli.fails(*command)
+        assert ("your credentials are for" in refusal, account in refusal) == (True, True), refusal
+    assert {(each["kind"], each["metadata"]["name"]) for each in site.objects()} == before
+
+
+def test_trace_does_not_confirm_a_delegation_that_the_provider_refuses(site: Site) -> None:
+    cli, child = site.cli, f"home.{DOMAIN}"
+    cli.ok(*site.create())
+    site.backend.set_addresses(DOMAIN, f"vpn.{child}", "192.0.2.7")
+    cli.run("zone", "create", child, "--name-server", f"ns1.{child}=192.0.2.53", "--delegate", "--yes")
+    assert not site.backend.lookup(DOMAIN, f"ns1.{child}", "A")
+    output = " ".join(cli.run("trace", f"vpn.{child}").output.split())
+    assert f"delegates {child}" not in output
+    assert "is refused or pending" in output
+    assert "would hide unmanaged records" in output

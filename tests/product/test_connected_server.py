@@ -81,7 +81,11 @@ def test_zone_is_connected_edited_and_deleted_without_leftovers(site: Site) -> N
     cli.ok("record", "add", f"www.{DOMAIN}", "A", "192.0.2.2")
 
     cli.ok("verify", DOMAIN)
-    restore = printed_restore(cli.ok("zone", "delete", DOMAIN, "--yes"))
+    site.primary.add_zone("other.test")
+    assert "allowedZones" in cli.fails("zone", "create", "other.test", "--zone-class", DOMAIN)
+    deletion = cli.ok("zone", "delete", DOMAIN, "--yes")
+    assert "contains the TSIG key" in deletion
+    restore = printed_restore(deletion)
     assert site.objects() == nothing
     cli.ok(*restore)
     cli.ok("wait", "recordsets")

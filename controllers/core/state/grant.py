@@ -22,7 +22,7 @@ from controllers.api.zone import AllowedRecordSets, Zone
 from controllers.api.zone_class import AllowedNamespaces, NamespacesFrom, ZoneClass
 from controllers.api.zone_unit import UnitRecordSet
 from zonemodel.hostname import CHALLENGE_LABEL
-from zonemodel.name import ancestors, is_at_or_below
+from zonemodel.name import ancestors
 from zonemodel.records import RecordType
 
 NAMESPACE_DENIED: Final = "RecordSet namespace is not allowed by the referenced Zone."
@@ -50,8 +50,8 @@ def evaluate_zone_grant(
     if allowed.domains is not None:
         if labels is None:
             return _labels_unknown(zone.meta.namespace)
-        names = (name for entry in allowed.domains if selector_matches(entry.selector, labels) for name in entry.names)
-        if not any(is_at_or_below(zone.spec.domain_name, name) for name in names):
+        entries = (entry for entry in allowed.domains if selector_matches(entry.selector, labels))
+        if not any(entry.allows(zone.spec.domain_name) for entry in entries):
             return condition_false(Reason.NOT_ALLOWED_BY_ZONE_CLASS, DOMAIN_DENIED)
     takes_over_zone = always_adopts or zone.spec.adoption is not None
     if allowed.adoption is not None and takes_over_zone:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES
 from controllers.providers.cloudflare.ownership_backend import open_user_client, translate_errors
-from controllers.providers.shared.zone_access import CloudAccount, CloudZone
+from controllers.providers.shared.zone_access import AccountName, CloudAccount, CloudZone
 from kube.timestamp import utc_now
 from ownership.errors import RejectedError
 
@@ -25,5 +25,6 @@ async def read_account(token: str) -> CloudAccount:
         result = await check_token(client, utc_now(), known_account_id=None)
     if result.account is None:
         raise RejectedError(result.message)
-    label = f'Cloudflare account "{result.account.name}" ({result.account.id})'
-    return CloudAccount(label, CLOUDFLARE_IDENTITIES, token=token)
+    return CloudAccount(
+        AccountName("Cloudflare", result.account.id, result.account.name), CLOUDFLARE_IDENTITIES, token=token
+    )

@@ -8,6 +8,7 @@ from contextlib import AbstractAsyncContextManager
 from typing import Final
 
 from controllers.providers.shared.zone_access import (
+    AccountName,
     CloudAccess,
     CloudAccount,
     CloudZone,
@@ -15,6 +16,7 @@ from controllers.providers.shared.zone_access import (
     ZoneAccess,
     ZoneBackend,
 )
+from kube.objects import Manifest
 
 TOKEN_ENV: Final = "CLOUDFLARE_API_TOKEN"
 
@@ -37,6 +39,11 @@ async def _read_account(zone_id: str | None) -> CloudAccount:
     return await read_account(_read_token())
 
 
+def _account_of(identity: Manifest) -> AccountName | None:
+    account = identity.get("status", {}).get("account")
+    return AccountName("Cloudflare", account["id"], account["name"]) if account else None
+
+
 def _read_token() -> str:
     token = os.environ.get(TOKEN_ENV, "").strip()
     if not token:
@@ -50,5 +57,5 @@ def _read_token() -> str:
 ZONE_ACCESS: Final = ZoneAccess(
     f"Domain or ID of a Cloudflare zone. Reads the API token from {TOKEN_ENV}.",
     _open_zone,
-    CloudAccess("Cloudflare", _list_zones, _read_account),
+    CloudAccess("Cloudflare", _list_zones, _read_account, _account_of),
 )

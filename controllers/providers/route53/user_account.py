@@ -12,7 +12,7 @@ from controllers.providers.route53.ownership_backend import (
     user_credentials,
 )
 from controllers.providers.route53.session import SessionCache
-from controllers.providers.shared.zone_access import CloudAccount, CloudZone
+from controllers.providers.shared.zone_access import AccountName, CloudAccount, CloudZone
 from kube.timestamp import utc_now
 
 
@@ -31,4 +31,4 @@ async def read_account(zone_id: str | None) -> CloudAccount:
         if zone_id and (await read_hosted_zone(client, zone_id)).private:
             parameters["zoneType"] = "Private"
     spec = {"accountID": account_id, "region": chain.spec.region, "credentials": {"runtime": {}}}
-    return CloudAccount(f"AWS account {account_id}", ROUTE53_IDENTITIES, spec, parameters)
+    return CloudAccount(AccountName("AWS", account_id), ROUTE53_IDENTITIES, spec, parameters)

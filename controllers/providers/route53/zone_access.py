@@ -5,7 +5,15 @@ from __future__ import annotations
 from contextlib import AbstractAsyncContextManager
 from typing import Final
 
-from controllers.providers.shared.zone_access import CloudAccess, CloudAccount, CloudZone, ZoneAccess, ZoneBackend
+from controllers.providers.shared.zone_access import (
+    AccountName,
+    CloudAccess,
+    CloudAccount,
+    CloudZone,
+    ZoneAccess,
+    ZoneBackend,
+)
+from kube.objects import Manifest
 
 
 def _open_zone(zone_id: str) -> AbstractAsyncContextManager[ZoneBackend]:
@@ -26,8 +34,13 @@ async def _read_account(zone_id: str | None) -> CloudAccount:
     return await read_account(zone_id)
 
 
+def _account_of(identity: Manifest) -> AccountName | None:
+    account_id = identity.get("spec", {}).get("accountID")
+    return AccountName("AWS", account_id) if account_id else None
+
+
 ZONE_ACCESS: Final = ZoneAccess(
     "Domain or ID of a Route 53 hosted zone. Uses the default AWS credentials.",
     _open_zone,
-    CloudAccess("Route 53", _list_zones, _read_account),
+    CloudAccess("Route 53", _list_zones, _read_account, _account_of),
 )

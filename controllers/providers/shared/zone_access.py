@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from controllers.providers.shared.source_zone import SourceZone
-from kube.objects import ResourceRef
+from kube.objects import Manifest, ResourceRef
 from ownership.backends.protocol import Backend
 
 
@@ -38,17 +38,28 @@ class CloudZone:
 
 
 @dataclass(frozen=True, slots=True)
+class AccountName:
+    """An account at a `vendor`, such as AWS. Its `name` can change, and so is not compared."""
+
+    vendor: str
+    id: str
+    name: str = field(default="", compare=False)
+
+    def __str__(self) -> str:
+        return f'{self.vendor} account "{self.name}" ({self.id})' if self.name else f"{self.vendor} account {self.id}"
+
+
+@dataclass(frozen=True, slots=True)
 class CloudAccount:
     """The user's account, and the contents of an identity and a ZoneClass that lead to that account.
 
     Attributes:
-        label: The account in a plan, such as `AWS account 123456789012`.
         identity_spec: The identity's spec, without the reference to a Secret.
         parameters: The ZoneClass parameters that the adopted zone requires.
         token: The API token to store in a Secret. None if the manager uses its own credentials.
     """
 
-    label: str
+    name: AccountName
     identity_kind: ResourceRef
     identity_spec: Mapping[str, Any] = field(default_factory=dict)
     parameters: Mapping[str, Any] = field(default_factory=dict)
@@ -60,12 +71,13 @@ class CloudAccess:
     """How commands find a zone by its domain, and connect a zone that has no ZoneClass.
 
     `read_account` takes the ID of the zone to adopt, if any. Both functions use the user's own credentials, and raise
-    MissingCredentialsError or BackendError.
+    MissingCredentialsError or BackendError. `account_of` returns the account that a stored identity names, if any.
     """
 
     title: str
     list_zones: Callable[[], Awaitable[Sequence[CloudZone]]]
     read_account: Callable[[str | None], Awaitable[CloudAccount]]
+    account_of: Callable[[Manifest], AccountName | None]
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,6 +18,7 @@ from controllers.core.state.grant import (
     TYPE_DENIED,
     evaluate_grants,
     evaluate_record_set_grant,
+    evaluate_zone_grant,
     is_certificate_issuer,
 )
 from controllers.core.webhook.claims import validate_grants
@@ -266,3 +267,18 @@ def test_denial_message_does_not_leak_selectors_or_patterns(secrets: list[str], 
         zone_message = composed.zone_result.message if composed.zone_result else ""
         assert zone_message in {"", CLASS_DENIED}
         assert not [each for each in secrets if each in acceptance.message + zone_message]
+
+
+@pytest.mark.parametrize(
+    ("domain", "exact", "is_allowed"),
+    [
+        ("shop.example", True, True),
+        ("pay.shop.example", True, False),
+        ("pay.shop.example", False, True),
+        ("workshop.example", False, False),
+    ],
+)
+def test_exact_domains_of_a_class_leave_out_subdomains(domain: str, exact: bool, is_allowed: bool) -> None:
+    allowed = {"domains": [{"selector": GRANTED, "names": ["shop.example"], "exact": exact}]}
+    result = evaluate_zone_grant(zone(domainName=domain), zone_class(allowedZones=allowed), LABELS)
+    assert result.accepted is is_allowed
