@@ -90,7 +90,7 @@ async def _check_included_records(client: Client, manifest: Manifest) -> list[st
     copies = plan_include(target, included, Tenancy.from_units(included.units))
     plan = with_stand_ins(copies, target, (await _read_limited_namespaces(client, zone)).get)
     in_progress = {ObjectStatus.PENDING, ObjectStatus.DELETING, Reason.PROVIDER_CHANGE_PENDING}
-    if plan.writes or not in_progress.isdisjoint(statuses.values()):
+    if plan.writes or plan.deletions or not in_progress.isdisjoint(statuses.values()):
         return None
     failures = [f"RecordSet {key}: {status}" for key, status in statuses.items() if status != ObjectStatus.LIVE]
     return plan.problems + failures

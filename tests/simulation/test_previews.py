@@ -23,6 +23,7 @@ SETTLE_S = 90
 ZONE_NAMES = {
     ("cloud", "shop.test"): "public",
     ("ns-internal", "shop.test"): "lan",
+    ("ns-internal", "100.51.198.in-addr.arpa"): "100.51.198.in-addr.arpa-internal",
     ("ns-internal", "0.0.10.in-addr.arpa"): "0.0.10.in-addr.arpa-internal",
 }
 CLOUDS = pytest.mark.parametrize("provider", ["cloudflare", "route53"])

@@ -85,8 +85,8 @@ ROWS: Final = (
     Row("zone move dev.shop.test --finish --delete-records", "dev.shop.test", own_header=True),
     Row("zone import {folder}/cloud.zone --apply --zone-class public", "cloud.test", exposes=True, own_header=True),
     Row(
-        f"zone create 198.51.100.0/24 {HOSTED}",
-        "100.51.198.in-addr.arpa",
+        f"zone create 198.51.100.0/24 {HOSTED} --server-group internal",
+        "100.51.198.in-addr.arpa-internal",
         own_header=True,
     ),
     Row(f"zone delete {LAB} --with-records --force", LAB, own_header=True),
