@@ -76,7 +76,7 @@ ROWS: Final = (
             f"zone set {QA} --delegate --no-wait",
         ),
     ),
-    Row(f"zone undelete {QA}", preparation=(f"zone delete {QA} --no-wait",)),
+    Row(f"zone undelete {QA}", preparation=(f"record delete old.{QA} A --zone public", f"zone delete {QA} --no-wait")),
     Row("zone convert copy.test", preparation=(f"zone create copy.test {HOSTED} --primary 127.0.0.1:{PRIMARY_PORT}",)),
     Row("zone import {folder}/dev.zone --apply --with-zone-class", "dev.shop.test", own_header=True),
     Row("zone set dev.shop.test --delegate"),
