@@ -96,22 +96,31 @@ def test_only_the_hand_written_record_of_a_deleted_namespace_is_protected() -> N
         assert view.answers("db") == only(written.value)
 
 
-@pytest.mark.parametrize(("rdtype", "value"), [("TXT", "token"), ("CNAME", "acme.example.net")])
-def test_unfinished_acme_challenge_is_not_protected_but_its_delegation_is(rdtype: str, value: str) -> None:
+@pytest.mark.parametrize(
+    ("label", "rdtype", "value", "is_protected"),
+    [
+        ("_acme-challenge", "TXT", "token", False),
+        ("_acme-challenge", "CNAME", "acme.example.net", True),
+        ("_validation-persist", "TXT", "ca.example", True),
+    ],
+)
+def test_of_the_acme_records_only_a_challenge_is_not_protected(
+    label: str, rdtype: str, value: str, is_protected: bool
+) -> None:
     with run_protected_site() as site:
         cluster, view = site.cluster, site.public
         grant = {"namespaces": {"from": "All"}, "records": [{"name": {"pattern": ".*"}, "types": [rdtype]}]}
         cluster.apply(view.zone(allowedRecordSets=[grant]))
         challenge = view.record_set(Change(SHOP, "challenge", value, rdtype))
-        challenge["spec"]["name"] = "_acme-challenge.app"
+        challenge["spec"]["name"] = f"{label}.app"
         cluster.apply(challenge)
         wait_until_programmed(cluster, challenge)
 
         namespace = delete_namespace(cluster, SHOP)
-        if rdtype == "TXT":
-            wait_until_gone(cluster, namespace)
-        else:
+        if is_protected:
             wait_until_blocked(site, f"namespace {SHOP} would delete 1 record sets")
+        else:
+            wait_until_gone(cluster, namespace)
 
 
 def test_namespace_for_the_record_sets_of_others_is_protected() -> None:

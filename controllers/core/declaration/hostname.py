@@ -27,7 +27,7 @@ from controllers.core.state.inputs import ZoneInputs
 from controllers.core.state.name_servers import find_name_server, name_server_names
 from kube.objects import ObjectKey
 from kube.text import format_list
-from zonemodel.hostname import hostnames_of, is_challenge
+from zonemodel.hostname import hostnames_of, is_proof
 
 MAX_LISTED_RECORD_SETS: Final = 5
 
@@ -223,7 +223,7 @@ class HostnameIndex:
         if gives_way(self._claim_of(item.key)):
             return ()
         hostnames = hostnames_of(item.name, item.type)
-        if not is_challenge(item.name):
+        if not is_proof(item.name):
             return hostnames
         tenant = item.tenant
         if tenant == self._zone.meta.namespace:

@@ -21,7 +21,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import AllowedRecordSets, Zone
 from controllers.api.zone_class import AllowedNamespaces, NamespacesFrom, ZoneClass
 from controllers.api.zone_unit import UnitRecordSet
-from zonemodel.hostname import CHALLENGE_LABEL
+from zonemodel.hostname import PROOF_LABELS
 from zonemodel.name import ancestors, is_at_or_below
 from zonemodel.records import RecordType
 
@@ -153,12 +153,13 @@ def is_certificate_issuer(zone: Zone, labels: Mapping[str, str], challenge: Unit
     The namespace needs a grant that lists the challenge's name with a pattern that contains `_acme-challenge`. The
     namespace must also have no grant for the hostname itself. So a grant of only `_acme-challenge.*` lets
     `cert-manager` answer challenges for the `www` of `shop`. A grant of `.*` that `blog` shares with `shop` does not
-    let `blog` do so.
+    let `blog` do so. A lasting proof needs a pattern that contains `_validation-persist` in the same way.
     """
     grants = _grants_for(zone, labels)
     if any(matches_name(record, hostname) for grant in grants for record in grant.granted):
         return False
-    explicit = (record for grant in grants for record in grant.listed if CHALLENGE_LABEL in record.name.pattern)
+    label = next(each for each in challenge.name.split(".") if each in PROOF_LABELS)
+    explicit = (record for grant in grants for record in grant.listed if label in record.name.pattern)
     return any(covers(record, challenge.name, challenge.type) for record in explicit)
 
 

@@ -55,7 +55,7 @@ from zonemodel.field import (
     validate_enum,
     validate_unique,
 )
-from zonemodel.hostname import hostnames_of, is_challenge
+from zonemodel.hostname import hostnames_of, is_proof
 from zonemodel.name import Fqdn, OwnerName, relative_to, validate_name_length, validate_owner_name
 from zonemodel.records import (
     EXPECTED_OWNER,
@@ -560,7 +560,7 @@ def tenant_warnings(new: ReadOnlyManifest, namespace: str, zone: Zone) -> Iterat
     name, record_type = spec.child("name").text or "", spec.child("type").text or ""
     if any(entry.namespace == namespace and entry.covers(name, record_type) for entry in zone.spec.evictions or ()):
         yield f"the owner of Zone {zone.key} has evicted {name} {record_type}, so it will not be published"
-    hostnames = () if is_challenge(name) else hostnames_of(name, record_type)  # Grants can allow a challenge.
+    hostnames = () if is_proof(name) else hostnames_of(name, record_type)  # Grants can allow a challenge.
     if server := find_name_server(name_server_names(zone, None), name, record_type, hostnames):
         yield f"{server} is a name server of Zone {zone.key}, so other namespaces cannot publish new records for it"
 

@@ -37,7 +37,7 @@ from ownership.entry import TENANT_KEY, Entry
 from ownership.naming import tenant_tag
 from ownership.policy import is_released
 from ownership.view import RecordKey
-from zonemodel.hostname import hostnames_of, is_challenge
+from zonemodel.hostname import hostnames_of, is_proof
 from zonemodel.name import Fqdn, relative_to
 from zonemodel.records import RecordType
 
@@ -263,7 +263,7 @@ class Holders:
         keys = [item.name_and_type] if self.listing.matching(item) else []
         # A tenant whose grant lists `_acme-challenge.www` may answer ACME challenges on behalf of the holder of `www`.
         # So the records at `www` do not block such an item.
-        answers_for_holder = is_challenge(source.name) and source.may_adopt_in(self.zone_namespace)
+        answers_for_holder = is_proof(source.name) and source.may_adopt_in(self.zone_namespace)
         for hostname in () if answers_for_holder else hostnames_of(source.name, source.type):
             if (source.tenant, hostname) not in self._live_hostnames:
                 keys += [key for key in self._keys_by_hostname.get(hostname, ()) if key != item.name_and_type]
@@ -300,7 +300,7 @@ class Holders:
         by_hostname = defaultdict(list)
         for key in sorted(keys):
             name = relative_to(key[0], self.domain)
-            for hostname in () if name is None or is_challenge(name) else hostnames_of(name, key[1]):
+            for hostname in () if name is None or is_proof(name) else hostnames_of(name, key[1]):
                 by_hostname[hostname].append(key)
         return dict(by_hostname)
 
@@ -315,5 +315,5 @@ class Holders:
             if self.ownership
             else []
         )
-        hosts = (source for source in live if not is_challenge(source.name))
+        hosts = (source for source in live if not is_proof(source.name))
         return {(source.tenant, hostname) for source in hosts for hostname in hostnames_of(source.name, source.type)}

@@ -143,6 +143,7 @@ def test_unmanaged_records_cannot_change(text: str) -> None:
         ("_acme-challenge.a 60 IN TXT x", 5, 1005),
         ("_acme-challenge.a 60 IN TXT x", 0, 0),
         ("_acme-challenge.a 60 IN CNAME a.", 5, 0),
+        ("_validation-persist.a 60 IN TXT x", 5, 0),
         ("a 60 IN TXT x", 5, 0),
     ],
 )

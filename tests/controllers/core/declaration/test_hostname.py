@@ -32,6 +32,10 @@ OK, CONFLICT = "Accepted", "RecordSetConflict"
         ("_acme-challenge.shop CNAME", CONFLICT),
         ("_acme-challenge.shop NS", CONFLICT),
         ("_account._acme-challenge.shop TXT", CONFLICT),
+        ("_validation-persist.shop TXT", CONFLICT),
+        ("_validation-persist.shop CNAME", CONFLICT),
+        ("_validation-persist.shop NS", CONFLICT),
+        ("_validation-persist.api.shop TXT", OK),
         ("shop TXT", OK),
         ("shop MX", OK),
         ("key._domainkey.shop CNAME", OK),
@@ -55,7 +59,10 @@ def test_oldest_new_record_set_takes_the_hostname() -> None:
     assert "belongs to namespace b" in zone.result("a shop A").message
 
 
-@pytest.mark.parametrize(("wildcard", "challenge"), [("*.apps", "_acme-challenge.apps"), ("*", "_acme-challenge")])
+@pytest.mark.parametrize(
+    ("wildcard", "challenge"),
+    [("*.apps", "_acme-challenge.apps"), ("*", "_acme-challenge"), ("*", "_validation-persist")],
+)
 def test_challenge_belongs_to_the_wildcard_too(wildcard: str, challenge: str) -> None:
     zone = SharedZone()
     assert (zone.add(f"a {wildcard} A"), zone.add(f"b {challenge} TXT")) == (OK, CONFLICT)
@@ -77,6 +84,19 @@ def test_only_an_explicit_challenge_grant_makes_a_certificate_issuer(pattern: st
     for texts in (("a shop A", "c _acme-challenge.shop TXT"), ("c _acme-challenge.shop TXT", "a shop A")):
         zone = SharedZone(grant("a"), grant("c", pattern, "TXT"), grant("c", r"_acme-challenge\.other", "TXT"))
         assert [zone.add(each) for each in texts] == [OK, reason]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "reason"), [(r"_validation-persist\..*", OK), (r"_acme-challenge\..*|_.*", CONFLICT)]
+)
+def test_lasting_proof_needs_a_grant_with_its_own_label(pattern: str, reason: str) -> None:
+    zone = SharedZone(grant("a"), grant("c", pattern, "TXT"))
+    assert (zone.add("a shop A"), zone.add("c _validation-persist.shop TXT")) == (OK, reason)
+
+
+def test_lasting_proof_of_the_zone_owner_reserves_no_hostname() -> None:
+    zone = SharedZone()
+    assert (zone.add("team _validation-persist.shop TXT"), zone.add("a shop A")) == (OK, OK)
 
 
 def test_older_challenge_of_an_issuer_goes_before_that_of_the_hostname_owner() -> None:

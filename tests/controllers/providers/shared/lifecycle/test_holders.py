@@ -320,13 +320,15 @@ def test_own_record_that_has_become_unmanageable_is_not_recovered(monkeypatch: p
     assert (cluster.condition().reason, values(cluster)) == (CONFLICT, [ADDRESS])
 
 
-def test_orphaned_challenge_reserves_no_hostname() -> None:
-    challenge = item("challenge", name="_acme-challenge.www", type="TXT", txt={"values": ["token"]}, **SHOP)
+@pytest.mark.parametrize("name", ["_acme-challenge.www", "_validation-persist.www"])
+def test_orphaned_challenge_reserves_no_hostname(name: str) -> None:
+    challenge = item("challenge", name=name, type="TXT", txt={"values": ["token"]}, **SHOP)
     assert rebuild(tracked(challenge), a(**OTHER_TEAM)).condition().reason == PROGRAMMED
 
 
-def test_orphan_reserves_its_hostname_against_a_challenge() -> None:
-    challenge = item("www", name="_acme-challenge.www", type="TXT", txt={"values": ["token"]}, **OTHER_TEAM)
+@pytest.mark.parametrize("name", ["_acme-challenge.www", "_validation-persist.www"])
+def test_orphan_reserves_its_hostname_against_a_challenge(name: str) -> None:
+    challenge = item("www", name=name, type="TXT", txt={"values": ["token"]}, **OTHER_TEAM)
     assert rebuild(tracked(a(**SHOP)), challenge).condition().reason == CONFLICT
 
 
