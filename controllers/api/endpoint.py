@@ -74,6 +74,7 @@ class EndpointReason(StrEnum):
     SOURCE_UNREADABLE = "SourceUnreadable"
     TARGET_CONFLICT = "TargetConflict"
     AWAITING_HANDOVER = "AwaitingHandover"
+    HANDOVER_UNSAFE = "HandoverUnsafe"
     AMBIGUOUS_ZONE = "AmbiguousZone"
     NOT_SELECTED = "NotSelected"
     ADDRESSES_EXCLUDED = "AddressesExcluded"
@@ -101,6 +102,7 @@ UNKNOWN_REASONS: Final = frozenset(
         EndpointReason.NAMESPACE_NOT_RESOLVED,
         EndpointReason.NO_TARGETS,
         EndpointReason.AWAITING_HANDOVER,
+        EndpointReason.HANDOVER_UNSAFE,
     }
 )
 """The reasons for which the Resolved condition is Unknown, because they are transient. Other failures make it False."""

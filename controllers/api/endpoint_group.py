@@ -34,11 +34,6 @@ SELECTED_BY_ANNOTATION: Final = f"{ENDPOINT_GROUP}/selected-by"
 
 See `controllers.api.source_history`.
 """
-SERVED_BY_ANNOTATION: Final = f"{ENDPOINT_GROUP}/served-by"
-"""The annotation of a generated RecordSet that says whether routes or other kinds of source have the hostname.
-
-See `controllers.apps.endpoint.handover`.
-"""
 FROZEN_BY_ANNOTATION: Final = f"{ENDPOINT_GROUP}/frozen-by"
 """The annotation of a generated RecordSet that is frozen, because an edit of a Zone has left out its source.
 

@@ -305,8 +305,11 @@ NotSelected:
   meaning: No Zone of the hostname's domain selects the source.
   action: Change the class, Gateway, labels or annotations of the source, or spec.sources in a Zone.
 AwaitingHandover:
-  meaning: A route and another kind of source in one namespace request the hostname with different targets. The object that the message names was published first, and keeps all traffic.
-  action: None while you test the new source. When every hostname of the named object has a new source, annotate the object with `external-dns.kubernetes.io/controller=none`, and remove its `endpoint.dns.appthrust.io/hostnames` annotation, if any. Keep the object until the TTL has passed. To split the traffic, give both a weight and different set identifiers.
+  meaning: A route and another kind of source in one namespace request the hostname with different targets. Other kinds come before routes, so the object that the message names gets all traffic.
+  action: None while you test the route. When every hostname of the named object has a route, annotate the object with `external-dns.kubernetes.io/controller=none`, and remove its `endpoint.dns.appthrust.io/hostnames` annotation, if any. Keep the object until the TTL has passed. To split the traffic, give both a weight and different set identifiers.
+HandoverUnsafe:
+  meaning: A Zone publishes the hostname for another kind of source, and leaves out the route. If that source gave up the hostname, the Zone would delete the records.
+  action: Do not move the hostname yet. `dns-api trace NAME` shows why each Zone leaves the route out. Attach the route to a Gateway that the Zone selects and whose address it allows, or change spec.sources in the Zone.
 AddressesExcluded:
   meaning: Every address of the source is in a network that the Zone excludes.
   action: Give the source a public address or a target annotation, or publish it in an internal Zone.

@@ -51,7 +51,7 @@ def test_new_name_goes_to_its_ingress_although_the_route_is_read_first() -> None
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-@pytest.mark.parametrize("first_address", [OLD_ADDRESS, NEW_ADDRESS], ids=["on the Ingress", "on the route"])
+@pytest.mark.parametrize("first_address", [OLD_ADDRESS, NEW_ADDRESS], ids=["Ingress first", "route first"])
 def test_shared_hostname_survives_the_deletion_of_the_gateway_crd(first_address: str, restarts: bool) -> None:
     (crd,) = (each for each in definitions() if each["spec"]["names"]["kind"] == "Gateway")
     sources = {OLD_ADDRESS: ingress(WEB, WWW), NEW_ADDRESS: route(WEB, WWW)}
@@ -61,13 +61,13 @@ def test_shared_hostname_survives_the_deletion_of_the_gateway_crd(first_address:
         def watch_answers(duration_s: float) -> None:
             for _ in range(int(duration_s)):
                 cluster.world.sleep(1.0)
-                assert site.public.answers("www") in (only(first_address), only(OLD_ADDRESS))
+                assert site.public.answers("www") == only(OLD_ADDRESS)
 
         create(site, gateway(NEW_ADDRESS), sources.pop(first_address))
         site.public.wait_for("www", first_address)
         create(site, *sources.values())
+        site.public.wait_for("www", OLD_ADDRESS)
         cluster.world.sleep(SETTLE_S)
-        assert site.public.answers("www") == only(first_address)
 
         cluster.delete(crd)
         cluster.world.sleep(1.0)
@@ -75,12 +75,10 @@ def test_shared_hostname_survives_the_deletion_of_the_gateway_crd(first_address:
             cluster.remove_managers()
             cluster.restore_managers()
         watch_answers(TARGET_GRACE_S + SETTLE_S)
-        assert site.public.answers("www") == only(OLD_ADDRESS)  # The Gateway went with its CRD.
 
         cluster.apply(crd)
         create(site, gateway(NEW_ADDRESS))
         watch_answers(TARGET_GRACE_S)
-        assert site.public.answers("www") == only(first_address)
 
 
 @pytest.mark.parametrize("provider", [HOSTED, "webhook"])

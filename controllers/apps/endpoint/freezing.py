@@ -149,7 +149,7 @@ def _place_with(settings: SourceSettings, zone: Zone, inputs: HostnameInputs) ->
     views = [_with_sources(zone, settings.sources)]
     if settings.selected_elsewhere:
         views.append(_with_sources(zone, ZoneSources(select=settings.selected_elsewhere)))
-    return inputs.placer.place(views[0], views, inputs.served_by(zone))
+    return inputs.placer.place(views[0], views)
 
 
 def _with_sources(zone: Zone, sources: ZoneSources | None) -> Zone:

@@ -32,7 +32,6 @@ from controllers.api.ttl import default_ttl_s
 from controllers.api.zone import Zone, find_zone_rejection, is_usable
 from controllers.api.zone_sources import SourceSettings
 from controllers.api.zone_tree import Servers
-from controllers.apps.endpoint.handover import ServedBy, read_served_by
 from controllers.apps.endpoint.selection import (
     Placement,
     Placer,
@@ -189,12 +188,8 @@ class HostnameInputs:
                 self.placed[zone.key] = leave_to_child(zone, child, self.placer.requests)
             else:
                 views = self.zones_for_domain(zone.spec.domain_name)
-                self.placed[zone.key] = self.placer.place(zone, views, self.served_by(zone))
+                self.placed[zone.key] = self.placer.place(zone, views)
         return self.placed[zone.key]
-
-    def served_by(self, zone: Zone) -> ServedBy:
-        """Return which of this namespace's sources have had the hostname in a Zone so far."""
-        return read_served_by(self.record_sets, zone.key)
 
     def find_child_in_other_view(self, zone: Zone) -> Zone | None:
         """Return the child Zone that the hostname belongs to, if that child is in another view than `zone`.
@@ -257,11 +252,7 @@ class HostnameInputs:
         """Return what a Zone would publish for the hostname if only the sources of another namespace requested it."""
         endpoints = self.informers.endpoints.by_index(HOSTNAME_INDEX, (namespace, self.hostname))
         oldest_first = sorted(endpoints, key=lambda each: (each.meta.creation_timestamp, each.key))
-        placer = self._placer_of(namespace, oldest_first)
-        labeled = self.context.record_sets.by_index(HOSTNAME_INDEX, (namespace, self.hostname))
-        shared_namespace = self.namespace if self.namespace != self.key.namespace else None
-        generated = (each for each in labeled if each.meta.namespace in (namespace, shared_namespace))
-        return placer.place(zone, self.zones_for_domain(zone.spec.domain_name), read_served_by(generated, zone.key))
+        return self._placer_of(namespace, oldest_first).place(zone, self.zones_for_domain(zone.spec.domain_name))
 
     def is_unwanted(self, record_set: RecordSet) -> bool:
         """Return whether this namespace certainly needs no records for the hostname in a RecordSet's Zone.

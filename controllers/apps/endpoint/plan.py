@@ -50,7 +50,6 @@ from controllers.api.endpoint_group import (
     RETIREMENT_ANNOTATION,
     SELECTED_ANNOTATION,
     SELECTED_BY_ANNOTATION,
-    SERVED_BY_ANNOTATION,
 )
 from controllers.api.group import RECORD_SETS
 from controllers.api.meta import ProviderRef
@@ -84,7 +83,7 @@ from zonemodel.records import RecordType
 
 ALTERNATE_NAMES: Final = 8
 COPIED_ANNOTATIONS: Final = (RETIREMENT_ANNOTATION, PTR_ANNOTATION)
-OPTIONAL_ANNOTATIONS: Final = (*COPIED_ANNOTATIONS, LEAVING_ANNOTATION, SELECTED_ANNOTATION, SERVED_BY_ANNOTATION)
+OPTIONAL_ANNOTATIONS: Final = (*COPIED_ANNOTATIONS, LEAVING_ANNOTATION, SELECTED_ANNOTATION)
 """The annotations that the controller removes from an existing RecordSet when the desired RecordSet lacks them."""
 
 
@@ -498,7 +497,6 @@ def _build_record_set(
         },
         annotations={
             HOSTNAME_ANNOTATION: inputs.hostname,
-            **inputs.placement(zone).served_by.annotations,
             **_selected_annotation(inputs.placement(zone), owner.key),
             **{each: owner.annotations[each] for each in COPIED_ANNOTATIONS if each in owner.annotations},
         },

@@ -36,6 +36,7 @@ States = Mapping[str, Publication]
 class _StateEvent:
     state: HostnameState
     message: str
+    type: EventType = EventType.WARNING
 
     @property
     def reason(self) -> str:
@@ -157,8 +158,7 @@ class HostnameEvents:
     def _repeat_if_due(self, regarding: ObjectReference, problem: _StateEvent, sent: _Sent, now: float) -> float:
         """Record the Event for a problem, at most once in REPEAT_S. Return the seconds until the Event is due again."""
         if now >= sent.get(problem, -math.inf) + REPEAT_S:
-            kind = EventType.NORMAL if problem.state is HostnameState.WAITING else EventType.WARNING
-            self._context.recorder.event(regarding, kind, problem.reason, problem.message)
+            self._context.recorder.event(regarding, problem.type, problem.reason, problem.message)
             sent[problem] = now
         return sent[problem] + REPEAT_S - now
 
@@ -167,7 +167,7 @@ class HostnameEvents:
         # ended. Otherwise, each new leader would record an Event for every source object in the cluster.
         is_recent = any(self._age_s(each) < min(ORDINARY_CHANGE_S, self._term_age_s()) for each in live.values())
         if ends_problem:
-            self._context.recorder.event(regarding, EventType.NORMAL, event.reason, event.message)
+            self._context.recorder.event(regarding, event.type, event.reason, event.message)
         elif is_recent:
             self._context.recorder.routine_event(regarding, event.reason, event.message)
 
@@ -176,7 +176,7 @@ class HostnameEvents:
 
         Every ordinary change passes through Waiting, so that state gets an Event only after ORDINARY_CHANGE_S.
         """
-        if publication.reason == EndpointReason.AWAITING_HANDOVER:
+        if publication.reason in (EndpointReason.AWAITING_HANDOVER, EndpointReason.HANDOVER_UNSAFE):
             return 0.0  # This wait does not end by itself, and the user who added the source is looking for the cause.
         # SourceUnknown is delayed like Waiting. After a Zone's selector is edited, every source object has that reason
         # until it has been matched against the new selector.
@@ -214,4 +214,7 @@ def _describe(states: States) -> Iterator[_StateEvent]:
         groups.setdefault((each.state, explanation), []).append(name)
     for (state, explanation), names in groups.items():
         subject = f"{format_list(names, MAX_LISTED_HOSTNAMES)} {'is' if len(names) == 1 else 'are'}"
-        yield _StateEvent(state, f"{subject} {state.lower()}{explanation or '.'}")
+        is_unsafe = states[names[0]].reason == EndpointReason.HANDOVER_UNSAFE
+        is_normal = state in (HostnameState.LIVE, HostnameState.WAITING) and not is_unsafe
+        kind = EventType.NORMAL if is_normal else EventType.WARNING
+        yield _StateEvent(state, f"{subject} {state.lower()}{explanation or '.'}", kind)

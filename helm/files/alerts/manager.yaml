@@ -95,7 +95,7 @@
         no controller has reported on it, so check the manager logs. A Zone also counts while its OwnershipTracked condition is
         False, which `dns-api doctor` explains. You can use the reason label to route user errors to the object's owner.
   - alert: DnsApiHostnameNotLive
-    expr: max by (reason) (dns_api_unprogrammed_seconds{kind="Hostname",reason!~"NotSelected|AddressesExcluded|AwaitingHandover"}) > 900
+    expr: max by (reason) (dns_api_unprogrammed_seconds{kind="Hostname",reason!~"NotSelected|AddressesExcluded|AwaitingHandover|HandoverUnsafe"}) > 900
     for: 5m
     labels:
       severity: warning

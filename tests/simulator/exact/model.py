@@ -30,7 +30,6 @@ class Zone:
         has_held_records: Whether a source's former records stay, because their replacement is refused.
         owner_id: The ID under which its records are tracked, if they are.
         child: A zone that can be split off. That must change no answer, so this zone's model keeps its names.
-        routed: The author and name of each hostname that routes have, so that other kinds of source wait.
     """
 
     name: str
@@ -48,7 +47,6 @@ class Zone:
     has_held_records: bool = False
     owner_id: str | None = None
     child: Zone | None = None
-    routed: set[tuple[str, str]] = field(default_factory=set)
 
     def __str__(self) -> str:
         return self.name
@@ -200,12 +198,9 @@ class Model:
     def _generate_claims(self, zone: Zone) -> None:
         wanted: dict[tuple[str, str, str], Spec] = {}
         selected = [each for each in self._sources_by_precedence() if each.is_internal == (zone is self.view)]
-        routed_before, zone.routed = zone.routed, set()
         for author, name in dict.fromkeys((each.author, each.name) for each in selected):
             sharing = [each for each in selected if (each.author, each.name) == (author, name)]
-            used = _choose_sources(zone, sharing, was_routed=(author, name) in routed_before)
-            if used and used[0].is_route:
-                zone.routed.add((author, name))
+            used = _choose_sources(zone, sharing)
             wanted |= {(author, name, rdtype): spec for rdtype, spec in _merge(zone, used).items()}
         claims = zone.tenancy.claims
         requested = [Claim(*key, spec) for key, spec in wanted.items()]
@@ -327,14 +322,13 @@ class Model:
         return found
 
 
-def _choose_sources(zone: Zone, sources: list[Source], *, was_routed: bool) -> list[Source]:
-    """Return the published sources of one namespace and name, starting with the kind that has the name."""
+def _choose_sources(zone: Zone, sources: list[Source]) -> list[Source]:
+    """Return the published sources of one namespace and name, in which other kinds come before routes."""
     admitted = [each for each in sources if not _is_excluded(zone, each)]
     active = [each for each in admitted if not each.is_solver] or admitted
     routes = _prefer_declared([each for each in active if each.is_route])
     others = _prefer_declared([each for each in active if not each.is_route])
-    routes_have_name = not others or (was_routed and bool(routes))
-    sharing, later = (routes, others) if routes_have_name else (others, routes)
+    sharing, later = (others, routes) if others else (routes, [])
     targets = {each.target for each in sharing if each.type != "CNAME"}
     if sharing and sharing[0].type == "CNAME":
         targets = {sharing[0].target}

@@ -49,10 +49,10 @@ from controllers.api.traits import traits_of
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import PRIVATE_NETWORKS, is_in_networks
 from controllers.apps.endpoint.conversion_client import EndpointFailure
-from controllers.apps.endpoint.inputs import HostnameInputs
+from controllers.apps.endpoint.inputs import HostnameInputs, record_key
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, plan_without_zone, report_unused_targets
 from controllers.apps.endpoint.retention import Decision
-from controllers.apps.endpoint.selection import Verdict
+from controllers.apps.endpoint.selection import SourceRequest, Verdict
 from controllers.apps.endpoint.status.state import (
     explain,
     find_answering,
@@ -126,6 +126,8 @@ def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameRe
     if frozen := [each for each in decision.frozen.values() if source.key in each.endpoints]:
         zone = frozen[-1].zone
         state = with_frozen_records(state, zone.key, inputs.placement(zone).verdicts[source.key])
+    if state is not None and (unsafe := _warn_of_unsafe_handover(source, inputs)):
+        state = min(unsafe, state, key=worst_first)
     is_planned = plan.desired and plan.resolved
     listed = (*plan.desired, *plan.previous) if is_planned else sorted(own, key=lambda each: each.spec.type)
     placements = _placement_statuses(source, inputs)
@@ -138,6 +140,29 @@ def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameRe
         record_sets=tuple(_record_set_status(each, source, inputs) for each in listed),
         unprogrammed=tuple(_unprogrammed(plan, inputs)),
     )
+
+
+def _warn_of_unsafe_handover(source: EndpointRecordSet, inputs: HostnameInputs) -> Publication | None:
+    """Return a state that names the Zones that would lose the hostname if it moved to this route, if there are any.
+
+    Suppose that the public Zone selects only the class of an Ingress, and that the Zone `lan` selects all sources. A
+    test from the LAN shows that the route works, but the public records are deleted once the Ingress gives them up.
+    """
+    without_route = (each for each in inputs.placements() if each.other_source and not each.has_route)
+    publishing = {record_key(each)[0] for each in inputs.record_sets}
+    losing = [each for each in without_route if each.zone.key in publishing]
+    if not losing:
+        return None
+    request = SourceRequest.of(source, inputs.hostname)
+    if not request.is_route or request.spec.standby:
+        return None
+    selecting = [each for each in inputs.placements() if not _is_absent(source.key, each.zone, inputs)]
+    if selecting and not any(each.other_source for each in selecting):
+        return None  # This is no move. The route serves some views, and the other source serves the rest.
+    zones = ", ".join(f"Zone {each.zone.key}" for each in losing)
+    other = losing[0].other_source
+    message = f"A move would delete the hostname in {zones}. There, {other} has it, and this route is left out."
+    return explain(HostnameState.WAITING, EndpointReason.HANDOVER_UNSAFE, message)
 
 
 def _report_excess(source: EndpointRecordSet, decision: Decision, failure: EndpointFailure) -> HostnameReport:

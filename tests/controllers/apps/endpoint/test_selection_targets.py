@@ -10,7 +10,6 @@ import pytest
 from controllers.api.endpoint import HostnameSpec
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.budget import Budget
-from controllers.apps.endpoint.handover import ServedBy
 from controllers.apps.endpoint.matching import SourceMetadata
 from controllers.apps.endpoint.selection import Placement, SourceRequest, explain_left_out, find_replaced_origins, place
 from kube.objects import ObjectKey
@@ -53,7 +52,7 @@ def by_gateway(name: str) -> list[Fields]:
 
 def place_in(view: Zone, *requests: SourceRequest) -> Placement:
     named = [replace(each, endpoint=ObjectKey(NAMESPACE, str(number))) for number, each in enumerate(requests)]
-    return place(view, [view], named, ServedBy.OTHER_KINDS)
+    return place(view, [view], named)
 
 
 def outcome(view: Zone, *requests: SourceRequest) -> list[str] | str:
@@ -160,8 +159,3 @@ def test_verdict_mentions_a_target_annotation_only_if_it_is_ignored(ignores: boo
     annotated = source(ONE, origins=[{"kind": "Ingress", "discovered": as_targets(TWO)}])
     (verdict,) = place_in(zone(ignoreTargetAnnotations=ignores), annotated).verdicts.values()
     assert ("ignoreTargetAnnotations" in verdict.message) is ignores
-
-
-def test_hostname_is_no_longer_served_by_both_kinds_once_the_routes_have_left() -> None:
-    view = zone()
-    assert place(view, [view], [source(ONE, **weighted("one"))], ServedBy.BOTH).served_by is ServedBy.OTHER_KINDS

@@ -21,6 +21,7 @@ WAITING = ("Normal", "HostnameWaiting")
     ("reason", "age_s", "expected"),
     [
         ("AwaitingHandover", 0, [WAITING]),
+        ("HandoverUnsafe", 0, [("Warning", "HostnameWaiting")]),
         ("NoTargets", 0, []),
         ("NoTargets", ORDINARY_CHANGE_S, [WAITING]),
     ],

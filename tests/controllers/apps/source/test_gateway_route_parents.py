@@ -9,7 +9,6 @@ from typing import Any
 import pytest
 
 from controllers.api.endpoint import MAX_ORIGINS, EndpointRecordSet
-from controllers.apps.endpoint.handover import ServedBy
 from controllers.apps.endpoint.selection import SourceRequest, place
 from controllers.apps.shared.hostnames import read_skipped_hostnames
 from controllers.apps.source.gateway import RoutePlanner
@@ -67,7 +66,7 @@ class Scene:
         first, second = self._reconcile(), self._reconcile()
         assert first.spec.by_hostname == second.spec.by_hostname
         requests = [SourceRequest.of(second, hostname)] if hostname in second.spec.hostnames else []
-        specs = [place(each, self._zones, requests, ServedBy.ROUTES).spec for each in self._zones]
+        specs = [place(each, self._zones, requests).spec for each in self._zones]
         return tuple(" ".join(each.value for each in spec.targets or ()) if spec else "" for spec in specs)
 
     @property

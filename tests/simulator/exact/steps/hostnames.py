@@ -465,10 +465,6 @@ def _restore_as_first(run: Run, name: str, source: Source) -> None:
     """Tell the model that a source is back with its former precedence, so the hostname gets its former answer."""
     run.model.sources[name] = source
     run.model.first_sources[source.author, source.name] = name
-    if source.is_route:
-        run.main.routed.add((source.author, source.name))
-    else:
-        run.main.routed.discard((source.author, source.name))
 
 
 @step(contested=4)
@@ -570,7 +566,7 @@ def _remove_in_turn(run: Run, *names: str) -> None:
 
 @step(contested=4)
 def try_gateway_beside_ingress(run: Run, dice: Dice) -> None:
-    """A route waits until both Ingresses are gone. An Ingress that returns then waits for the route."""
+    """A route waits until both Ingresses are gone. An Ingress that returns takes the name back."""
     old_target, new_target = _draw_blue_and_green(dice)
     ingress = Source(SHOP, "ingress", "moving", old_target, is_declared=dice.chance("declared Ingress", 0.3))
     first = _add(run, ingress)
@@ -584,8 +580,10 @@ def try_gateway_beside_ingress(run: Run, dice: Dice) -> None:
             remove_source(run, first)
             _restart(run)
         _remove_in_turn(run, second)
+        apply_source(run, first, ingress)
+        _check(run)
+        _await_state(run, SHOP, ingress.name, "Waiting")
         with _unchanged(run, "published_source_keeps_its_name", ingress.name):
-            apply_source(run, first, ingress)
             _restart(run)
         _remove_in_turn(run, route, first)
 
