@@ -37,7 +37,7 @@ HOST, INGRESS_ADDRESS, GATEWAY_ADDRESS = "shop.example.com", "192.0.2.1", "192.0
 BACKEND_PORT = 8000
 TTL_S = 5
 SECTION = read_section("docs/guides/endpoints.md", "Move from an Ingress to a Gateway")
-TEST_GATEWAY, MOVE, DELETE_INGRESS, MOVE_BACK = code_blocks(SECTION, "sh")
+READ_EVENTS, TEST_GATEWAY, MOVE, DELETE_INGRESS, MOVE_BACK = code_blocks(SECTION, "sh")
 
 SITE = f"""
 apiVersion: v1
@@ -203,8 +203,12 @@ def test_no_request_fails(product: ClusterProduct, tmp_path: Path, monkeypatch: 
         accepted = '{.status.parents[0].conditions[?(@.type=="Accepted")].status}'
         shell.ok(f"kubectl wait -f - --for=jsonpath='{accepted}'=True", manifest)
 
+    def select_sources(sources: Manifest | None) -> None:
+        patch = json.dumps({"spec": {"sources": sources}})
+        shell.ok(f"kubectl patch -f - --type=merge -p '{patch}'", shell.ok("kubectl get zones -A -o json"))
+
     def wait_for_event(text: str) -> None:
-        poll_until(lambda: text in shell.ok("kubectl describe httproute shop"), f"an Event with {text}", interval_s=1)
+        poll_until(lambda: text in shell.ok(READ_EVENTS), f"an Event with {text}", interval_s=1)
 
     shell.ok(f"kubectl create namespace edge && {add_certificate}")
     shell.ok("kubectl apply -f -", f"{SITE}---{GATEWAY}")
@@ -215,14 +219,17 @@ def test_no_request_fails(product: ClusterProduct, tmp_path: Path, monkeypatch: 
         # The Gateway has no certificate yet, so every request that reached it would fail.
         add_route(SOLVER)
         visitor.expect(INGRESS_ADDRESS)
+        select_sources({"select": [{"kinds": ["Ingress"]}]})
         add_route(ROUTE)
+        wait_for_event("HandoverUnsafe")
+        select_sources(None)
+        wait_for_event("AwaitingHandover")
         product.replace_manager(product.entry[1:])
         visitor.expect(INGRESS_ADDRESS)
         assert shell.run(TEST_GATEWAY).returncode != 0
 
         shell.ok(f"{add_certificate} -n edge && kubectl delete httproute solver")
         poll_until(lambda: shell.run(TEST_GATEWAY).returncode == 0, "the site at the Gateway")
-        wait_for_event("Ingress")
         visitor.expect(INGRESS_ADDRESS)
 
         shell.ok(MOVE)
