@@ -77,6 +77,13 @@ settings.load_profile("dns-api")
 
 # Neither the tests nor the processes that they start may query the host's resolvers.
 os.environ["DNS_API_RESOLV_CONF"] = os.devnull
+# An export or a move lists a cloud zone with the credentials in the environment. Only `make test-cloud` may use the host's.
+if not os.environ.get("DNS_API_CLOUD"):
+    for variable in [each for each in os.environ if each.startswith(("AWS_", "CLOUDFLARE_"))]:
+        del os.environ[variable]
+    os.environ.update(
+        AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull, AWS_EC2_METADATA_DISABLED="true"
+    )
 
 
 MEMORY_FILE_SYSTEM = "/dev/shm"

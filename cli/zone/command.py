@@ -17,10 +17,11 @@ from cli.run.help_sections import build_command_group
 from cli.zone.arguments import ZONE_HELP
 from kube import system
 from kube.client import Client
-from kube.objects import Manifest, ObjectKey
+from kube.objects import Manifest
 from operations.imports.gather import gather, missing_settings
+from operations.read.apex import is_hosted
 from operations.read.manifests import ManifestError, load_manifests
-from operations.read.objects import at_active_place
+from operations.read.reader import Reader
 from operations.read.store import get_zone
 
 if TYPE_CHECKING:
@@ -37,17 +38,30 @@ class ZoneQuery:
     context: str | None = None
 
 
-def read_zone_objects(query: ZoneQuery) -> list[Manifest]:
+@dataclass(slots=True)
+class FoundZone:
+    """The objects to export. `unmanaged` has the record sets that only the provider has, if it could be listed."""
+
+    manifests: Sequence[Manifest] = ()
+    unmanaged: Sequence[str] | None = None
+    import_command: str = ""
+
+
+def read_zone_objects(query: ZoneQuery) -> FoundZone:
     """Fetch a Zone with its RecordSets, ZoneClass and HostedZone, or print an error and exit."""
     connection = connect(query.kubeconfig, query.context)
-    found: list[Manifest] = []
+    found = FoundZone()
 
     async def read(client: Client) -> int:
-        key = ObjectKey.parse((await get_zone(client, query.name, query.namespace or connection.namespace)).manifest)
-        found.extend(await gather(client, key.name, key.namespace))
-        if at_active_place(found[0])["spec"]["provider"]["name"].partition(".")[0] != "hosted":
+        zone = await get_zone(client, query.name, query.namespace or connection.namespace)
+        found.manifests = await gather(client, zone.key.name, zone.key.namespace)
+        if not is_hosted(zone):
+            from operations.zones.unmanaged import find_unmanaged, format_import_command  # Loads every provider.
+
             typer.echo("warning: the SOA record is a placeholder, because the provider manages it", err=True)
-        for line in missing_settings(found):
+            found.unmanaged = await find_unmanaged(Reader(client, connection.namespace), zone, ())
+            found.import_command = format_import_command(zone)
+        for line in missing_settings(found.manifests):
             typer.echo(f"warning: skipped {line}", err=True)
         return 0
 
@@ -61,14 +75,15 @@ EXIT_SKIPPED: Final = 3
 _EXPORT_HELP: Final = (
     "Export a Zone and its RecordSets as a zone file (RFC 1035).\n\n"
     "The SOA and NS records come from the first available of --name-server, the HostedZone, the ZoneClass and the Zone status.\n\n"
-    "Exit codes: 0 success; 1 invalid manifests; 2 usage error; 3 some objects were skipped."
+    "A zone at Route 53 or Cloudflare is listed with your own credentials, to name the records that dns-api does not manage.\n\n"
+    "Exit codes: 0 success; 1 invalid manifests; 2 usage error; 3 some objects or records were skipped."
 )
 
 
 OutputFileOption = Annotated[
     Path | None, typer.Option("--output-file", help="File to write instead of standard output.")
 ]
-ReadObjects = Callable[[ZoneQuery], Sequence[Manifest]]
+ReadObjects = Callable[[ZoneQuery], FoundZone]
 """Fetches a Zone and its related objects."""
 
 
@@ -148,17 +163,22 @@ def build_zone_app(read_objects: ReadObjects, subcommand: str = "") -> typer.Typ
         options = ExportOptions(zone, namespace, tuple(name_server or ()), serial, aliases)
         with _exit_on_error(ManifestError, ZoneExportError):
             if sources:
-                manifests: Sequence[Manifest] = load_manifests(sources)
+                found = FoundZone(load_manifests(sources))
             else:
-                manifests = _read_api(options, kubeconfig, context, read_objects)
+                found = _read_api(options, kubeconfig, context, read_objects)
                 options = replace(options, zone_name=None, namespace=None)  # They contain only that Zone.
-            result = export_zone(manifests, options, int(system.time()))
+            result = export_zone(found.manifests, replace(options, unmanaged=found.unmanaged), int(system.time()))
             _write(result.format_file(), output)
         if result.alias_warning:
             typer.echo(f"warning: {result.alias_warning}; use --no-aliases to omit them", err=True)
         for line in result.skipped:
             typer.echo(f"skipped: {line}", err=True)
-        raise typer.Exit(EXIT_SKIPPED if result.skipped else 0)
+        for line in found.unmanaged or ():
+            typer.echo(f"skipped: {line} is not managed by dns-api", err=True)
+        if result.notice:
+            fix = f"; to import them, run `{found.import_command}`" if found.import_command else ""
+            typer.echo(f"warning: {result.notice}{fix}", err=True)
+        raise typer.Exit(EXIT_SKIPPED if result.skipped or found.unmanaged else 0)
 
     return commands
 
@@ -172,7 +192,7 @@ def _names_a_zone(arguments: Sequence[str]) -> bool:
 
 def _read_api(
     options: ExportOptions, kubeconfig: Path | None, context: str | None, read_objects: ReadObjects
-) -> Sequence[Manifest]:
+) -> FoundZone:
     if options.zone_name is None:
         raise typer.BadParameter("give a zone, or manifest files", param_hint="ZONE|FILE")
     return read_objects(ZoneQuery(options.zone_name, options.namespace, kubeconfig, context))

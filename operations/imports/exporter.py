@@ -20,6 +20,7 @@ from controllers.providers.cloudflare import importer as cloudflare
 from controllers.providers.hosted.config import CONTROLLER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader
 from kube.objects import ReadOnlyManifest
+from kube.text import pluralize
 from operations.change.admission import SharedNameRules, find_contract
 from operations.change.builder import ApexError, head_from_parameters, head_from_server_names
 from operations.read.objects import at_active_place
@@ -44,13 +45,17 @@ class ZoneExportError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class ExportOptions:
-    """The Zone to export, with optional name server and serial overrides."""
+    """The Zone to export, with optional name server and serial overrides.
+
+    `unmanaged` has the names and types that only the zone's provider has, or is None if they are unknown.
+    """
 
     zone_name: str | None = None
     namespace: str | None = None
     server_names: tuple[str, ...] = ()
     serial: int | None = None
     aliases: bool = True
+    unmanaged: Sequence[str] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +66,7 @@ class ZoneExport:
         aliases: The ALIAS lines for the zone file.
         omitted: Comment lines that name the record sets that are disabled, or consist only of a routing policy.
         has_settings: Whether comments have Cloudflare's settings, which every line of a record set needs.
+        notice: A warning that the provider has, or may have, further records. The file starts with it too.
     """
 
     zone: ZoneData
@@ -69,6 +75,7 @@ class ZoneExport:
     aliases: tuple[str, ...] = ()
     omitted: tuple[str, ...] = ()
     has_settings: bool = False
+    notice: str = ""
 
     @property
     def alias_warning(self) -> str:
@@ -83,7 +90,8 @@ class ZoneExport:
 
     def format_file(self) -> str:
         records = format_zone_file(self.zone, repeats_comments=self.has_settings)
-        return records + "".join(f"{line}\n" for line in (*self.aliases, *self.omitted))
+        heading = f"; {self.notice}\n" if self.notice else ""
+        return heading + records + "".join(f"{line}\n" for line in (*self.aliases, *self.omitted))
 
 
 def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, now_s: int) -> ZoneExport:
@@ -131,14 +139,24 @@ def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, n
         {"": record_sets},
     )
     data = ZoneData(to_wire(domain), tuple(rrsets(snapshot)), comments=comments)
+    omitted = _format_omitted(each for each in manifests if _belongs_to_zone(each, zone))
     return ZoneExport(
         data,
         len(record_sets) + len(aliases),
         tuple(skipped),
         tuple(_format_aliases(aliases)),
-        tuple(_format_omitted(each for each in manifests if _belongs_to_zone(each, zone))),
+        (*omitted, *(f"; not managed by dns-api: {each}" for each in options.unmanaged or ())),
         has_settings=any(map(_has_settings, records)),
+        notice=_describe_unmanaged(zone, options.unmanaged),
     )
+
+
+def _describe_unmanaged(zone: ReadOnlyManifest, unmanaged: Sequence[str] | None) -> str:
+    if unmanaged:
+        return f"this file lacks {pluralize(len(unmanaged), 'record set')} that only the provider has"
+    if unmanaged is None and not traits_of(_text(zone, "spec.provider.name")).has_only_declared_records:
+        return "this file has only the records that dns-api manages; the provider may have others"
+    return ""
 
 
 def _format_omitted(members: Iterable[ReadOnlyManifest]) -> Iterator[str]:

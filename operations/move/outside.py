@@ -1,36 +1,26 @@
-"""What the controller cannot know about a move: the registrar's delegation, and records that only a server has."""
+"""What the controller cannot know about a move: the registrar's delegation, and records that only a provider has."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from contextlib import suppress
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from controllers.providers.rfc2136.client import PrimaryClient
-from controllers.providers.rfc2136.identity.controller import MissingKey, load_primary
-from controllers.providers.rfc2136.identity.resource import parse_identity
-from controllers.providers.shared.lifecycle.errors import ProviderError
-from controllers.providers.shared.lifecycle.rrset import RRset
-from kube.errors import Forbidden
 from kube.text import format_list
 from operations.change.records import ADDRESSES
 from operations.diagnose.observer import Observer
 from operations.move.places import Side
 from operations.read.apex import read_apex_records
-from operations.read.location import read_server_identity
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.registrar import Delegation, build_delegation
 from operations.read.store import Record, list_records
 from operations.zones.settings import SYSTEM_NAMESPACE
-from ownership.naming import is_ownership_name
-from zonemodel.name import Fqdn, is_at_or_below
-from zonemodel.records import RecordType
+from operations.zones.unmanaged import find_unmanaged, format_import_command, transfer
+from zonemodel.name import is_at_or_below
 from zonemodel.records.address import format_address
 
 MAX_LISTED: Final = 10
-_MAINTAINED_APEX_TYPES: Final = frozenset({"NS", "DNSKEY", "CDS", "CDNSKEY", "ZONEMD", "TYPE65534"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,23 +43,20 @@ class Outside:
 
     async def find_undeclared(self, side: Side) -> list[str] | None:
         """Return the names and types that a place serves without a RecordSet, or None if it cannot be listed."""
-        listing = await self._transfer(side)
-        if listing is None:
-            return None
-        # The zone can be edited meanwhile, so the RecordSets from before and after the transfer both count.
-        later = await list_records(self.reader.client, [self.zone], self.reader.namespace)
-        declared = {(each.fqdn, each.type) for each in (*self.records, *later) if not each.disabled}
-        content = select_content(listing, self.zone.domain)
-        return [f"{each.name} {each.type}" for each in content if (each.name, each.type) not in declared]
+        return await find_unmanaged(self.reader, side.zone, self.records, may_transfer=self._may_transfer)
+
+    @property
+    def _may_transfer(self) -> bool:
+        return not self.observer.client.is_confined  # Such a user may have chosen the server's address.
 
     async def read_delegation(self, side: Side) -> Delegation | None:
         """Return what the registrar needs in order to delegate to a place."""
         apex = await read_apex_records(self.reader.client, side.zone, self.records)
         delegation = build_delegation(side.zone, apex, self.records)
-        listing = await self._transfer(side)
+        listing = await transfer(self.reader.client, side.zone) if self._may_transfer else None
         if delegation is None or listing is None:
             return delegation
-        glue = [each for each in listing if _is_glue(each, side.name_servers)]
+        glue = [each for each in listing if each.name in side.name_servers and each.type in ADDRESSES]
         return replace(
             delegation, glue=sorted((each.name, format_address(rdata)) for each in glue for rdata in each.rdatas)
         )
@@ -94,39 +81,15 @@ class Outside:
         servers = await self.observer.finder.find(side.zone)
         return set[str]().union(*servers.hosts.values())
 
-    async def _transfer(self, side: Side) -> list[RRset] | None:
-        if self.observer.client.is_confined:  # The user may have chosen the server's address.
-            return None
-        identity = await read_server_identity(self.reader.client, side.zone_class)
-        if identity is None:
-            return None
-        with suppress(Forbidden, ProviderError):
-            primary = await load_primary(self.reader.client, parse_identity(identity))
-            if not isinstance(primary, MissingKey):
-                return await PrimaryClient(primary, self.zone.domain).transfer()
-        return None
 
-
-def select_content(listing: Sequence[RRset], domain: str) -> list[RRset]:
-    """Return the record sets of a transfer, without those that belong to its server and therefore do not move."""
-    # The transfer names the servers even before a move has started, when no status does.
-    apex = [each for each in listing if each.name_and_type == (domain, RecordType.NS)]
-    name_servers = {RecordType.NS.model.from_rdata(rdata) for each in apex for rdata in each.values}
-    return [each for each in listing if not _is_glue(each, name_servers) and not _is_maintained(each, domain)]
-
-
-def _is_glue(rrset: RRset, name_servers: Collection[str]) -> bool:
-    return rrset.name in name_servers and rrset.type in ADDRESSES
-
-
-def _is_maintained(rrset: RRset, domain: str) -> bool:
-    is_apex_data = rrset.name == domain and rrset.type in _MAINTAINED_APEX_TYPES
-    return is_apex_data or is_ownership_name(Fqdn(rrset.name), Fqdn(domain))
-
-
-def describe_unimported(old: Side, names: Sequence[str]) -> str:
-    fix = "import them with `dns-api zone import`, or delete them there"
-    return f"only {old.location} has {format_list(names, MAX_LISTED)}; {fix}"
+def describe_unimported(old: Side, names: Sequence[str] | None) -> str:
+    """Say which records do not move. `names` is None if the old place cannot be listed."""
+    command = format_import_command(old.zone)
+    if names is None:
+        return f"only the records that dns-api manages move; if {old.location} has others, import them with `{command}`"
+    return (
+        f"only {old.location} has {format_list(names, MAX_LISTED)}; import them with `{command}`, or delete them there"
+    )
 
 
 def describe_stale(new: Side, names: Sequence[str]) -> str:

@@ -148,9 +148,7 @@ async def _compare_contents(outside: Outside, old: Side, destination: Destinatio
         return warnings
     is_declared = traits_of(old.zone.spec.provider.name).has_only_declared_records
     unimported = [] if is_declared else await outside.find_undeclared(old)
-    if unimported is None:
-        warnings.append(f"records at {old.location} that were never imported do not move; see `dns-api zone import`")
-    elif unimported:
+    if unimported is None or unimported:
         warnings.append(describe_unimported(old, unimported))
     if destination.move.record_adoption:
         warnings.append(f"at {new.location}, records with the same name and type are replaced, and all others stay")

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from controllers.api.move import MovePhase, MoveStep
+from controllers.api.traits import traits_of
 from controllers.api.zone import pending_move
 from operations.move.outside import Outside, describe_stale, describe_unimported
 from operations.move.places import read_active, read_standby
@@ -14,6 +15,7 @@ from operations.read.moves import current_status, describe_move
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.registrar import Delegation
+from operations.zones.connection import uses_own_server
 from operations.zones.parent import has_automatic_delegation
 
 
@@ -56,11 +58,19 @@ async def report_move(reader: Reader, zone: StoredZone) -> MoveReport:
         return replace(report, summary=f"{report.summary} {note}", is_ready=True)
 
     old, outside = await read_active(reader.client, zone), await Outside.open(reader, zone)
-    if stale := await outside.find_undeclared(new):
-        report = replace(report, warnings=[describe_stale(new, stale)])
+    stale = await outside.find_undeclared(new) or []
+    warnings = [describe_stale(new, stale)] if stale else []
+    is_declared = traits_of(old.zone.spec.provider.name).has_only_declared_records
+    unimported = [] if is_declared else await outside.find_undeclared(old)
     # Records that were left behind by an earlier move, or copied by hand, do not go offline.
-    if lost := [each for each in await outside.find_undeclared(old) or () if each not in (stale or ())]:
+    if lost := [each for each in unimported or () if each not in stale]:
         summary = f"{zone.domain} is published at {new.location}, but some records would stay behind."
-        return replace(report, summary=summary, problems=[describe_unimported(old, lost)])
+        report = replace(report, summary=summary)
+        # A cloud can have records that cannot be imported or deleted, so only the owner can decide about those.
+        if uses_own_server(old.zone):
+            return replace(report, warnings=warnings, problems=[describe_unimported(old, lost)])
+        warnings.append(describe_unimported(old, lost))
+    elif unimported is None:
+        warnings.append(describe_unimported(old, None))
     delegation = None if has_automatic_delegation(zone) else await outside.read_delegation(new)
-    return replace(report, is_ready=True, delegation=delegation)
+    return replace(report, is_ready=True, warnings=warnings, delegation=delegation)

@@ -148,6 +148,9 @@ def _parse_instance_pointer(label: str, service: str, domain: str) -> bytes:
 
 def _absolute_target(text: str, domain: str) -> str:
     name = parse_name(text)
+    # The name of a classless reverse zone has a slash too, as in 5.0/26.2.0.192.in-addr.arpa (RFC 2317).
+    if "://" in text or (re.search(r"^[\w.-]+(:\d+|\.[a-z]{2,}/)", name) and not name.endswith(REVERSE_SUFFIXES)):
+        raise ValueError("the target must be a name and not a URL, so leave out the scheme, the port and the path")
     if name.endswith(REVERSE_SUFFIXES) and "arpa" not in text.lower():
         raise ValueError("the target must be a name, not an address")
     if "." in text or "." in name:

@@ -44,6 +44,9 @@ if TYPE_CHECKING:
     from controllers.providers.shared.zone_access import AccountName, CloudAccount
 
 _ACCOUNT_CHECK_TIMEOUT_S: Final = 60
+_OWNERSHIP_NOTE: Final = (
+    "Ownership: keep the TXT records _dnsweaver*, _dw-p*, _dns-api-state* and _da-p*, which list what dns-api manages"
+)
 TOKEN_KEY: Final = "token"
 _KEY_LOAD_TIMEOUT_S: Final = 10
 _TURNED_AWAY: Final = (Reason.EXTERNAL_RESOURCE_NOT_FOUND, Reason.PROVIDER_ACCESS_DENIED)
@@ -134,7 +137,8 @@ async def describe_account(client: Client, zone: StoredZone, connection: Connect
     if account.token is not None:
         credentials = f"your API token will be stored in Secret {short_name(_token_key_of(zone))}"
     identity = f"{account.identity_kind.kind} {short_name(zone.class_key)}"
-    return [f"Account: {connection.location}, through the new {identity}", f"Credentials: {credentials}"]
+    lines = [f"Account: {connection.location}, through the new {identity}", f"Credentials: {credentials}"]
+    return [*lines, _OWNERSHIP_NOTE] if connection.tracks_ownership else lines
 
 
 def _token_key_of(zone: StoredZone) -> ObjectKey:

@@ -7,10 +7,10 @@ from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from controllers.api.group import GROUP, NAMESPACES, SECRETS, VERSION, ZONE_CLASSES, ZONES
+from controllers.api.group import GROUP, NAMESPACES, PROVIDERS, SECRETS, VERSION, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.server_group import SERVER_GROUP_FIELD, group_in, group_of_class
-from controllers.api.traits import traits_of
+from controllers.api.traits import TRAITS, traits_of
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.core.state.grant import evaluate_zone_grant
@@ -174,6 +174,7 @@ async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
     Raises CommandError, or ZoneImportError if `request.apex` is needed and invalid.
     """
     if request.provider is not None:  # Say this before asking for a class or credentials, which would not help.
+        await _require_known_provider(client, request.provider.name)
         await require_provider(client, request.provider.name)
     request = replace(request, primaries=parse_primaries(request.primaries))
     if request.connection:
@@ -198,6 +199,19 @@ async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
     if request.dnssec and not _signs(chosen):
         return _build_with_signed_copy(request, chosen)
     return _build(request, chosen.key, chosen.spec.provider)
+
+
+async def _require_known_provider(client: Client, name: str) -> None:
+    """Raise CommandError, with the names to choose from, unless a Provider is built in or installed."""
+    if name in TRAITS:
+        return
+    with suppress(Forbidden):
+        installed = {each["metadata"]["name"] for each in (await client.list(PROVIDERS)).items}
+        if name not in installed:
+            known = sorted(each.removesuffix(f".{GROUP}") for each in {*TRAITS, *installed})
+            raise CommandError(
+                f"there is no provider {name.removesuffix(f'.{GROUP}')}", f"choose one of {', '.join(known)}"
+            )
 
 
 async def _find_candidates(client: Client, request: ZoneRequest, classes: Sequence[ZoneClass]) -> list[ZoneClass]:

@@ -176,6 +176,7 @@ class Route53Driver(CloudDriver):
         for name, value in route53.runtime_credentials().items():
             patch.setenv(name, value)
         self._aws = stack.enter_context(serving(FakeAws()))
+        patch.setenv("AWS_ENDPOINT_URL", self._aws.url)  # Commands use these credentials too.
         self._aws.identities.add_user(route53.KEY_ID, route53.SECRET, route53.ACCOUNT)
         intervals = replace(route53.INTERVALS, change_poll_s=0.01)
         return enable_route53(Route53Config(requests_per_s=2000.0, endpoint_url=self._aws.url, intervals=intervals))

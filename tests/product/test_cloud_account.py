@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import AsyncExitStack
@@ -346,3 +347,78 @@ def test_trace_does_not_confirm_a_delegation_that_the_provider_refuses(site: Sit
     assert f"delegates {child}" not in output
     assert "is refused or pending" in output
     assert "would hide unmanaged records" in output
+
+
+def import_with_dashboard_record(site: Site) -> None:
+    """Import a zone, and then add a record for mail at the provider."""
+    site.backend.create_zone(DOMAIN)
+    site.backend.set_addresses(DOMAIN, WWW, "192.0.2.1")
+    site.cli.ok(*site.import_zone())
+    site.backend.add_record(DOMAIN, DOMAIN, "TXT", '"v=spf1 mx -all"')
+
+
+def printed_import(output: str) -> list[str]:
+    return re.findall(r"`dns-api (zone import [^`]+)`", output)[0].split()
+
+
+def test_export_names_the_records_that_are_not_managed(site: Site) -> None:
+    import_with_dashboard_record(site)
+    exported = site.cli.run("zone", "export", DOMAIN)
+    assert (exported.code, f"skipped: {DOMAIN} TXT is not managed" in exported.stderr) == (EXIT_SKIPPED, True)
+    assert f"; not managed by dns-api: {DOMAIN} TXT" in exported.stdout
+
+    blind = site.with_environment(CLOUDFLARE_API_TOKEN="", AWS_ACCESS_KEY_ID="", AWS_SECRET_ACCESS_KEY="")
+    partial = blind.run("zone", "export", DOMAIN)
+    assert (partial.code, "only the records that dns-api manages" in partial.stderr) == (0, True), partial
+    assert partial.stdout.startswith("; this file has only the records that dns-api manages")
+
+    site.cli.ok(*printed_import(exported.stderr))
+    complete = site.cli.ok("zone", "export", DOMAIN)
+    assert ("v=spf1" in complete, "this file" in complete) == (True, False)
+
+
+@pytest.mark.parametrize("imports", [False, True])
+def test_move_names_what_stays_behind_and_asks(site: Site, imports: bool) -> None:
+    import_with_dashboard_record(site)
+    cli, move = site.cli, ("zone", "move", DOMAIN)
+    started = cli.run(*move, "--provider", "hosted", "--yes")
+    assert (started.code, "some records would stay behind" in started.stdout) == (0, True), started
+    refused = cli.fails(*move, "--finish")
+    assert f"has {DOMAIN} TXT; import them with" in refused
+    if imports:
+        cli.ok(*printed_import(refused))
+        site.up.world.sleep(30)
+    finished = cli.run(*move, "--finish", "--yes")
+    assert (finished.code, f"{DOMAIN} TXT" in finished.stderr) == (0, not imports), finished
+    assert ("v=spf1" in cli.ok("zone", "export", DOMAIN)) == imports
+
+
+@pytest.mark.parametrize("imports", [False, True])
+def test_doctor_advises_on_a_rebuild_only_for_zones_from_manifests(site: Site, imports: bool) -> None:
+    if imports:
+        import_with_dashboard_record(site)
+    else:
+        assert "Ownership: keep the TXT records _dnsweaver*" in site.cli.ok(*site.create())
+        site.cli.ok("record", "add", WWW, "A", "192.0.2.1")
+        names = {name for _, records in site.backend.zones() for name, kind, _, _ in records if kind == "TXT"}
+        assert names
+        assert all(each.startswith(("_dnsweaver", "_dw-p", "_dns-api-state", "_da-p")) for each in names), names
+    doctor = site.cli.run("doctor")
+    assert (doctor.code, " 0 warning," in doctor.output) == (0, True), doctor.output
+
+    zone = site.cli.object("get", "zone", DOMAIN, "-o", "json")
+    manifest = {name: zone[name] for name in ("apiVersion", "kind", "spec")} | {"metadata": {"name": DOMAIN}}
+    site.cli.ok("apply", "-f", "-", stdin=json.dumps(manifest))
+    assert "a rebuilt cluster" in site.cli.run("doctor").output
+
+
+@only_cloudflare
+def test_slips_get_a_plain_answer(site: Site) -> None:
+    cli = site.cli
+    assert "there is no provider aws; choose one of cloudflare, " in cli.fails(*site.create()[:-1], "aws")
+    cli.ok(*site.create())
+    assert "where all its records are public" in cli.fails("zone", "create", DOMAIN)
+    for target in ("https://app.example.net/", "app.example.net:8443", "app.example.net/shop"):
+        error = cli.fails("record", "add", WWW, "CNAME", target)
+        assert (repr(target) in error, "not a URL" in error) == (True, True)
+    cli.ok("record", "add", WWW, "CNAME", "5.0/26.2.0.192.in-addr.arpa.", "--dry-run")

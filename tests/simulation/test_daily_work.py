@@ -17,6 +17,7 @@ from controllers.api.group import NAMESPACES, RECORD_SETS
 from kube.objects import ObjectKey
 from operations.output.errors import CommandError
 from operations.zones.history import read_history
+from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.simulation.console_pages import request
 from tests.simulator.backends import CloudflareBackend
 from tests.simulator.cluster import Features, Object, run_cluster
@@ -93,7 +94,7 @@ class Commands:
         """Return the zone file, and the number of record sets that were reported as skipped."""
         result = self.view.cluster.cli.run("zone", "export", self.view.domain, "-n", PLATFORM)
         assert result.stdout, result
-        return result.stdout, result.stderr.count("skipped: ")
+        return result.stdout, result.stderr.count("skipped: ") - result.stderr.count("is not managed by dns-api")
 
     def roll_back(self, revision: int) -> None:
         self.run("zone", "rollback", self.view.domain, f"--to={revision}", "--yes")
@@ -141,8 +142,11 @@ class Console:
 
 
 @pytest.fixture(params=list(ZONES))
-def view(request: pytest.FixtureRequest) -> Iterator[View]:
+def view(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[View]:
     with run_cluster(Features(providers={request.param} - {HOSTED})) as cluster:
+        if isinstance(backend := cluster.backends.get(request.param), CloudflareBackend):
+            monkeypatch.setenv("CLOUDFLARE_BASE_URL", backend._api.url)
+            monkeypatch.setenv("CLOUDFLARE_API_TOKEN", TOKEN)
         create_namespaces(cluster)
         site = Site(cluster, "daily", request.param)
         site.create()
@@ -211,6 +215,10 @@ def test_records_keep_their_meaning(view: View, interface: type[Commands | Conso
     exported, skipped = user.export()
     assert skipped == (2 if view.provider == "route53" else 0)
     assert exported.count("cf-proxied:true") == len(proxied_at_provider(view))
+    # The record FOREIGN was made in the provider's dashboard. The console does not use the credentials that it has.
+    is_listed = interface is Commands and view.provider in ("route53", "cloudflare", "rfc2136")
+    assert re.findall("; not managed by dns-api: (.*)", exported) == [f"{FOREIGN}.daily.test A"] * is_listed
+    assert ("only the records that dns-api manages" in exported) == (view.provider != HOSTED and not is_listed)
     assert user.plans_nothing(exported)
     assert not user.plans_nothing(exported.replace(ORIGIN, "192.0.2.81"))
     assert list_live(view) == edited
@@ -222,6 +230,7 @@ def test_records_keep_their_meaning(view: View, interface: type[Commands | Conso
     assert proxied_at_provider(view) == proxied
     if view.provider != HOSTED:
         assert view.answers(FOREIGN) == only(FOREIGN_ADDRESS)
+    assert " 0 warning, 0 failed" in view.cluster.cli.ok("doctor")
 
 
 def edit_repeatedly(view: View, namespace: str, label: str, count: int) -> int:

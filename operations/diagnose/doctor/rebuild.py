@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterator
-from typing import Final
+from collections.abc import AsyncIterator, Iterator, Mapping
+from typing import Any, Final
 
 from controllers.api.group import GROUP, ZONE_CLASSES, ZONES
+from controllers.api.managed_by import find_tool
 from controllers.api.zone import count_switched
 from kube.objects import Manifest, ObjectKey
 from operations.diagnose.doctor.report import ok, warning
 from operations.diagnose.finding import Finding
+from operations.read.installation import is_embedded_api
 from operations.read.objects import Malformed, StoredZone, parse_object
 from operations.read.providers import find_registration
 from operations.read.reader import Reader
@@ -17,12 +19,17 @@ from operations.read.scan import scan
 from operations.read.setting import OFF, OWNER_ID
 
 _WEBHOOK: Final = f"webhook.{GROUP}"
+_COMMANDS: Final = "dns-api"
+"""The field manager of the commands and the console."""
 
 
 async def check_rebuild(reader: Reader) -> AsyncIterator[Finding]:
     """Warn about each Zone whose records or provider zone are known only from the status of objects."""
     classes = {ObjectKey.parse(each): dict(each["spec"]) async for each in scan(reader, ZONE_CLASSES)}
+    is_one_machine = await is_embedded_api(reader.client)
     async for each in scan(reader, ZONES):
+        if is_one_machine and not _comes_from_manifest(each["metadata"]):
+            continue  # Only a backup can bring back a Zone that a command has created, and a backup has the status too.
         zone = parse_object(StoredZone.parse, dict(each))
         if isinstance(zone, Malformed):
             continue  # The check of objects reports it.
@@ -33,6 +40,13 @@ async def check_rebuild(reader: Reader) -> AsyncIterator[Finding]:
         findings = [*_check_ownership(subject, zone, class_spec), *_check_zone_id(subject, zone)]
         for finding in findings or [ok("rebuild", subject, "a rebuilt cluster can resume managing its records")]:
             yield finding
+
+
+def _comes_from_manifest(metadata: Mapping[str, Any]) -> bool:
+    """Return whether a Zone was applied, or written by kubectl or a deployment tool. Commands create and patch it."""
+    writers = (each for each in metadata.get("managedFields") or () if "f:domainName" in str(each.get("fieldsV1")))
+    is_declared = any(each.get("operation") == "Apply" or each.get("manager") != _COMMANDS for each in writers)
+    return is_declared or find_tool(metadata) is not None
 
 
 def _check_ownership(subject: str, zone: StoredZone, class_spec: Manifest) -> Iterator[Finding]:

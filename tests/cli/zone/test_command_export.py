@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 import yaml
 from typer.testing import CliRunner
 
-from cli.zone.command import ZoneQuery, build_zone_app
-from kube.objects import Manifest
+from cli.zone.command import FoundZone, ZoneQuery, build_zone_app
 from operations.read.manifests import ManifestError
 from tests.cli.command import Cli, Result
 from tests.operations.zone_files import ZONES, address, comparable, zone, zone_class
@@ -86,9 +84,9 @@ def test_missing_file_or_source_is_reported(tmp_path: Path) -> None:
 def test_zone_flag_reads_from_the_api() -> None:
     queries: list[ZoneQuery] = []
 
-    def read(query: ZoneQuery) -> Sequence[Manifest]:
+    def read(query: ZoneQuery) -> FoundZone:
         queries.append(query)
-        return [zone_class(), zone(), address("www")]
+        return FoundZone([zone_class(), zone(), address("www")])
 
     result = CliRunner().invoke(
         build_zone_app(read), ["export", "--zone", "z", "--serial", "1", "--kubeconfig", "config"]
@@ -98,7 +96,7 @@ def test_zone_flag_reads_from_the_api() -> None:
 
 
 def test_api_read_error_is_printed() -> None:
-    def read(query: ZoneQuery) -> Sequence[Manifest]:
+    def read(query: ZoneQuery) -> FoundZone:
         raise ManifestError("the API at https://127.0.0.1:1 does not answer")
 
     result = CliRunner().invoke(build_zone_app(read), ["export", "--zone", "z"])

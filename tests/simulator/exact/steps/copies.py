@@ -99,8 +99,11 @@ def export(run: Run, dice: Dice) -> str:
     require(is_as_declared and not tenancy.minimum_ttl_s, dice)
     is_routed = any(each.spec.is_checked or each.spec.drained is not None for each in tenancy.claims)
     has_rejected = any(each.published is None and not each.spec.is_disabled for each in tenancy.claims)
-    code = _EXIT_SKIPPED if is_routed or has_rejected else 0
+    names_foreign_records = main.provider in ("route53", "rfc2136")  # The user has no token for Cloudflare.
+    code = _EXIT_SKIPPED if is_routed or has_rejected or names_foreign_records else 0
     text = run.command("zone", "export", f"{OWNER}/{main}", code=code).stdout
+    if ("; not managed by dns-api: " in text) != names_foreign_records:
+        raise BrokenPromiseError(f"command_does_what_it_says: the export is wrong about foreign records: {text}")
     copy = dns.zone.from_text(text, main.domain, relativize=False)
     _compare("the export", _content_of(main, copy), _declared_content(run))
     return text

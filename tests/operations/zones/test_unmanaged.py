@@ -5,7 +5,7 @@ from __future__ import annotations
 import dns.rdata
 
 from controllers.providers.shared.lifecycle.rrset import RRset
-from operations.move.outside import select_content
+from operations.zones.unmanaged import select_content
 from zonemodel.records import RecordType
 
 
