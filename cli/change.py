@@ -12,7 +12,6 @@ from cli.connection import run_with_client
 from cli.write_flags import WriteFlags
 from kube.client import Client
 from kube.text import pluralize
-from operations.change.concern import Severity
 from operations.change.diff import format_rows
 from operations.change.plan import Plan, apply, review
 from operations.change.proposal import Proposal, WriteContext
@@ -33,8 +32,9 @@ def ask_always(plan: Plan) -> str:
     return "Apply this plan?"
 
 
-def ask_if_exposed(plan: Plan) -> str:
-    return "Publish this on the Internet?" if plan.has(Severity.EXPOSURE) else ""
+def ask_if_exposed(plan: Plan, question: str = "") -> str:
+    """Return a question that says so if a plan exposes private data, or else empty text."""
+    return f"This makes private data public. {question or 'Continue?'}" if plan.exposures else ""
 
 
 def run_change(
@@ -60,7 +60,7 @@ def run_change(
         if flags.yes or flags.dry_run or plan.is_empty:
             return ""
         own_question = ask(plan) if ask else ""
-        return own_question or ask_if_exposed(plan)
+        return ask_if_exposed(plan, own_question) or own_question
 
     async def finish(client: Client, plan: Plan, confirmed: str | None = None) -> None:
         timeout_s = flags.timeout_s + plan.proposal.delay_s

@@ -15,7 +15,6 @@ from cli.run.server import parse_server_group
 from controllers.providers.hosted.parameters import SERVER_DESCRIPTION, parse_address_port
 from kube.client import Client
 from operations.access.name_server import NewServer, find_credential, issue_credential, revoke_credential
-from operations.change.concern import Severity
 from operations.change.plan import Plan, apply, review
 from operations.change.proposal import WriteContext
 from operations.change.waiting import with_progress
@@ -198,7 +197,7 @@ def _offer_records(edit: NameServerEdit, records: RecordFlags, flags: ApiFlags) 
 
     if records.update_zones is not False:
         run_with_client(flags.connect(), prepare)
-    is_agreed = records.update_zones and not any(each.has(Severity.EXPOSURE) for each in plans)
+    is_agreed = records.update_zones and not any(each.exposures for each in plans)
     if plans and (is_agreed or _ask(edit)):
         run_with_client(flags.connect(), write)
     elif plans or records.update_zones is False:

@@ -16,7 +16,6 @@ from cli.progress import show_progress
 from controllers.api.meta import NamespacedRef
 from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
-from operations.change.concern import Severity
 from operations.change.plan import Plan, apply, review
 from operations.change.proposal import WriteContext
 from operations.diagnose.comparison import Comparison
@@ -121,7 +120,9 @@ async def apply_import(
     with omit_repeats([*result.warnings, *result.relative_warnings]):
         plan = await review(reader, imported.proposal, is_thorough=options.dry_run)
         typer.echo(format_plan(plan, None if options.dry_run else MAX_PLAN_LINES))
-        report.problems += (f"warning: {escape_line(each)}" for each in plan.warnings)
+        for text in plan.exposures:  # The question about these comes before the report.
+            typer.echo(f"warning: {escape_line(text)}", err=True)
+        report.problems += (f"warning: {escape_line(each)}" for each in plan.warnings if each not in plan.exposures)
         plan.require_acceptable()
         _suggest_zone_dir(imported)
         if options.dry_run:
@@ -129,7 +130,7 @@ async def apply_import(
             return exit_code
         confirmed = None
         if not options.yes and (question := ask_if_exposed(plan)):
-            _confirm(plan, question)
+            _confirm(question)
             confirmed = plan.token
             with listen(lambda _: None):  # The first review has shown its notices.
                 reader = CachingReader(client, request.namespace)
@@ -151,11 +152,8 @@ async def apply_import(
     return _report_comparison(comparison, imported) or exit_code
 
 
-def _confirm(plan: Plan, question: str) -> None:
-    """Print what a plan exposes, and raise CommandError unless the user agrees. The source's other zones go on."""
-    for concern in plan.concerns:
-        if concern.severity is Severity.EXPOSURE:
-            typer.echo(f"warning: {escape_line(concern.text)}", err=True)
+def _confirm(question: str) -> None:
+    """Raise CommandError unless the user agrees. The import of the source's other zones then goes on."""
     # The event loop's own handler would let the prompt continue after Ctrl-C.
     handler = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:

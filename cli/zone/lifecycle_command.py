@@ -191,12 +191,16 @@ async def _continue_creation(
     if any(isinstance(each, TakeRecords) for each in steps):  # An interrupted command is repeated with all its flags.
         warn(f"zone {zone.domain} already exists and keeps its settings; only its records are left to move")
     else:
-        _require_same(zone, request, delegate)
         # Under `dns-api up`, the default is a hosted zone. A user who expects one would go on to add LAN addresses.
-        if request.provider is None and servers_of(zone).is_public and await find_up_address(reader.client):
+        if (
+            not (request.provider or request.zone_class)
+            and servers_of(zone).is_public
+            and await find_up_address(reader.client)
+        ):
             provider = zone.spec.provider.name.partition(".")[0]
             problem = f"zone {zone.domain} already exists at {provider}, where all its records are public"
             raise CommandError(problem, "for a separate zone on this machine, set --name, such as --name lan")
+        _require_same(zone, request, delegate)
     return steps
 
 
@@ -499,4 +503,4 @@ def _set_dnssec(name: str, flags: WriteFlags, *, enabled: bool, whole_class: boo
 def _report_dnssec(zone: StoredZone, flags: WriteFlags) -> None:
     if status := dnssec_status(zone.manifest):
         flags.report(f"DNSSEC phase {status['phase']}: {status['nextAction']}")
-        flags.report(f"follow it with `dns-api dnssec status {zone.domain}`")
+        flags.report(f"follow it with `dns-api dnssec status {zone.key.name}`")

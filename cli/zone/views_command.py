@@ -17,6 +17,7 @@ from kube.objects import Manifest
 from operations.change.plan import Plan
 from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
+from operations.change.waiting import unless_blocked
 from operations.output.notices import warn
 from operations.output.table import TableWriter
 from operations.read.objects import StoredZone
@@ -139,7 +140,7 @@ def include_command(
 
 async def _wait_for_copies(client: Client, zone: StoredZone, timeout_s: float) -> list[str]:
     """Wait for the included records. Those that are left out do not fail the command."""
-    for problem in await wait_for_included_records(client, zone, timeout_s):
+    for problem in await unless_blocked(client, zone, wait_for_included_records(client, zone, timeout_s), timeout_s):
         warn(problem)
     return []
 

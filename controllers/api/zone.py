@@ -597,6 +597,10 @@ def find_zone_rejection(zone: Zone) -> Condition | None:
     return found if found.status is ConditionStatus.FALSE else None
 
 
+def skips_public_parents(zone: Zone) -> bool:
+    return zone.spec.delegation is not None and bool(zone.spec.delegation.skip_public_parents)
+
+
 def covers_child(parent: Zone | None, child: Zone | None) -> bool:
     """Return whether `parent` publishes the hostnames below `child` itself, instead of delegating to `child`.
 

@@ -55,6 +55,11 @@ class Plan:
     def rejections(self) -> list[str]:
         return [each.text for each in self.concerns if each.severity is Severity.REJECTION]
 
+    @property
+    def exposures(self) -> list[str]:
+        """The warnings about private data, which are among `warnings` too."""
+        return [each.text for each in self.concerns if each.severity is Severity.EXPOSURE]
+
     def has(self, severity: Severity) -> bool:
         return any(each.severity is severity for each in self.concerns)
 

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
@@ -18,11 +18,10 @@ from kube.timestamp import format_now
 from operations.change.proposal import Effect, Fate, Proposal
 from operations.change.records import Change, find_overridden_copies
 from operations.read.manifests import zone_ref_key
-from operations.read.objects import servers_of
+from operations.read.objects import may_be_public
 from operations.read.reader import Reader
 from operations.read.search import networks_of
-from operations.read.selection import with_domain
-from operations.read.store import ObjectStatus, summarize_status
+from operations.read.store import ObjectStatus, Record, summarize_status
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import RecordType
 
@@ -56,31 +55,25 @@ async def predict_proposal(
 ) -> Prediction:
     """Predict the manager's response to a proposal, whose RecordSet changes are `validated`. Raises KubeError.
 
-    A write of a Zone or ZoneClass is always predicted, because it can publish records anywhere. Edits of records are
-    predicted only if `is_thorough` is set, or if they may reach a public Zone.
+    A write of a Zone or ZoneClass is always predicted, because it can publish records anywhere. So is an edit of
+    records that may reach a public Zone. Other edits are predicted only if `is_thorough` is set.
     """
     written = [each for step in proposal.steps for each in await step.preview_objects(reader.client)]
     written = [each for each in written if each["kind"] in (ZONES.kind, ZONE_CLASSES.kind)]
     deletes_zones = any(each.fate in (Fate.DELETED, Fate.RELEASED) for each in proposal.effects)
-    if not written and not deletes_zones:
-        if is_thorough:
-            return await predict_changes(reader, validated)
-        if not await _may_reach_public_zone(reader, proposal.effects):
-            return Prediction()
-        # The command waits for the manager's real answer, so the predicted rejections are not needed.
-        return Prediction(exposures=(await predict_changes(reader, proposal.changes)).exposures)
-
+    records = await predict_changes(reader, validated) if is_thorough else Prediction()
+    if not written and not deletes_zones and not await _may_reach_public_zone(reader, proposal.effects):
+        return records
     from operations.change.predict.scope import read_zone_scope  # Slow to import.
 
-    records = await predict_changes(reader, validated) if is_thorough else Prediction()
     zones, record_sets = [each.zone for each in proposal.effects], [each.record.manifest for each in proposal.changes]
     scope = await read_zone_scope(reader, zones, list(map(_with_creation, written)), record_sets)
-    if not scope.has_consequences:
+    if not scope.has_consequences and not any(each.changes and may_be_public(each.zone) for each in proposal.effects):
         return replace(records, is_partial=scope.is_partial)
     from operations.change.predict.zones import predict_zone_changes  # Slower still.
 
     found = await predict_zone_changes(reader, proposal, scope)
-    return replace(found, rejections=records.rejections, guarded=records.guarded, is_denied=records.is_denied)
+    return replace(found, rejections=records.rejections, is_denied=records.is_denied)
 
 
 async def _may_reach_public_zone(reader: Reader, effects: Sequence[Effect]) -> bool:
@@ -88,25 +81,39 @@ async def _may_reach_public_zone(reader: Reader, effects: Sequence[Effect]) -> b
 
     This is only a cheap test, so that all other edits need no prediction.
     """
-    for effect in effects:
-        zone, written = effect.zone, [each.new for each in effect.changes if each.new]
-        if not zone.is_readable:
+    for effect in (each for each in effects if each.zone.is_readable):
+        zone = effect.zone
+        removed = {each.record.name for each in effect.changes if each.removes_records}
+        if removed and may_be_public(zone) and await _may_have_private_successor(reader, effect, removed):
+            return True
+        writes_private = any(each.new and _has_private_address(each.new) for each in effect.changes)
+        if writes_private and not effect.is_chosen and may_be_public(zone):
+            return True
+        # Without its RecordSet, a name server has the addresses in the ZoneClass again.
+        at_name_server = any(each.record.fqdn in zone.status.name_servers for each in effect.changes)
+        changes_glue = at_name_server and zone.spec.delegation is not None
+        if not writes_private and not changes_glue:
             continue
-        if zone.spec.include and servers_of(zone).is_public and any(each.removes_records for each in effect.changes):
-            return True  # The included Zone's record takes the place of a deleted record.
-        private = [each for each in written if any(is_private_address(str(net[0])) for net in networks_of(each))]
-        if not private:
-            continue
-        if zone.spec.delegation is not None and any(each.fqdn in zone.status.name_servers for each in private):
-            return True  # The address becomes glue in the parent.
         with suppress(Forbidden):
-            views = await reader.list_zones(with_domain([zone.domain]))
-            if any(
-                each.is_readable and each.included_name == zone.key.name and servers_of(each).is_public
-                for each in views
-            ):
-                return True
+            for other in filter(may_be_public, await reader.list_zones_above([zone.domain])):
+                is_parent = other.domain != zone.domain
+                is_includer = not is_parent and other.is_readable and other.included_name == zone.key.name
+                if (is_parent and changes_glue) or (is_includer and writes_private):
+                    return True
     return False
+
+
+async def _may_have_private_successor(reader: Reader, effect: Effect, removed: Collection[str]) -> bool:
+    """Return whether an included record or a waiting RecordSet with a private address may get a `removed` name."""
+    if effect.zone.spec.include is not None:
+        return True
+    changed = {each.record.key for each in effect.changes}
+    listed = (Record(each, effect.zone.domain) for each in await reader.list_record_sets([effect.zone.key]))
+    return any(each.name in removed and each.key not in changed and _has_private_address(each) for each in listed)
+
+
+def _has_private_address(record: Record) -> bool:
+    return any(is_private_address(str(each.network_address)) for each in networks_of(record))
 
 
 async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Prediction:

@@ -45,6 +45,7 @@ class Effect:
     Attributes:
         server_group: The server group that will serve a new Zone. A new Zone has no status to read the group from.
         zone_class: The ZoneClass that the Zone will have, if a manifest writes the Zone or that ZoneClass.
+        is_chosen: Whether the user has entered the records for this Zone. An import picks a Zone by its domain.
     """
 
     zone: StoredZone
@@ -52,6 +53,7 @@ class Effect:
     fate: Fate = Fate.KEPT
     server_group: str = ""
     zone_class: ZoneClass | None = None
+    is_chosen: bool = True
 
 
 @dataclass(frozen=True, slots=True)

@@ -130,13 +130,14 @@ class ImportRecords(Step):
     records: Convergence
     rows: Sequence[Row]
     field_manager: str = FIELD_MANAGER
+    is_chosen: bool = True
 
     @property
     def is_empty(self) -> bool:
         return not self.records.changes
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect(self.zone, self.records.changes)]
+        return [Effect(self.zone, self.records.changes, is_chosen=self.is_chosen)]
 
     def sections(self) -> Sequence[Section]:
         return [Section(self.rows)]
@@ -244,7 +245,7 @@ async def propose_import(
     )
     steps: list[Step] = [
         PatchHeader(zone, header.parameters),
-        ImportRecords(zone, planned, rows, options.field_manager),
+        ImportRecords(zone, planned, rows, options.field_manager, is_chosen=bool(request.name or options.zone)),
     ]
     title = f"Import into Zone {short_name(zone.key)}"
     if destination.creation:

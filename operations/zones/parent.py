@@ -13,7 +13,7 @@ from controllers.api.delegation import DELEGATION_FINALIZER, read_delegation_ttl
 from controllers.api.group import ZONES
 from controllers.api.server_group import is_private
 from controllers.api.traits import traits_of
-from controllers.api.zone import MAX_DELEGATION_TTL_S
+from controllers.api.zone import MAX_DELEGATION_TTL_S, skips_public_parents
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import Servers, nearest_above, select_delegating, view_of_delegation
@@ -25,10 +25,11 @@ from operations.change.proposal import Proposal
 from operations.change.records import ADDRESSES
 from operations.change.steps import PatchZone
 from operations.output.notices import warn
+from operations.read.apex import is_hosted
 from operations.read.conditions import WaitState
 from operations.read.connection import RFC2136
 from operations.read.glue import header_of, read_glue, read_zone_class, retains_records
-from operations.read.objects import StoredZone, parse_conditions, servers_of
+from operations.read.objects import StoredZone, may_be_public, parse_conditions, servers_of
 from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import Reader
 from operations.read.setting import DEFAULT, parse_seconds
@@ -62,7 +63,7 @@ async def _choose_delegation(client: Client, zone: StoredZone, new_classes: Sequ
     cause = await _explain_unreachable(client, zone, new_classes)
     if not cause:
         return {}
-    public = [each for each in parents if servers_of(each).is_public]
+    public = list(filter(may_be_public, parents))
     if public:
         problem = f"{zone.domain} is not delegated in the public zone {public[0].domain}"
         warn(f"{problem}, because {cause}; to delegate anyway, run `dns-api zone set {zone.domain} --delegate`")
@@ -90,10 +91,11 @@ async def _find_writable_parents(client: Client, zone: StoredZone, new_classes: 
 
 async def _explain_unreachable(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> str:
     """Return why the Internet may not reach the name servers of a new zone, or empty text if nothing suggests that."""
-    if zone.spec.provider.name == RFC2136.name:  # Such a server reports its addresses only once the Zone exists.
-        return "the addresses of its name servers may be private"
     new_class = next((each for each in new_classes if ObjectKey.parse(each) == zone.class_key), None)
     zone_class = parse_zone_class(new_class) if new_class else await read_zone_class(client, zone)
+    # An RFC 2136 server reports its addresses only once the Zone exists, and another team's class cannot be read.
+    if zone.spec.provider.name == RFC2136.name or (is_hosted(zone) and zone_class is None):
+        return "the addresses of its name servers may be private"
     header = header_of(zone_class, zone.domain)
     unreachable = []
     for server in header.name_servers if header else ():
@@ -156,7 +158,7 @@ def build_delegation_patch(zone: StoredZone, *, enabled: bool | None, ttl: str |
             raise InputError(TTL_FIELD, f"{domain} is not delegated automatically; turn that on to set its TTL")
         return {"delegation": None}
     delegation: Manifest = {} if ttl is None else {"ttl": _parse_ttl(ttl)}
-    if enabled and zone.spec.delegation is not None and zone.spec.delegation.skip_public_parents:
+    if enabled and skips_public_parents(zone):
         delegation["skipPublicParents"] = None  # The user now asks for the delegation that the default left out.
     return {"delegation": delegation}
 

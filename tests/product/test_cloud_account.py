@@ -345,7 +345,7 @@ def test_trace_does_not_confirm_a_delegation_that_the_provider_refuses(site: Sit
     assert not site.backend.lookup(DOMAIN, f"ns1.{child}", "A")
     output = " ".join(cli.run("trace", f"vpn.{child}").output.split())
     assert f"delegates {child}" not in output
-    assert "is refused or pending" in output
+    assert f"Problem: {child} NS is refused or pending" in output
     assert "would hide unmanaged records" in output
 
 
@@ -358,7 +358,7 @@ def import_with_dashboard_record(site: Site) -> None:
 
 
 def printed_import(output: str) -> list[str]:
-    return re.findall(r"`dns-api (zone import [^`]+)`", output)[0].split()
+    return str(re.findall(r"`dns-api (zone import [^`]+)`", output)[0]).split()
 
 
 def test_export_names_the_records_that_are_not_managed(site: Site) -> None:
@@ -406,7 +406,7 @@ def test_doctor_advises_on_a_rebuild_only_for_zones_from_manifests(site: Site, i
     doctor = site.cli.run("doctor")
     assert (doctor.code, " 0 warning," in doctor.output) == (0, True), doctor.output
 
-    zone = site.cli.object("get", "zone", DOMAIN, "-o", "json")
+    zone = site.cli.object("zone", DOMAIN)
     manifest = {name: zone[name] for name in ("apiVersion", "kind", "spec")} | {"metadata": {"name": DOMAIN}}
     site.cli.ok("apply", "-f", "-", stdin=json.dumps(manifest))
     assert "a rebuilt cluster" in site.cli.run("doctor").output
@@ -422,3 +422,17 @@ def test_slips_get_a_plain_answer(site: Site) -> None:
         error = cli.fails("record", "add", WWW, "CNAME", target)
         assert (repr(target) in error, "not a URL" in error) == (True, True)
     cli.ok("record", "add", WWW, "CNAME", "5.0/26.2.0.192.in-addr.arpa.", "--dry-run")
+
+
+@only_cloudflare
+def test_user_of_one_namespace_is_asked_too_and_told_that_the_preview_is_partial(site: Site, tmp_path: Path) -> None:
+    cli, kubeconfig = site.cli, tmp_path / "admin.kubeconfig"
+    cli.ok(*site.create(), "--name", "public")
+    cli.ok("zone", "create", DOMAIN, "--name", "lan")
+    kubeconfig.write_text(cli.ok("token", "create", "alice", "--role", "admin", "-n", "default"))
+    admin = site.with_environment(KUBECONFIG=str(kubeconfig))
+    refused = admin.fails("zone", "include", "public", "lan")
+    assert ("present and future names" in refused, "the preview is partial" in refused) == (True, True)
+    admin.ok("zone", "include", "public", "lan", "--yes")
+    assert f"{WWW} A 10.0.0.7" in admin.fails("record", "add", WWW, "A", "10.0.0.7", "--zone", "lan")
+    assert site.addresses() == set()

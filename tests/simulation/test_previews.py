@@ -86,6 +86,10 @@ def is_header(line: Line, row: Row, lines: set[Line]) -> bool:
     return (line.name, line.type) == (apex, "NS") or line.name in servers
 
 
+def is_warned(output: str) -> bool:
+    return "gets private addresses" in output or "wider audience" in output
+
+
 def compare(cluster: Cluster, cli: Cli, row: Row, folder: Path) -> Iterator[str]:
     """Run a command without --yes if it must ask, and yield each difference between its preview and DNS."""
     arguments = row.line.format(folder=folder).split()
@@ -94,12 +98,12 @@ def compare(cluster: Cluster, cli: Cli, row: Row, folder: Path) -> Iterator[str]
         settle(cluster)
     before = read_published(cluster, ZONE_NAMES)
     preview = cli.run(*arguments, "--dry-run")
-    if ("the public Zone" in preview.stderr) != row.exposes:
+    if is_warned(preview.stderr) != row.exposes:
         yield f"the warning is wrong: {preview.output}"
     if row.exposes and (cli.run(*arguments).code != 1 or settle(cluster) != before):
         yield "it did not ask"
     result = cli.run(*arguments, "--yes", "--timeout=15m")
-    if result.code or ("the public Zone" in result.stderr) != row.exposes:
+    if result.code or is_warned(result.stderr) != row.exposes:
         yield f"with --yes: {result.output}"
     after = settle(cluster)
     if any(not is_header(each, row, before | after) for each in before ^ after) != row.changes_records:
@@ -140,7 +144,8 @@ def test_lan_child_is_delegated_in_a_public_parent_only_on_request(provider: str
         cli.ok(*create, "ns.home.shop.test=192.168.1.2")
         assert in_public(cluster) == set()
 
-        assert "ns.home.shop.test A 192.168.1.2" in cli.fails("zone", "set", "home.shop.test", "--delegate")
+        refused = cli.fails("zone", "set", "home.shop.test", "--delegate")
+        assert ("ns.home.shop.test A 192.168.1.2" in refused, "makes private data public" in refused) == (True, True)
         cli.ok("zone", "set", "home.shop.test", "--delegate", "--yes")
         assert in_public(cluster) == {("home.shop.test", "ns.home.shop.test"), ("ns.home.shop.test", "192.168.1.2")}
 
@@ -228,3 +233,58 @@ def test_ds_records_get_a_sentence() -> None:
         cli.ok("zone", "create", "lab.shop.test", "--provider", "hosted", "--name-server", "ns.example.net")
         assert "gets the DS records of lab.shop.test" in cli.ok("dnssec", "enable", "lab.shop.test")
         assert "loses the generated DS" in cli.ok("dnssec", "disable", "lab.shop.test", "--dry-run")
+
+
+def test_deleting_a_record_asks_before_its_private_successor_becomes_public() -> None:
+    with run_with_public_zone("cloudflare") as (cluster, cli):
+        cli.ok("record", "add", "wiki.shop.test", "A", "192.0.2.1")
+        add_ingress(cluster, "wiki", "internal", "10.0.0.20")
+        settle(cluster)
+        assert "wiki.shop.test A 10.0.0.20" in cli.fails("record", "delete", "wiki.shop.test", "A")
+        assert "wiki.shop.test A 10.0.0.20" in cli.fails("record", "set", "wiki.shop.test", "A", "--disable")
+
+        cli.ok("zone", "create", "lab.shop.test", "--provider=hosted", "--name-server=ns.lab.shop.test=192.168.1.2")
+        cli.ok("record", "set", "ns.lab.shop.test", "A", "192.0.2.9")
+        cli.ok("zone", "set", "lab.shop.test", "--delegate", "--yes")
+        assert "ns.lab.shop.test A 192.168.1.2" in cli.fails("record", "delete", "ns.lab.shop.test", "A")
+        assert not any(is_private_address(value) for _, value in in_public(cluster) if value[0].isdigit())
+
+
+def test_parent_does_not_take_the_delegation_of_a_lan_child_to_a_cloud() -> None:
+    with run_with_public_zone("cloudflare", has_zone=False) as (cluster, cli):
+        cli.ok("zone", "create", "shop.test", "--provider=hosted", "--name-server=ns.example.net")
+        cli.ok("zone", "create", "iot.shop.test", "--provider=hosted", "--name-server=router.lan")
+        move = ("zone", "move", "shop.test", "--zone-class=public", "--yes")
+        assert "iot.shop.test is not to be delegated in a public zone" in cli.fails(*move)
+        cli.ok("zone", "set", "iot.shop.test", "--name-server=ns.example.net", "--yes")
+        cli.ok("zone", "set", "iot.shop.test", "--delegate", "--yes")
+        settle(cluster)
+        cli.ok(*move)
+        cli.ok("zone", "create", "lab.shop.test", "--provider=hosted", "--name-server=router.lan")
+        settle(cluster)
+        at_cloud = {name for _, records in cluster.backends["cloudflare"].zones() for name, _, _, _ in records}
+        assert at_cloud == {"iot.shop.test"}
+
+
+def test_preview_says_that_a_delegation_will_fail_or_that_the_guard_will_block() -> None:
+    with run_with_public_zone("cloudflare") as (_, cli):
+        cli.ok("zone", "create", "home.shop.test", "--provider=hosted", "--name-server=ns.home.shop.test=127.0.0.1")
+        assert "will not follow" in cli.ok("zone", "set", "home.shop.test", "--delegate", "--dry-run")
+
+        cli.ok(*SET_UP[2].split())
+        for number in range(4):
+            cli.ok("record", "add", f"h{number}.shop.test", "A", f"192.0.2.{number + 1}", "--zone=public")
+        cli.ok("zone", "include", "lan", "public")
+        cli.ok("zone", "set", "lan", "--change-guard=10", "--change-guard-min-records=1", "--yes")
+        output = cli.fails("zone", "include", "lan", "none")
+        assert ("change guard will block" in output, "dns-api zone confirm" in output) == (True, True)
+
+
+def test_import_asks_unless_the_user_names_the_public_zone() -> None:
+    with run_with_public_zone("cloudflare") as (cluster, cli):
+        arguments, text = ("zone", "import", "-", "--origin=shop.test", "--apply"), "nas 300 A 10.0.0.5\n"
+        assert cli.fails(*arguments, stdin=text).count("gets private addresses") == 1
+        assert in_public(cluster) == set()
+        assert "private" not in cli.run(*arguments, "--name=public", stdin=text).stderr
+        assert in_public(cluster) == {("nas.shop.test", "10.0.0.5")}
+        assert "private" not in cli.run(*arguments, stdin=text).stderr

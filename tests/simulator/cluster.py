@@ -231,7 +231,7 @@ class Cluster:
         latest = max(self._started_at, self.world.now - STABLE_READINESS_S)
         return [each for each in self.ready_servers(group) if self.ready_since[each] <= latest]
 
-    def served_zones(self, server: str) -> Mapping[bytes, Any]:
+    def served_zones(self, server: str) -> Mapping[Any, Any]:
         """Return the zones that a name server has loaded, by their apex in wire format."""
         return self._servers[server].catalog.zones
 

@@ -33,14 +33,14 @@ def read_published(cluster: Cluster, names: dict[tuple[str, str], str]) -> set[L
     `names` gives the Zone for a place and a domain, if the Zone is not named after the domain. A place is `cloud` or
     the name of a server.
     """
-    found = []
+    found: list[tuple[str, str, str, str, str]] = []
     for backend in cluster.backends.values():
         for domain, records in backend.zones():
             found += (("cloud", domain.removesuffix("."), name, kind, text) for name, kind, _, text in records)
     for server in ("ns-0", "ns-internal"):
         for apex, zone in cluster.served_zones(server).items():
             for rrset in (each for sets in zone.index.sets.values() for each in sets.values()):
-                for rdata in (dns.rdata.from_wire(1, rrset.rdtype, each, 0, len(each)) for each in rrset.rdatas):
+                for rdata in (dns.rdata.from_wire("IN", rrset.rdtype, each, 0, len(each)) for each in rrset.rdatas):
                     found.append((server, _to_text(apex), _to_text(rrset.owner), rdata.rdtype.name, rdata.to_text()))
     return {
         Line(names.get((place, domain), domain), name, kind, text.removesuffix("."))

@@ -44,6 +44,10 @@ _MAX_QUOTED_CHARS: Final = 512
 _NO_PARENT: Final = condition_false(
     Reason.NOT_DELEGATED, "No Zone in the same view is the parent of this one. Create it, or turn delegation off."
 )
+_SKIPPED: Final = condition_false(
+    Reason.NOT_DELEGATED,
+    "The parent is public, and spec.delegation.skipPublicParents is set. Turn delegation on again to clear that field.",
+)
 _PRIVATE: Final = condition_false(
     Reason.DELEGATION_FAILED, "A private zone answers in its VPCs without a delegation. Remove spec.delegation."
 )
@@ -102,8 +106,14 @@ def plan_delegations(
 
     for child in family.children:
         if _asks(child) and child.key not in plan.results:
-            plan.report(child, _PRIVATE if child.servers.is_private else _NO_PARENT)
+            plan.report(child, _explain_missing_parent(child, family))
     return plan
+
+
+def _explain_missing_parent(child: Child, family: Family) -> ConditionResult:
+    if child.servers.is_private:
+        return _PRIVATE
+    return _SKIPPED if any(map(child.skips, family.parents)) else _NO_PARENT
 
 
 def _add_changes(plan: DelegationPlan, desired: Sequence[DerivedRecord], existing: Sequence[RecordSet]) -> None:

@@ -10,18 +10,18 @@ from controllers.api.condition import ConditionResult
 from controllers.api.group import GROUP
 from controllers.api.move import Move
 from controllers.api.server_group import PRIVATE_GROUP, group_of_class
-from controllers.api.zone import BlockCause, Zone, ZoneStatus
+from controllers.api.zone import BlockCause, Zone, ZoneStatus, skips_public_parents
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import ZoneUnit, find_missing_part
 from controllers.core.move.copies import AWAITING_CONVERSION, Copies, evaluate_place
-from controllers.core.move.neighbors import find_missing_cuts
+from controllers.core.move.neighbors import find_missing_cuts, is_revoked_tenant
 from controllers.core.move.progress import is_blocked_by_tracking, is_in_conflict
 from controllers.core.move.signing import find_signing_obstacle
 from controllers.core.move.views import find_view_changes
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.field import MAX_NAME_CHARS, format_errors
-from controllers.core.state.family import Lookups
+from controllers.core.state.family import Lookups, read_family
 from controllers.core.state.inputs import ZoneInputs, class_key_of, contracts_of
 from controllers.core.state.name_servers import name_server_names
 from controllers.core.state.parts import MergedZoneUnit
@@ -106,6 +106,7 @@ def find_content_obstacles(
         yield from find_occupants(destination, lookups.units_at(current.units[0].spec.zone.domain_name))
         yield from find_view_changes(current, destination, lookups, zones)
         yield from find_missing_cuts(current, destination, lookups, zones)
+        yield from find_skipped_children(current, destination, lookups, zones)
         yield from find_relatives_at_webhook(destination, lookups, zones)
         yield from find_conflicts(active)
 
@@ -168,6 +169,25 @@ def find_occupants(destination: ZoneInputs, same_domain: Iterable[ZoneUnit]) -> 
         is_same_group = servers.group is None or servers.are_shared_with(Servers.of_class(zone_class))
         if unit.spec.part == 0 and is_same_group and other.ref.key != destination.key:
             yield f"Zone {other.ref.key} already serves the domain in that server group. Choose another group."
+
+
+def find_skipped_children(
+    current: ZoneInputs, destination: ZoneInputs, lookups: Lookups, zones: Iterable[Zone]
+) -> Iterator[str]:
+    """Yield the children that the zone delegates now, and that do not want a delegation from a public destination.
+
+    The move would first publish their name servers there, and then remove the delegation at the switch.
+    """
+    if destination.zone_class is None or not Servers.of_class(destination.zone_class).is_public:
+        return
+    for child in filter(skips_public_parents, zones):
+        parents = read_family(lookups, child.meta.namespace, child.spec.domain_name).parents
+        is_delegated = any(each.key == current.key and each.generated_ns is not None for each in parents)
+        if is_delegated and not is_revoked_tenant(child, current.key.namespace):
+            yield (
+                f"Zone {child.key} is not to be delegated in a public zone. Give it name servers that the Internet can "
+                "reach, and turn its delegation on again, which clears spec.delegation.skipPublicParents."
+            )
 
 
 def find_relatives_at_webhook(destination: ZoneInputs, lookups: Lookups, zones: Iterable[Zone]) -> Iterator[str]:

@@ -19,7 +19,7 @@ from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, MOVE_TO
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
 from controllers.api.traits import traits_of
-from controllers.api.zone import Zone, covers_child
+from controllers.api.zone import Zone, covers_child, skips_public_parents
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_tree import Servers, can_delegate, may_refer_to, nearest_above, trusts, view_of_delegation
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, items_of
@@ -184,6 +184,9 @@ class Child:
     def trusts(self, parent: Parent) -> bool:
         return trusts(self.key.namespace, self.units[0].spec.zone.parent_refs, parent.key.namespace)
 
+    def skips(self, parent: Parent) -> bool:
+        return skips_public_parents(self.zone) and parent.servers.is_public
+
     def is_in_view_of(self, parent: Parent) -> bool:
         """Return whether `parent` may publish NS records for this child.
 
@@ -191,8 +194,7 @@ class Child:
         `coverChildZones` setting makes the parent publish the child's hostnames itself, or if the parent is public
         and the child sets `skipPublicParents`.
         """
-        delegation = self.zone.spec.delegation
-        if delegation is not None and delegation.skip_public_parents and parent.servers.is_public:
+        if self.skips(parent):
             return False
         return can_delegate(parent.servers, self.servers, self.view) and not covers_child(parent.zone, self.zone)
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from itertools import groupby
 from typing import TYPE_CHECKING, Any, Final
 
-from controllers.api.condition import AdvisoryType
+from controllers.api.condition import AdvisoryType, Reason, find_condition
 from controllers.api.derived import derivation_of
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
@@ -68,11 +68,13 @@ class Settled:
     Attributes:
         published: The RecordSets whose records the zones publish.
         sources: The source, such as `Ingress shop/web`, of each RecordSet that the endpoint controller has changed.
+        guarded: The domains in which the change guard blocks writes of the controllers.
     """
 
     state: ClusterState
     published: Mapping[ObjectKey, RecordSet]
     sources: Mapping[ObjectKey, str]
+    guarded: Collection[str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,28 +100,38 @@ class Consequences:
                 if record_set is not None:
                     side[zone_key_of(record_set), record_set.spec.name, record_set.spec.type].append(record_set)
         slots = (each for each in removed.keys() | added.keys() if each[0] in self.new.state.zones)
-        return sorted(filter(None, (self._compare(removed[each], added[each]) for each in slots)))
+        return sorted(change for each in slots for change in self._compare(removed[each], added[each]))
 
-    def _compare(self, old: Sequence[RecordSet], new: Sequence[RecordSet]) -> DerivedChange | None:
+    def _compare(self, old: Sequence[RecordSet], new: Sequence[RecordSet]) -> Iterator[DerivedChange]:
         """Compare the RecordSets at one name and type. One RecordSet can replace another without changing a record."""
         if [each.spec for each in old] == [each.spec for each in new]:
-            return None
-        record_set = (new or old)[0]
-        zone = self.new.state.zones[zone_key_of(record_set)]
+            return
+        first = (new or old)[0]
+        zone = self.new.state.zones[zone_key_of(first)]
         before, after = _format_lines(old, zone), _format_lines(new, zone)
         removed = tuple(line for line in before if line not in after)
         added = tuple(line for line in after if line not in before)
-        if not removed and not added:
-            return None
-        return DerivedChange(zone.key, record_set.spec.name, self._describe_origin(record_set), removed, added)
+        old_origin, new_origin = (self._describe_origin((each or [first])[0]) for each in (old, new))
+        if removed and old_origin != new_origin:
+            yield DerivedChange(zone.key, first.spec.name, old_origin, removed, ())
+            removed = ()
+        if removed or added:
+            yield DerivedChange(zone.key, first.spec.name, new_origin, removed, added)
 
     def _describe_origin(self, record_set: RecordSet) -> str:
         if derivation := derivation_of(record_set):
             return derivation.describe_origin(record_set.meta.namespace, record_set.meta.annotations)
         return self.new.sources.get(record_set.key, f"RecordSet {record_set.key}")
 
-    def describe_ds_changes(self) -> Iterator[str]:
-        """Yield a sentence for each zone whose DS records come or go. Their values depend on keys yet to be made."""
+    def describe_delegations(self) -> Iterator[str]:
+        """Yield a sentence for each delegation that will fail, and for each zone whose DS records come or go.
+
+        The values of DS records depend on keys that are yet to be made.
+        """
+        for key, zone in sorted(self.new.state.zones.items()):
+            failure = _find_delegation_failure(zone)
+            if failure and failure != _find_delegation_failure(self.old.state.zones.get(key)):
+                yield f"The parent zone will not follow Zone {key}. {failure}"
         old, new = _find_signed_children(self.old), _find_signed_children(self.new)
         for domain in sorted(new - old):
             yield f"The parent zone gets the DS records of {domain} once the zone's keys are in use."
@@ -132,6 +144,11 @@ def _format_lines(record_sets: Sequence[RecordSet], zone: Zone) -> list[str]:
     return [
         _UNKNOWN_NS.sub(" NS (known when the zone is live)", line) for each in records for line in each.format_lines()
     ]
+
+
+def _find_delegation_failure(zone: Zone | None) -> str:
+    found = find_condition(zone.status.conditions, AdvisoryType.DELEGATED) if zone is not None else None
+    return found.message if found is not None and found.reason == Reason.DELEGATION_FAILED else ""
 
 
 def _find_signed_children(settled: Settled) -> set[str]:
@@ -171,6 +188,7 @@ async def predict_consequences(
 async def _settle(state: ClusterState, followers: Followers, sources: Sources | None, max_rounds: int) -> Settled:
     origins: dict[ObjectKey, str] = {}
     writes: dict[ObjectKey, RecordSet] = {}
+    guarded: set[str] = set()
     for number in range(1, max_rounds + 1):
         derived = plan_derived_records(state, followers)
         writes, zones = derived.record_sets, dict(state.zones)
@@ -185,8 +203,10 @@ async def _settle(state: ClusterState, followers: Followers, sources: Sources | 
             break
         previous, state = state, replace(state, record_sets={**state.record_sets, **writes})
         if number < max_rounds:
-            state = assume_served(state, make_plan(previous, state, skips_live=True))
-    return Settled(state, _select_published(state, uncomposed=writes), origins)
+            plan = make_plan(previous, state, skips_live=True)
+            guarded.update(each.domain_name for each in plan.zones if each.guard_result)
+            state = assume_served(state, plan)
+    return Settled(state, _select_published(state, uncomposed=writes), origins, guarded)
 
 
 def _select_published(state: ClusterState, uncomposed: Collection[ObjectKey]) -> dict[ObjectKey, RecordSet]:

@@ -48,7 +48,7 @@ def find_exposures(consequences: Consequences, entered: Collection[ObjectKey]) -
     ]
     for zone, included in sorted(_find_private_includes(new.state) - _find_private_includes(old.state)):
         warnings.append(
-            f"the public Zone {zone} includes Zone {included}, so that Zone's present and future names become public"
+            f"Zone {zone} includes Zone {included}, whose present and future names then reach a wider audience"
         )
     return warnings
 

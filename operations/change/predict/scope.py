@@ -23,7 +23,7 @@ from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.diagnose.references import Neighborhood
 from operations.read.manifests import domain_of, in_list_order, zone_ref_key
 from operations.read.moves import classes_in_use
-from operations.read.objects import StoredZone, parse_object, servers_of
+from operations.read.objects import StoredZone, parse_object
 from operations.read.reader import Reader
 from operations.read.selection import (
     EVERYTHING,
@@ -101,8 +101,7 @@ class ZoneScope:
         zones = [*_parse_zones(self.objects[ZONES]), *self.written_zones]
         has_relatives = len({each.key for each in zones}) > 1
         has_waiting_records = any(summarize_status(each) != ObjectStatus.LIVE for each in self.objects[RECORD_SETS])
-        can_become_public = any(each.spec.moves or (not each.meta.uid and servers_of(each).is_public) for each in zones)
-        return has_relatives or has_waiting_records or can_become_public or self.can_affect_sources
+        return has_relatives or has_waiting_records or any(each.spec.moves for each in zones) or self.can_affect_sources
 
 
 async def read_zone_scope(

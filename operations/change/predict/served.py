@@ -54,7 +54,9 @@ def with_conditions(obj: _Object, results: Mapping[str, ConditionResult]) -> _Ob
 
 
 def _build_condition(kind: str, result: ConditionResult, generation: int | None = None) -> Condition:
-    return Condition(type=kind, status=result.status, reason=result.reason, observed_generation=generation)
+    return Condition(
+        type=kind, status=result.status, reason=result.reason, message=result.message, observed_generation=generation
+    )
 
 
 def assume_served(state: ClusterState, plan: DryRunPlan) -> ClusterState:

@@ -15,7 +15,7 @@ from operations.change.predict.dry_run import parse_state
 from operations.change.predict.exposure import find_exposures
 from operations.change.predict.scope import ZoneScope
 from operations.change.predict.served import with_finished_moves, without_zone
-from operations.change.prediction import Prediction, as_stored
+from operations.change.prediction import Prediction, as_stored, summarize_plan
 from operations.change.proposal import Fate, Proposal
 from operations.output.notices import inform
 from operations.read.objects import servers_of
@@ -29,7 +29,8 @@ async def predict_zone_changes(reader: Reader, proposal: Proposal, scope: ZoneSc
     if (count := len(scope.objects[RECORD_SETS]) + len(proposal.changes)) > _SLOW_PREDICTION:
         inform(f"predicting the effect on {count:,} record sets")
     before = parse_state(scope.objects)
-    record_sets = parse_state({RECORD_SETS: as_stored(scope.objects[RECORD_SETS], proposal.changes)}).record_sets
+    edited = as_stored(scope.objects[RECORD_SETS], proposal.changes)
+    record_sets = parse_state({RECORD_SETS: edited}).record_sets
     after = with_written(replace(before, record_sets={**before.record_sets, **record_sets}), scope.written)
     for effect in proposal.effects:
         if effect.fate in (Fate.DELETED, Fate.RELEASED):
@@ -50,7 +51,11 @@ async def predict_zone_changes(reader: Reader, proposal: Proposal, scope: ZoneSc
     plan = make_plan(before, after, named_zones=named, skips_live=True)
     consequences = await predict_consequences(before, after, plan, sources, 1 if is_partial else MAX_ROUNDS)
     return Prediction(
-        derived=[*format_changes(consequences.list_changes(shown=record_sets)), *consequences.describe_ds_changes()],
+        derived=[
+            *format_changes(consequences.list_changes(shown=set(map(ObjectKey.parse, edited)))),
+            *consequences.describe_delegations(),
+        ],
+        guarded=sorted({*summarize_plan(plan).guarded, *consequences.new.guarded} - {*consequences.old.guarded}),
         exposures=find_exposures(consequences, _find_entered(proposal)),
         is_partial=is_partial,
     )
@@ -75,6 +80,6 @@ def _find_entered(proposal: Proposal) -> set[ObjectKey]:
     """
     entered = set()
     for effect in proposal.effects:
-        is_existing_public_zone = bool(effect.zone.meta.uid) and servers_of(effect.zone).is_public
-        entered |= {each.record.key for each in effect.changes if is_existing_public_zone or each.record.adoption}
+        is_meant_to_be_public = effect.is_chosen and bool(effect.zone.meta.uid) and servers_of(effect.zone).is_public
+        entered |= {each.record.key for each in effect.changes if is_meant_to_be_public or each.record.adoption}
     return entered

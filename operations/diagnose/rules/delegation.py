@@ -15,7 +15,7 @@ from operations.diagnose.observation import Authority, Referral, ZoneObservation
 from operations.diagnose.zone_servers import is_example_name, published_names
 from operations.read.conditions import pending_reasons
 from operations.read.objects import StoredZone
-from operations.read.store import describe_delegation, short_name
+from operations.read.store import ObjectStatus, describe_delegation, short_name
 from operations.read.views import server_group_of
 
 MAX_LISTED: Final = 4
@@ -38,7 +38,8 @@ def parent_answers(seen: ZoneObservation) -> Iterator[Finding]:
         if seen.parent and (record := seen.parent.find_unconfirmed(seen.domain)):
             message = f"{record} is refused or pending, so {seen.parent} may still answer for the names below it"
             fix = " ".join(pending_reasons(record.manifest, plain=True))
-            yield _report(seen, Status.WARNING, message, seen.parent.owner_of(seen.domain, "NS"), fix)
+            status = Status.WARNING if record.status is ObjectStatus.PENDING else Status.PROBLEM
+            yield _report(seen, status, message, seen.parent.owner_of(seen.domain, "NS"), fix)
 
 
 def delegation_exists(seen: ZoneObservation) -> Iterator[Finding]:
