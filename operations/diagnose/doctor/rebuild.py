@@ -19,8 +19,7 @@ from operations.read.scan import scan
 from operations.read.setting import OFF, OWNER_ID
 
 _WEBHOOK: Final = f"webhook.{GROUP}"
-_COMMANDS: Final = "dns-api"
-"""The field manager of the commands and the console."""
+_KUBECTL_WRITERS: Final = ("kubectl-client-side-apply", "kubectl-create", "kubectl-replace")
 
 
 async def check_rebuild(reader: Reader) -> AsyncIterator[Finding]:
@@ -43,9 +42,9 @@ async def check_rebuild(reader: Reader) -> AsyncIterator[Finding]:
 
 
 def _comes_from_manifest(metadata: Mapping[str, Any]) -> bool:
-    """Return whether a Zone was applied, or written by kubectl or a deployment tool. Commands create and patch it."""
-    writers = (each for each in metadata.get("managedFields") or () if "f:domainName" in str(each.get("fieldsV1")))
-    is_declared = any(each.get("operation") == "Apply" or each.get("manager") != _COMMANDS for each in writers)
+    """Return whether a Zone was applied or created from a file. Commands and the console use plain writes."""
+    writes = (each for each in metadata.get("managedFields") or () if not each.get("subresource"))
+    is_declared = any(each.get("operation") == "Apply" or each.get("manager") in _KUBECTL_WRITERS for each in writes)
     return is_declared or find_tool(metadata) is not None
 
 
