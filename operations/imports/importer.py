@@ -153,6 +153,7 @@ class _Importer:
         self._occlusions = OcclusionIndex(self._data)
         self._skipped = list(source.skipped)
         self._warnings = list(source.warnings)
+        self._assumptions = list(source.assumptions)
         self._changed: list[ChangedRecordSet] = []
         provider = find_registration(target.provider.name)
         if provider is None:
@@ -209,7 +210,7 @@ class _Importer:
             tuple(each for each in dict.fromkeys(self._changed) if (each.name, each.type) in keys),
             tuple(dict.fromkeys(self._warnings)),
             len(importable) - len(imported),
-            (*source.assumptions, *self._find_missing_dots(importable)),
+            (*dict.fromkeys(self._assumptions), *self._find_missing_dots(importable)),
             frozenset((source.relative(each.owner), type_name(each.rdtype)) for each in signatures),
             source.is_fragment,
         )
@@ -317,12 +318,11 @@ class _Importer:
         adapted, specific = dict(fields), self._source.provider_fields.get(key, {})
         if self._same_provider:
             adapted |= specific
-        elif loss := self._source.losses.get(key):
-            self._changed.append(ChangedRecordSet(owner, kind, loss))
-        elif dropped := sorted(specific.get("options", {}).keys() - {"ttl"}):
-            self._warnings.append(
-                f"{owner} {kind}: options of {self._source.provider} not imported: {', '.join(dropped)}"
-            )
+        elif options := specific.get("options"):
+            if options.get("proxied"):
+                self._changed.append(ChangedRecordSet(owner, kind, "no longer proxied, so the origin becomes public"))
+            if dropped := ", ".join(sorted(options.keys() - {"ttl", "proxied"})):
+                self._assumptions.append(f"{owner} {kind}: options of {self._source.provider} not imported: {dropped}")
         adopts = self._adopted_id or self._provider.finds_zones_by_domain
         if adopts and self._provider.record_adoption:
             adapted["adoption"] = dict(self._provider.record_adoption)

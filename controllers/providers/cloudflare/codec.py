@@ -129,6 +129,7 @@ class CloudflareRecord:
     `values` lists the possible interpretations of the content, most likely first, and is empty if it is
     unparsable. `name` is absolute and lowercase, `ttl_s` is 1 for an automatic TTL, and `tags` is sorted.
     `is_read_only` marks a record that another Cloudflare product maintains, such as Workers or Email Routing.
+    `settings` has the names of the further settings that are turned on, such as `flatten_cname`.
     """
 
     id: str
@@ -141,6 +142,7 @@ class CloudflareRecord:
     tags: tuple[str, ...]
     created: datetime | None
     is_read_only: bool = False
+    settings: tuple[str, ...] = ()
 
 
 def parse_record(raw: object) -> CloudflareRecord:
@@ -149,7 +151,7 @@ def parse_record(raw: object) -> CloudflareRecord:
     name, record_type = raw.get("name"), raw.get("type")
     if not isinstance(name, str) or not isinstance(record_type, str):
         raise InvalidResponseError("Cloudflare API returned a record without a name or type")
-    ttl, meta = raw.get("ttl"), raw.get("meta")
+    ttl, meta, settings = raw.get("ttl"), raw.get("meta"), raw.get("settings")
     return CloudflareRecord(
         id=str(raw["id"]),
         name=parse_name(name),
@@ -161,6 +163,7 @@ def parse_record(raw: object) -> CloudflareRecord:
         tags=tuple(sorted(normalize_tag(each) for each in raw.get("tags") or () if isinstance(each, str))),
         created=parse_time(raw.get("created_on")),
         is_read_only=isinstance(meta, Mapping) and meta.get("read_only") is True,
+        settings=tuple(filter(settings.get, settings)) if isinstance(settings, Mapping) else (),
     )
 
 

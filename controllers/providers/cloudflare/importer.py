@@ -12,20 +12,13 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.providers.cloudflare.codec import AUTO_TTL, CloudflareRecord
 from controllers.providers.cloudflare.config import BINDING
-from controllers.providers.shared.source_zone import (
-    SetKey,
-    SkipError,
-    SkipReason,
-    SourceZone,
-    to_name,
-    type_code,
-    type_name,
-)
-from zonemodel import rdtype
+from controllers.providers.shared.source_zone import SkipError, SkipReason, SourceZone, to_name, type_code, type_name
+from zonemodel.name import WireName
 from zonemodel.records.txt import encode_text
-from zonemodel.rrset import RRset, ZoneData
+from zonemodel.rrset import ZoneData
 
 AUTO_TTL_S: Final = 300
 """The TTL that Cloudflare serves for "Auto"."""
@@ -42,52 +35,67 @@ _TAG: Final = re.compile(r'([^\s:,]+)(?::(?:"((?:\\.|[^"\\])*)"|([^,]*)))?')
 class Settings:
     """What Cloudflare stores for a record besides its data.
 
-    `proxied` is None if the source does not say. `tags` are name:value pairs.
+    `proxied` is None if the source does not say. `tags` are name:value pairs. `others` has the names of any further
+    settings that are turned on, such as CNAME flattening, in the source's spelling.
     """
 
-    auto_ttl: bool = False
+    ttl_s: int = AUTO_TTL_S
     proxied: bool | None = None
-    flattened: bool = False
     tags: tuple[str, ...] = ()
     comment: str = ""
+    others: tuple[str, ...] = ()
+    auto_ttl: bool = False
 
 
-def add_settings(source: SourceZone, key: SetKey, records: Sequence[Settings]) -> None:
-    """Store the settings of the records of one set."""
+def add_settings(source: SourceZone, owner: WireName, kind: str, records: Sequence[Settings]) -> int:
+    """Store the settings of the records of one set, and return the TTL in seconds that the set is served with.
+
+    The readers of all formats only parse the settings, and leave their meaning to this function. A setting that a
+    RecordSet cannot keep becomes an assumption, so a strict import fails.
+    """
+    key, name = (owner, "CNAME" if kind == "ALIAS" else kind), source.relative(owner)
     source.provider = BINDING.provider_name
     source.add_comments(*key, (each.comment for each in records))
     options: dict[str, Any] = {}
-    if any(each.proxied for each in records):  # Cloudflare then proxies every record at the name.
-        options |= {"ttl": "Auto", "proxied": True}
-        source.losses[key] = "no longer proxied, so the origin becomes public"
-    if any(each.auto_ttl for each in records):
-        options["ttl"] = "Auto"
+    problems = []
 
-    subject = f"{source.relative(key[0])} {key[1]}"
-    if any(each.flattened for each in records):
-        source.assumptions.append(f"{subject}: per-record CNAME flattening is not imported, so the CNAME is visible")
+    proxy_choices = {each.proxied for each in records} - {None} if key[1] in PROXIABLE_TYPES else set()
+    if True in proxy_choices:  # Cloudflare then proxies every record at the name.
+        options["proxied"] = True
+    elif proxy_choices:
+        source.unproxied_sets.add((name, key[1]))
+    if len(proxy_choices) > 1:
+        problems.append("only some of the records are marked as proxied; using the proxy for all")
+
+    ttls = {AUTO_TTL if each.auto_ttl or "proxied" in options else each.ttl_s for each in records}
+    ttl_s = min(ttls)
+    if ttl_s == AUTO_TTL:
+        options["ttl"], ttl_s = "Auto", AUTO_TTL_S
+    if len(ttls) > 1:
+        problems.append(f"the records have several TTLs; using {options.get('ttl', ttl_s)}")
+
     if len({each.tags for each in records}) > 1:
-        source.warnings.append(f"{subject}: tags are not imported, because they differ between the records")
+        problems.append("tags are not imported, because they differ between the records")
     elif records[0].tags:
         options["tags"] = list(records[0].tags)
+    others = {setting for each in records for setting in each.others}
+    if owner == source.origin:  # Cloudflare flattens a CNAME at the apex without being asked.
+        others = {each for each in others if "flatten" not in each.lower()}
+    if others:
+        problems.append(f"Cloudflare settings not imported: {', '.join(sorted(others))}")
 
+    source.assumptions += (f"{name} {kind}: {each}" for each in problems)
     if options:
         source.provider_fields[key] = {"ttl": None, "options": options} if "ttl" in options else {"options": options}
+    return ttl_s
 
 
-def _add_record_set(source: SourceZone, rrset: RRset, records: Sequence[Settings]) -> None:
-    is_auto = rrset.ttl_s == AUTO_TTL
-    ttl_s = AUTO_TTL_S if is_auto else rrset.ttl_s
-    if rrset.rdtype == rdtype.CNAME and rrset.owner == source.origin:  # Cloudflare always flattens this one.
-        source.add_alias(rrset.owner, ttl_s, to_name(rrset.rdatas[0]))
-        records = [replace(each, flattened=False) for each in records]
+def _add_set(source: SourceZone, owner: WireName, kind: str, rdatas: Sequence[bytes], records: list[Settings]) -> None:
+    ttl_s = add_settings(source, owner, kind, records)
+    if kind == "CNAME" and owner == source.origin:  # Cloudflare always flattens this one.
+        source.add_alias(owner, ttl_s, to_name(rdatas[0]))
     else:
-        source.add(rrset.owner, rrset.rdtype, ttl_s, rrset.rdatas)
-    key = rrset.owner, type_name(rrset.rdtype)
-    add_settings(source, key, [replace(each, auto_ttl=is_auto or each.auto_ttl) for each in records])
-    stated = {each.proxied for each in records} - {None}
-    if stated == {False}:
-        source.unproxied_sets.add((source.relative(rrset.owner), key[1]))
+        source.add(owner, type_code(kind), ttl_s, rdatas)
 
 
 def convert_records(domain: str, records: Iterable[CloudflareRecord], zone_id: str) -> SourceZone:
@@ -107,13 +115,17 @@ def _add_group(source: SourceZone, name: str, group: Sequence[CloudflareRecord])
         raise SkipError(SkipReason.UNMANAGED, "read-only at Cloudflare, for a product such as Workers or Email Routing")
     if not all(each.values for each in group):
         raise ValueError("the content cannot be parsed")
-    if len({(each.ttl_s, each.proxied) for each in group}) > 1:
-        raise ValueError("the records have different TTLs or proxy settings; make them equal")
     owner, kind = source.parse_owner(name), group[0].type
-    rdatas = tuple(encode_text(each.values[0]) if kind == "TXT" else each.values[0] for each in group)
-    settings = [Settings(proxied=each.proxied, tags=each.tags, comment=each.comment) for each in group]
-    _add_record_set(source, RRset(owner, type_code(kind), group[0].ttl_s, rdatas), settings)
-    source.provider_fields.setdefault((owner, kind), {})["adoption"] = {"recordIDs": sorted(each.id for each in group)}
+    rdatas = [encode_text(each.values[0]) if kind == "TXT" else each.values[0] for each in group]
+    settings = [Settings(each.ttl_s, each.proxied, each.tags, each.comment, each.settings) for each in group]
+    _add_set(source, owner, kind, rdatas, settings)
+    # Adoption by ID requires records that equal the RecordSet. Records that differ from each other need an update.
+    adoption: dict[str, Any] = {"recordIDs": sorted(each.id for each in group)}
+    if len({each.proxied for each in group}) > 1:
+        adoption = {"enabled": True, "match": "Any"}
+    elif len({each.ttl_s for each in group}) > 1:
+        adoption = {"enabled": True, "match": "Targets"}
+    source.provider_fields.setdefault((owner, kind), {})["adoption"] = adoption
 
 
 def is_export(text: str) -> bool:
@@ -140,8 +152,11 @@ def repair_export(text: str) -> str:
 def add_exported_records(source: SourceZone, zone: ZoneData) -> None:
     """Add the record sets of a parsed export, with the settings in their comments."""
     for rrset in zone.rrsets:
-        comments = zone.comments.get((rrset.owner, rrset.rdtype), ("",))
-        _add_record_set(source, rrset, list(map(parse_comment, comments)))
+        comments = zone.comments.get((rrset.owner, rrset.rdtype), ())
+        comments += ("",) * (len(rrset.rdatas) - len(comments))  # A line without a comment has no tags.
+        records = [replace(parse_comment(each), ttl_s=rrset.ttl_s) for each in comments]
+        _add_set(source, rrset.owner, type_name(rrset.rdtype), rrset.rdatas, records)
+    source.assumptions += zone.warnings  # The parser has already given the records of a set one TTL.
 
 
 def parse_comment(text: str) -> Settings:
@@ -156,9 +171,9 @@ def parse_comment(text: str) -> Settings:
     return Settings(
         auto_ttl=ttl_setting is not None and ttl_setting[1] == "auto",
         proxied={"true": True, "false": False}.get(tags.get("cf-proxied", "").lower()),
-        flattened="cf-flatten-cname" in tags,
         tags=normalize_tags([f"{name}:{value}" for name, value in tags.items() if not name.startswith("cf-")]),
         comment=comment.strip(),
+        others=tuple(name for name in tags if name.startswith("cf-") and name != "cf-proxied"),
     )
 
 

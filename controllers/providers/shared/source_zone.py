@@ -105,7 +105,6 @@ class SourceZone:
             such message makes a strict import fail.
         provider: The name of the Provider that `zone_id` and `provider_fields` are meant for.
         provider_fields: Provider-specific RecordSet spec fields for each record set. A value of None removes the field.
-        losses: For each record set, what it loses at any other provider, such as Cloudflare's proxy.
         view: The name of the view, if the input has several zones with the same origin.
         is_fragment: Whether these are only some records to add to an existing zone, and not a whole zone.
         default_ttl_sets: The names and types in a fragment that have the default TTL, because their lines state no TTL.
@@ -122,7 +121,6 @@ class SourceZone:
     provider: str | None = None
     zone_id: str | None = None
     provider_fields: dict[SetKey, dict[str, Any]] = field(default_factory=dict)
-    losses: dict[SetKey, str] = field(default_factory=dict)
     view: str = ""
     routed: list[RoutedSet] = field(default_factory=list)
     is_fragment: bool = False

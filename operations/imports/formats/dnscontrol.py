@@ -51,7 +51,7 @@ _LOC_FIELDS: Final = (
 )
 _TEXT_FIELDS: Final = ("comparablev3", "zonefilepartial", "zonfefilepartial")  # One release has the misspelling.
 _ROUTING_KEYS: Final = ("r53_weight", "r53_set_identifier", "r53_health_check_id")
-_PROXIED: Final = ("on", "full")
+_PROXIED: Final = {"on": True, "full": True, "off": False}
 
 
 def read_domain(domain: Document) -> SourceZone:
@@ -83,22 +83,17 @@ def read_domain(domain: Document) -> SourceZone:
 def _add_group(source: SourceZone, owner: WireName, kind: str, records: Sequence[Document], meta: Document) -> None:
     if any(key in (each.get("meta") or {}) for each in records for key in _ROUTING_KEYS):
         raise SkipError(SkipReason.ROUTING, "routing policies and health checks are not imported")
-    ttls = sorted({int(each.get("ttl") or DEFAULT_TTL_S) for each in records})
-    if len(ttls) > 1:
-        source.warnings.append(f"{source.relative(owner)} {kind} has several TTLs; using {ttls[0]}")
+    ttl_s = cloudflare.add_settings(source, owner, kind, [_cloudflare_settings(each, meta) for each in records])
     if kind == "R53_ALIAS":
         for each in records:
-            _add_route53_alias(source, owner, ttls[0], each)
-        return
-    if kind == "ALIAS":
+            _add_route53_alias(source, owner, ttl_s, each)
+    elif kind == "ALIAS":
         (record,) = records
         target = record.get("comparablev3") or record["target"]
-        source.add_alias(owner, ttls[0], dns.name.from_text(target, source.origin_name))
+        source.add_alias(owner, ttl_s, dns.name.from_text(target, source.origin_name))
     else:
         code = type_code(kind)
-        source.add(owner, code, ttls[0], [_rdata(kind, code, each, source.origin_name) for each in records])
-    settings = [_cloudflare_settings(kind, each, meta) for each in records]
-    cloudflare.add_settings(source, (owner, "CNAME" if kind == "ALIAS" else kind), settings)
+        source.add(owner, code, ttl_s, [_rdata(kind, code, each, source.origin_name) for each in records])
 
 
 def _add_route53_alias(source: SourceZone, owner: WireName, ttl_s: int, record: Document) -> None:
@@ -111,14 +106,15 @@ def _add_route53_alias(source: SourceZone, owner: WireName, ttl_s: int, record: 
     source.add_alias(owner, ttl_s, target, [RecordType(new.get("AliasType") or old["type"])], settings)
 
 
-def _cloudflare_settings(kind: str, record: Document, domain_meta: Document) -> cloudflare.Settings:
+def _cloudflare_settings(record: Document, domain_meta: Document) -> cloudflare.Settings:
     meta = record.get("meta") or {}
     proxy = meta.get("cloudflare_proxy") or domain_meta.get("cloudflare_proxy_default")
     return cloudflare.Settings(
-        proxied=proxy in _PROXIED and kind in ("A", "AAAA", "CNAME", "ALIAS"),
-        flattened=meta.get("cloudflare_cname_flatten") == "on",
+        ttl_s=int(record.get("ttl") or DEFAULT_TTL_S),
+        proxied=_PROXIED.get(str(proxy).lower()),
         tags=cloudflare.normalize_tags([each for each in meta.get("cloudflare_tags", "").split(",") if each]),
         comment=meta.get("cloudflare_comment", ""),
+        others=("CF_CNAME_FLATTEN_ON",) if meta.get("cloudflare_cname_flatten", "").lower() == "on" else (),
     )
 
 

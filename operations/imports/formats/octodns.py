@@ -171,25 +171,29 @@ def _add_entry(source: SourceZone, entry: Entry, kind: str) -> None:
         (value,) = [each for each in entry.values if each["type"] == kind]
         _add_route53_alias(source, owner, entry.ttl_s, value)
         return
+    ttl_s = cloudflare.add_settings(source, owner, entry.type, [_cloudflare_settings(entry)])
     if "dynamic" in entry.data or "geo" in entry.data:
-        add_routed(source, owner, entry.ttl_s, entry.data, entry.values)
+        add_routed(source, owner, ttl_s, entry.data, entry.values)
     elif entry.type == "ALIAS":
         (target,) = entry.values
-        source.add_alias(owner, entry.ttl_s, dns.name.from_text(target), [RecordType(kind)])
+        source.add_alias(owner, ttl_s, dns.name.from_text(target), [RecordType(kind)])
     else:
         code = type_code(kind)
-        source.add(owner, code, entry.ttl_s, (_rdata(kind, code, each, entry.settings) for each in entry.values))
+        source.add(owner, code, ttl_s, (_rdata(kind, code, each, entry.settings) for each in entry.values))
         if kind in _TEXT_TYPES:
             _report_unjoined_strings(source, entry)
 
+
+def _cloudflare_settings(entry: Entry) -> cloudflare.Settings:
     options = dict(dict(entry.data.get("octodns", {})).get("cloudflare", {}))
-    settings = cloudflare.Settings(
+    return cloudflare.Settings(
+        ttl_s=entry.ttl_s,
         auto_ttl=is_true(options.get("auto-ttl")),
-        proxied=is_true(options.get("proxied")),
+        proxied=None if is_null(options.get("proxied")) else is_true(options["proxied"]),
         tags=cloudflare.normalize_tags(options.get("tags", ())),
         comment=options.get("comment", ""),
+        others=tuple(options.keys() - {"auto-ttl", "proxied", "tags", "comment"}),
     )
-    cloudflare.add_settings(source, (owner, "CNAME" if entry.type == "ALIAS" else kind), [settings])
 
 
 def _add_route53_alias(source: SourceZone, owner: WireName, ttl_s: int, value: Mapping[str, Any]) -> None:

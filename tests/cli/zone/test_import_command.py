@@ -316,7 +316,7 @@ bad: [{type: SRV, value: {}}, 1]
 @ MX 2 b.test.
 @ CAA 0 issue ca.test
 @ HTTPS 1 . alpn=h2,h3 no-default-alpn
-@ ALIAS lb.test.
+@ 300 ALIAS lb.test.
 010 60 TXT "a; b"
 no SRV 1 2 3 a.test.
 """

@@ -62,7 +62,7 @@ www.t.example.\t1\tIN\tA\t192.0.2.1
     [
         ("note", Settings(comment="note")),
         ("about cf_tags=x cf_tags=", Settings(comment="about cf_tags=x")),
-        ('cf_tags=b,a:"x,\\"y",cf-flatten-cname', Settings(flattened=True, tags=('a:x,"y', "b:"))),
+        ('cf_tags=b,a:"x,\\"y",cf-flatten-cname', Settings(others=("cf-flatten-cname",), tags=('a:x,"y', "b:"))),
     ],
 )
 def test_cloudflare_comment(text: str, expected: Settings) -> None:
