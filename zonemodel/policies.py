@@ -30,6 +30,8 @@ _DKIM_KEY_TAG: Final = re.compile(r"(?:^|;)\s*p\s*=")
 _BARE_VERSION_TAG: Final = re.compile(r"v=(?:DMARC1|DKIM1|STSv1|TLSRPTv1|BIMI1)", re.IGNORECASE)
 _BARE_DKIM_TAG: Final = re.compile(r"[ghknst]=[^;]*")
 """Any tag of a DKIM key record can come first if the record has no version. Only `p` is enough by itself."""
+_BARE_ISSUER: Final = re.compile(r"[\w.-]+")
+_NEXT_TAG: Final = re.compile(r";\s*[a-z]+=", re.IGNORECASE)
 _SPF_MODIFIER: Final = re.compile(r"([a-z][a-z0-9_.-]*)=([!-~]*)")
 _SPF_MECHANISM: Final = re.compile(r"[-+~?]?(all|include|exists|ptr|mx|a|ip4|ip6)([:/][!-~]*)?")
 _SPF_MISSING_SPACE: Final = re.compile(r"(?<=[a-z0-9])(?=[-~?+]?(?:include:|ip[46]:|redirect=)|[-~?]all$)")
@@ -85,8 +87,16 @@ def policy_kind(name: str, text: str) -> str | None:
     return None
 
 
-def is_only_first_tag(name: str, text: str) -> bool:
-    """Return whether a TXT value at `name` is a mail policy or a DKIM key that ends before its first semicolon."""
+def is_only_first_tag(name: str, text: str, lost: str = "") -> bool:
+    """Return whether a TXT value at `name` is a list of tags that was cut at its first semicolon.
+
+    A shell and a master file both end an unquoted value there. `lost` is the text after the value, if that is known.
+    """
+    if _NEXT_TAG.match(lost):  # After a space, the semicolon could start a comment such as `; owner=shop`.
+        return True
+    # A DNS-PERSIST-01 proof has the domain of a certificate authority, and then at least the tag `accounturi`.
+    if name.partition(".")[0] == "_validation-persist":
+        return _BARE_ISSUER.fullmatch(text) is not None
     # The record that authorizes reports for another domain needs no other tag (RFC 7489 section 7.1).
     if "._report._dmarc." in f".{name}.":
         return False

@@ -62,7 +62,7 @@ from operations.zones.tsig import parse_primary_key
 from ownership.errors import BackendError
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import validate_domain_name
-from zonemodel.zonefile.codec import ZoneFileError
+from zonemodel.zonefile.reader import ZoneFileError, decode_file
 
 DEFAULT_PROVIDER: Final = BINDING.provider
 QUERY_TIMEOUT_S: Final = 5
@@ -129,7 +129,8 @@ class SourceFlags:
             return read_zones(self.file, self.origin, self.default_ttl, self.allow_read or ())
         try:
             if self.file:
-                return FoundZones([read_pasted_text(sys.stdin.read(), self.origin, self.label, self.default_ttl)])
+                text = decode_file(sys.stdin.buffer.read(), self.label)
+                return FoundZones([read_pasted_text(text, self.origin, self.label, self.default_ttl)])
             return FoundZones([self._transfer(self.axfr) if self.axfr else self._read_remote()])
         except (ZoneFileError, TransferError, BackendError, UnicodeDecodeError) as error:
             return FoundZones(errors=[str(error)])

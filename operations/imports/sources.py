@@ -237,7 +237,7 @@ def _is_configuration_file(path: Path, scope: ReadScope) -> bool:
 
 def _included_files(path: Path, scope: ReadScope) -> list[Path]:
     try:
-        names = _INCLUDE.findall(scope.read_bytes(path).decode(errors="replace")) if path.is_file() else []
-    except OSError:  # It is reported when the file is read as a zone.
+        names = _INCLUDE.findall(read_file(path, str(path), scope)) if path.is_file() else []
+    except ZoneFileError:  # It is reported when the file is read as a zone.
         return []
     return [(path.parent / each).resolve() for each in names]

@@ -75,7 +75,7 @@ class Cli:
     def in_namespace(self, namespace: str) -> Cli:
         return replace(self, namespace=namespace)
 
-    def run(self, *args: str, stdin: str | None = None) -> Result:
+    def run(self, *args: str, stdin: str | bytes | None = None) -> Result:
         """Run a command in this process."""
         code = 0
         with CliRunner().isolation(input=stdin, env=dict(self.environment)) as (stdout, stderr, output):
@@ -87,7 +87,7 @@ class Cli:
             sys.stderr.flush()
             return Result(code, stdout.getvalue().decode(), stderr.getvalue().decode(), output.getvalue().decode())
 
-    def ok(self, *args: str, stdin: str | None = None) -> str:
+    def ok(self, *args: str, stdin: str | bytes | None = None) -> str:
         """Assert that the command succeeds and return its stdout."""
         result = self.run(*args, stdin=stdin)
         assert result.code == 0, f"{args}: {result}"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import io
+import json
 import re
 from collections.abc import Iterator
 from contextlib import suppress
@@ -202,7 +203,16 @@ def read_file(path: Path, name: str, scope: ReadScope, location: Location | None
         data = scope.read_bytes(path)
     except OSError as error:
         raise where.error(f"cannot read {name}: {error.strerror or error}") from error
-    return _decode(data)
+    return decode_file(data, name)
+
+
+def decode_file(data: bytes, name: str) -> str:
+    """Decode UTF-8, or the UTF-16 that Windows PowerShell writes when it redirects output. Raises ZoneFileError."""
+    encoding = json.detect_encoding(data)  # This works for any text that starts with a byte order mark or with ASCII.
+    try:
+        return _decode(data) if encoding.startswith("utf-8") else data.decode(encoding)
+    except UnicodeDecodeError as error:
+        raise Location(name, 1).error(f"the text is not valid {encoding.upper()}; save it as UTF-8") from error
 
 
 def _decode(data: bytes) -> str:

@@ -81,7 +81,12 @@ if (proxy) {
   show();
 }
 
-$("#file")?.addEventListener("change", async ({ target }) => ($("#text").value = await target.files[0].text()));
+$("#file")?.addEventListener("change", ({ target }) => {
+  // Unlike File.text(), a FileReader recognizes UTF-16 by its byte order mark.
+  const reader = new FileReader();
+  reader.addEventListener("load", () => ($("#text").value = reader.result));
+  reader.readAsText(target.files[0]);
+});
 $("[aria-invalid]")?.focus();
 
 addEventListener("submit", (event) => {

@@ -26,6 +26,7 @@ from zonemodel.zonefile.scope import ALLOW_FLAG, ReadScope
 Document = Mapping[str, Any]
 
 _YAML_CLASSES: Final = ("YamlProvider", "SplitYamlProvider")
+_AUTO_ARPA: Final = "auto-arpa"
 _ZONE_FILE_CLASSES: Final = ("ZoneFileSource", "ZoneFileProvider")
 
 
@@ -74,6 +75,8 @@ class Configuration:
         self._scope = scope
         self._path = path
         self._document = document
+        auto_arpa = (document.get("manager") or {}).get("auto_arpa")
+        self._has_auto_arpa = is_true(auto_arpa) or isinstance(auto_arpa, dict)
         self._zones = self._expand_zones()
 
     @property
@@ -93,17 +96,18 @@ class Configuration:
         listed = (manager.get("processors"), config.get("processors"), manager.get("post_processors"))
         if processors := [name for names in listed for name in names or ()]:
             zone.assumptions.append(f"processors are not run, so the live zone may differ: {', '.join(processors)}")
-        if is_true(manager.get("auto_arpa")) or isinstance(manager.get("auto_arpa"), dict):
-            zone.warnings.append("auto_arpa is not imported; no PTR records are generated")
+        if self._has_auto_arpa:
+            lacks_records = domain.endswith(".arpa") and _AUTO_ARPA in config["sources"]
+            messages = zone.assumptions if lacks_records else zone.warnings
+            messages.append("auto_arpa is not imported; no PTR records are generated")
         if is_true(manager.get("include_meta")):
             zone.warnings.append("the octodns-meta record is not imported")
         return zone
 
     def _read_sources(self, domain: str, original: str, config: Document) -> SourceZone:
-        sources = [self._source(name) for name in config.get("sources") or ()]
-        if not sources:
+        if not config.get("sources"):
             raise ZoneImportError("the zone has no sources")
-        files = [(path, source.settings) for source in sources for path in source.find_files(original)]
+        files = [(path, source.settings) for source in self._sources(config) for path in source.find_files(original)]
         if len(files) == 1 and files[0][1] is None:
             path = files[0][0]
             return read_master_text(
@@ -126,11 +130,16 @@ class Configuration:
         return zones
 
     def _match_zones(self, config: Document) -> Iterator[str]:
-        for source in config.get("sources") or ():
-            for domain in self._source(source).list_zones():
+        for source in self._sources(config):
+            for domain in source.list_zones():
                 is_host_name = "." in domain  # This leaves out files such as config.yaml.
                 if is_host_name and _matches(f"{domain}.", config):
                     yield domain
+
+    def _sources(self, config: Document) -> list[FileSource]:
+        """Return the sources of a zone, except the one that octoDNS itself defines if `manager.auto_arpa` is set."""
+        names = config.get("sources") or ()
+        return [self._source(name) for name in names if name != _AUTO_ARPA or not self._has_auto_arpa]
 
     def _source(self, name: str) -> FileSource:
         if name not in self._document["providers"]:

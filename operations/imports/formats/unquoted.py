@@ -1,4 +1,4 @@
-"""Detection of mail policies that were pasted into master file text without quotes.
+"""Detection of mail policies and other lists of tags that were pasted into master file text without quotes.
 
 A mail service shows `v=DMARC1; p=reject` without quotes. In a master file, the semicolon starts a comment, and a space
 only separates strings (RFC 1035 section 5.1). The line would be valid, but would replace a working policy with a broken
@@ -11,12 +11,12 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from zonemodel.policies import SPF_LOOKALIKE, policy_kind
+from zonemodel.policies import SPF_LOOKALIKE, is_only_first_tag, policy_kind
 from zonemodel.zonefile.reader import Location, ZoneFileError
 
 _MAX_STRING_OCTETS: Final = 255
 _UNQUOTED_TEXT: Final = re.compile(
-    r"""^[^\s;"]*+                            # The owner, which can be omitted.
+    r"""^(?P<owner>[^\s;"]*+)                 # The owner, which can be omitted.
     (?:[ \t]++(?:\d\w*+|IN)){0,2}
     [ \t]++(?:TXT|SPF|TYPE16)\b[ \t]*+
     (?:\(\s*+(?P<group>[^"();][^()]*+)\)      # A value in parentheses can have several lines.
@@ -28,8 +28,6 @@ _FALSE_QUOTES: Final = "'`\u2018\u2019\u201c\u201d\u201e"
 _SEPARATOR: Final = re.compile(r"(?<!\\)[\s;]")
 _COMMENT: Final = re.compile(r"\s;(?!\s*+[a-z]++\s*+=).*", re.IGNORECASE)
 """A semicolon after a space starts a real comment, unless a tag such as `p=` follows."""
-_TAG_LIST: Final = re.compile(r"v=\w+\s*;", re.IGNORECASE)
-"""The start of the policies that have the syntax of DMARC, such as MTA-STS, TLS-RPT and BIMI."""
 
 
 def find_unquoted_policies(text: str, name: str) -> Iterator[ZoneFileError]:
@@ -38,15 +36,17 @@ def find_unquoted_policies(text: str, name: str) -> Iterator[ZoneFileError]:
         written = _COMMENT.sub("", match["group"] or match["line"]).strip()
         value = " ".join(written.strip(f'"{_FALSE_QUOTES}').split())
         value = re.sub(r"\\([; ])", r"\1", value)
-        if _SEPARATOR.search(written) and _is_policy(value):
+        if _SEPARATOR.search(written) and _is_policy(match["owner"].lower(), value):
             location = Location(name, text.count("\n", 0, match.start()) + 1)
             problem = "without double quotes, this value loses its spaces and ends at the first semicolon"
             yield location.error(f"{problem}; write it as {_quote(value)}")
 
 
-def _is_policy(value: str) -> bool:
+def _is_policy(owner: str, value: str) -> bool:
+    kept = value.partition(";")[0].rstrip()
+    is_cut = is_only_first_tag(owner, kept, lost=value.removeprefix(kept))
     # The line may omit its owner, so recognize a DKIM key without a version at any name.
-    return bool(policy_kind("any._domainkey.", value) or SPF_LOOKALIKE.match(value) or _TAG_LIST.match(value))
+    return is_cut or bool(policy_kind("any._domainkey.", value) or SPF_LOOKALIKE.match(value))
 
 
 def _quote(value: str) -> str:

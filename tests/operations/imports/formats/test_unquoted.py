@@ -10,6 +10,7 @@ from zonemodel.records.txt import join_strings
 from zonemodel.zonefile.codec import ZoneFileError
 
 DMARC, SPF, KEY = "v=DMARC1; p=reject", "v=spf1 mx -all", f"k=rsa; p={'A' * 400}"
+PROOF = "ca.example; accounturi=https://ca.example/acct/1"
 
 
 @pytest.mark.parametrize("head", ["", HEAD])
@@ -28,6 +29,13 @@ DMARC, SPF, KEY = "v=DMARC1; p=reject", "v=spf1 mx -all", f"k=rsa; p={'A' * 400}
         (f"s._domainkey TXT v=DKIM1; {KEY}", f"v=DKIM1; {KEY}"),
         (f"s._domainkey TXT {KEY}", KEY),
         ("_mta-sts TXT v=STSv1; id=1", "v=STSv1; id=1"),
+        ("_mta-sts TXT v=STSv1 ; id=1", "v=STSv1 ; id=1"),
+        ("s._domainkey TXT k=ed25519; p=AAAA", "k=ed25519; p=AAAA"),
+        ("S._DomainKey TXT k=ed25519;", "k=ed25519;"),
+        (f"_validation-persist TXT {PROOF}", PROOF),
+        (f"  TXT {PROOF}", PROOF),
+        ("_validation-persist.shop TXT ca.example ; accounturi=x", "ca.example ; accounturi=x"),
+        ("any TXT v=new1;id=2", "v=new1;id=2"),
     ],
 )
 def test_error_shows_a_quoted_form_that_has_the_whole_value(head: str, line: str, value: str) -> None:
@@ -48,6 +56,9 @@ def test_error_shows_a_quoted_form_that_has_the_whole_value(head: str, line: str
         r"a TXT v=DMARC1\;p=reject ; strict",
         "a TXT verification=abc ; for the shop",
         "a TXT two words",
+        "a TXT verification=abc ; owner=shop",
+        "a TXT abc; for the shop",
+        f'_validation-persist TXT "{PROOF}"',
     ],
 )
 def test_values_that_lose_nothing_are_read(line: str) -> None:
