@@ -360,7 +360,7 @@ def _build_changes(
         changes = [each.with_ptr_choice(ptr) for each in changes]
     # The field is one line, and is empty when a value is added to a record set that has a comment.
     is_untouched = comment == (single_line(old.comment) if old else "")
-    return changes if is_untouched else [each.with_comment(comment) for each in changes]
+    return changes if is_untouched else [editor.set_comment(each, comment) for each in changes]
 
 
 def _parse_record_form(

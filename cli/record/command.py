@@ -79,7 +79,7 @@ ProxiedOption = Annotated[
     typer.Option("--proxied/--no-proxied", help="Turn Cloudflare's proxy on or off. Default: unchanged, or off."),
 ]
 CommentOption = Annotated[
-    str | None, typer.Option(metavar="TEXT", help="Note about the record set. Empty text removes it.")
+    str | None, typer.Option(metavar="TEXT", help="Note, also for Cloudflare's dashboard. Empty text removes it.")
 ]
 PtrOption = Annotated[
     PtrChoice | None, typer.Option(help="Whether the automatic PTR records of the addresses point to this name.")
@@ -133,7 +133,7 @@ def group_values(kind: str, args: Sequence[str]) -> list[str]:
 
 
 def check_policy_is_complete(name: OwnerName, args: Sequence[str]) -> None:
-    """Raise InputError if a TXT value is only the first tag of a mail policy or a DKIM key.
+    """Raise InputError if a TXT value is only the first tag of a mail policy, a DKIM key or an ACME proof.
 
     A shell ends the command at the semicolon of an unquoted `v=DMARC1; p=reject`, and runs the rest as a variable
     assignment without an error. The remaining `v=DMARC1` would replace a working policy.
@@ -260,18 +260,18 @@ class _Edit:
         if self.disable is not None:
             aliased = [each for each in ADDRESSES if any(alias.type is each for alias in editor.find_aliases(name))]
             kinds = aliased if is_alias(kind) else [parse_type(kind)]
-            return self._annotate(editor.set_disabled(name, kinds, self.disable))
+            return self._annotate(editor, editor.set_disabled(name, kinds, self.disable))
         ttl = None if self.ttl is None else parse_record_ttl(self.ttl.removeprefix("\0"))
         if is_alias(kind) and self.routing:
             raise InputError(
                 "type", "health checks and weights need values; for aliases with routing, write a manifest"
             )
         if is_alias(kind):
-            return self._annotate(self._build_alias(editor, name, ttl))
-        return self._annotate(self._build_records(editor, name, parse_type(kind), ttl))
+            return self._annotate(editor, self._build_alias(editor, name, ttl))
+        return self._annotate(editor, self._build_records(editor, name, parse_type(kind), ttl))
 
-    def _annotate(self, changes: Sequence[Change]) -> list[Change]:
-        return [each.with_comment(self.comment).with_ptr_choice(self.ptr) for each in changes]
+    def _annotate(self, editor: ZoneEditor, changes: Sequence[Change]) -> list[Change]:
+        return [editor.set_comment(each, self.comment).with_ptr_choice(self.ptr) for each in changes]
 
     @property
     def _keeps_values(self) -> bool:

@@ -46,7 +46,7 @@ def fit_to_zone(zone: StoredZone, old: Record | None, new: Record, taken: Contai
     manifest = new.manifest | {"spec": chosen}
     if old is not None and chosen["provider"] != old.manifest["spec"]["provider"]:
         manifest = _as_successor(manifest, taken)
-    return replace(new, manifest=manifest)
+    return replace(new, manifest=manifest).with_comment(new.comment)  # A translation drops `options.comment`.
 
 
 def _without_adoption(spec: Manifest) -> Manifest:

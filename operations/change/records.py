@@ -44,6 +44,7 @@ from zonemodel.name import APEX, OwnerName, owner_fqdn
 from zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
 from zonemodel.records.model import name_text
 from zonemodel.records.rdata import canonical_rdata
+from zonemodel.zonefile.codec import single_line
 
 REPLACEMENT_TIMEOUT_S: Final = 60
 ALIAS_GRACE_S: Final = 15
@@ -111,7 +112,7 @@ class Change:
         return replace(self, new=self.new.with_ptr_choice(choice))
 
     def with_comment(self, text: str | None) -> Change:
-        """Return this change with `text` as the new record's comment. None keeps the comment, and "" removes it."""
+        """Return this change with `text` as the new record's local comment. None keeps the comment."""
         return self if text is None or self.new is None else replace(self, new=self.new.with_comment(text))
 
 
@@ -535,6 +536,24 @@ class ZoneEditor:
         require_supported(self._zone.spec.provider.name, record.type, ttl, proxied=None)
         spec = with_ttl_and_proxy(str(record), record.manifest["spec"], ttl, proxied=None)
         return self._change(record, replace(record, manifest=record.manifest | {"spec": spec}))
+
+    def set_comment(self, change: Change, text: str | None) -> Change:
+        """Return `change` with the comment that a user has entered. None keeps the comment, and "" removes it.
+
+        A provider that stores comments gets as much of the text as it accepts, so that it never rejects the record
+        because of the comment. The whole text then stays as the local comment.
+        """
+        if text is None or (new := change.new) is None:
+            return change
+        # After a move, a RecordSet can still name the previous provider, and have a comment for that provider.
+        provider = new.provider_name if "comment" in new.options else self._zone.spec.provider.name
+        if limit := traits_of(provider).max_comment_chars:
+            line = single_line(text)
+            published = line if len(line) <= limit else f"{line[: limit - 1]}…"
+            spec = new.manifest["spec"] | {"options": {**new.options, "comment": published}}
+            new = replace(new, manifest=new.manifest | {"spec": spec})
+            new = with_suitable_provider(self._zone, change.old, new, self._keys)
+        return replace(change, new=new.with_comment(text))
 
     def remove(self, record: Record) -> Change:
         return self._change(record, None)

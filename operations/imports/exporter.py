@@ -226,7 +226,7 @@ def _comment(manifest: ReadOnlyManifest) -> str:
     is_local = _text(manifest, "spec.zoneRef.namespace") in ("", namespace)
     if derivation := find_derivation(labels, _text(manifest, "spec.type"), is_local=is_local):
         return EXPORT_MARK + derivation.describe_origin(namespace, annotations)
-    comment = annotations.get(DESCRIPTION, "")
+    comment = annotations.get(DESCRIPTION) or _text(manifest, "spec.options.comment")
     return "" if comment.startswith(EXPORT_MARK) else comment
 
 

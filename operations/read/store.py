@@ -365,10 +365,14 @@ class Record(StoredRecordSet):
 
     @property
     def comment(self) -> str:
-        return str((self.manifest["metadata"].get("annotations") or {}).get(DESCRIPTION, ""))
+        """The local comment, or else the comment that is published at the provider."""
+        local = (self.manifest["metadata"].get("annotations") or {}).get(DESCRIPTION)
+        return str(local or self.options.get("comment") or "")
 
     def with_comment(self, text: str) -> Record:
-        """Return the record with another comment. Empty text removes it."""
+        """Return the record with another local comment. Empty text removes it, and so does the published comment."""
+        if text == self.options.get("comment"):
+            return self._with_annotation(DESCRIPTION, "")
         return self if text == self.comment else self._with_annotation(DESCRIPTION, text)
 
     @property

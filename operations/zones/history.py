@@ -12,6 +12,7 @@ from operator import xor
 from typing import Final
 
 from controllers.api.group import API_VERSION, NAMESPACES, RECORD_SETS, ZONES
+from controllers.api.traits import traits_of
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_history import (
     CONTENT_FIELDS,
@@ -356,6 +357,9 @@ class _Planner:
         return None
 
     def _update(self, record: Record, target: Content) -> None:
+        # Cloudflare keeps a comment when the option disappears, so only an empty comment undoes the first one.
+        if "comment" in record.options and traits_of(self._zone.spec.provider.name).max_comment_chars:
+            target = target | {"options": {"comment": "", **target.get("options", {})}}
         if record.disabled or _content_in(record) != target:
             kept = {name: value for name, value in record.manifest["spec"].items() if name not in CONTENT_FIELDS}
             self._add(record, replace(record, manifest=record.manifest | {"spec": kept | target}).with_disabled(False))
@@ -367,12 +371,13 @@ class _Planner:
         ref = {"name": zone.key.name} if key.namespace == zone.key.namespace else zone.key._asdict()
         spec = {"zoneRef": ref, "provider": zone.spec.provider.dump(), **target}
         manifest = {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": key._asdict(), "spec": spec}
-        self._add(None, Record(manifest, zone.domain).with_comment(self._replaced_comment(key, target)))
+        record = Record(manifest, zone.domain)
+        self._add(None, record.with_comment(record.comment or self._replaced_comment(key, target)))
 
     def _replaced_comment(self, key: ObjectKey, target: Content) -> str:
         """Return the comment of the CNAME that restored addresses replace, or the reverse.
 
-        The history has no comments. But a change of type passes the comment on, so its rollback can pass it back.
+        The history has no local comments. But a change of type passes the comment on, so its rollback can pass it back.
         """
         for kind, holder in self._holders[target["name"]].items():
             is_swap = {kind, target["type"]} in ({"CNAME", "A"}, {"CNAME", "AAAA"})

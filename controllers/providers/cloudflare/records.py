@@ -89,7 +89,26 @@ class DesiredRecords:
 
 
 def _resolve_targets(items: Sequence[Item], zone_id: str, listing: Listing) -> Sequence[Item]:
+    items = [_inherit_notes(item, listing) for item in items]
     return [replace(item, obstacle=AWAITS_DELEGATION) if _lacks_delegation(item, listing) else item for item in items]
+
+
+def _inherit_notes(item: Item, listing: Listing) -> Item:
+    """Give a CNAME the comment and the tags of the addresses that it replaces, or the reverse, unless it has its own.
+
+    An update keeps what someone has entered in the dashboard. A change of type creates new records, which would not.
+    """
+    desired: DesiredRecords | None = item.desired
+    if desired is None or desired.type not in PROXIABLE_TYPES:
+        return item
+    for old in listing.at_name(item.name):
+        assert isinstance(old, CloudflareRecord)
+        if old.type in PROXIABLE_TYPES and _types_conflict(desired.type, RecordType(old.type)):
+            if desired.comment is None and old.comment:
+                desired = replace(desired, comment=old.comment)
+            if desired.tags is None and old.tags:
+                desired = replace(desired, tags=old.tags)
+    return item if desired is item.desired else replace(item, desired=desired)
 
 
 def _types_conflict(first: RecordType, second: RecordType) -> bool:
