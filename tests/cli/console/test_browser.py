@@ -128,7 +128,8 @@ async def test_import_search_export_and_approval(user: User, cli: Cli) -> None:
     await user.click("Preview")
     await user.sees("$INCLUDE", "#text-hint")
     await user.page.set_input_files(
-        "#file", {"name": "db", "mimeType": "text/plain", "buffer": b"$GENERATE 10-60 h$ 60 A 192.0.2.$"}
+        "#file",
+        {"name": "db", "mimeType": "text/plain", "buffer": "$GENERATE 10-60 h$ 60 A 192.0.2.$".encode("utf-16")},
     )
     await expect(user.page.locator("#text")).not_to_have_value("$INCLUDE /etc/passwd", timeout=TIMEOUT_MS)
     await user.click("Preview", "Apply", "Next")
