@@ -5,23 +5,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
-from controllers.api.zone_sources import is_private_address
+from controllers.api.group import RECORD_SETS
 from kube.errors import Forbidden
 from kube.objects import Manifest, ObjectKey
 from kube.timestamp import format_now
-from operations.change.proposal import Effect, Fate, Proposal
 from operations.change.records import Change, find_overridden_copies
 from operations.read.manifests import zone_ref_key
-from operations.read.objects import may_be_public
 from operations.read.reader import Reader
-from operations.read.search import networks_of
-from operations.read.store import ObjectStatus, Record, summarize_status
+from operations.read.store import ObjectStatus, summarize_status
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import RecordType
 
@@ -48,72 +43,6 @@ class Prediction:
     exposures: Sequence[str] = ()
     is_partial: bool = False
     is_denied: bool = False
-
-
-async def predict_proposal(
-    reader: Reader, proposal: Proposal, validated: Sequence[Change], *, is_thorough: bool
-) -> Prediction:
-    """Predict the manager's response to a proposal, whose RecordSet changes are `validated`. Raises KubeError.
-
-    A write of a Zone or ZoneClass is always predicted, because it can publish records anywhere. So is an edit of
-    records that may reach a public Zone. Other edits are predicted only if `is_thorough` is set.
-    """
-    written = [each for step in proposal.steps for each in await step.preview_objects(reader.client)]
-    written = [each for each in written if each["kind"] in (ZONES.kind, ZONE_CLASSES.kind)]
-    deletes_zones = any(each.fate in (Fate.DELETED, Fate.RELEASED) for each in proposal.effects)
-    records = await predict_changes(reader, validated) if is_thorough else Prediction()
-    if not written and not deletes_zones and not await _may_reach_public_zone(reader, proposal.effects):
-        return records
-    from operations.change.predict.scope import read_zone_scope  # Slow to import.
-
-    zones, record_sets = [each.zone for each in proposal.effects], [each.record.manifest for each in proposal.changes]
-    scope = await read_zone_scope(reader, zones, list(map(_with_creation, written)), record_sets)
-    if not scope.has_consequences and not any(each.changes and may_be_public(each.zone) for each in proposal.effects):
-        return replace(records, is_partial=scope.is_partial)
-    from operations.change.predict.zones import predict_zone_changes  # Slower still.
-
-    found = await predict_zone_changes(reader, proposal, scope)
-    return replace(found, rejections=records.rejections, is_denied=records.is_denied)
-
-
-async def _may_reach_public_zone(reader: Reader, effects: Sequence[Effect]) -> bool:
-    """Return whether edits of records may give a private address to a public Zone in which the user did not enter it.
-
-    This is only a cheap test, so that all other edits need no prediction.
-    """
-    for effect in (each for each in effects if each.zone.is_readable):
-        zone = effect.zone
-        removed = {each.record.name for each in effect.changes if each.removes_records}
-        if removed and may_be_public(zone) and await _may_have_private_successor(reader, effect, removed):
-            return True
-        writes_private = any(each.new and _has_private_address(each.new) for each in effect.changes)
-        if writes_private and not effect.is_chosen and may_be_public(zone):
-            return True
-        # Without its RecordSet, a name server has the addresses in the ZoneClass again.
-        at_name_server = any(each.record.fqdn in zone.status.name_servers for each in effect.changes)
-        changes_glue = at_name_server and zone.spec.delegation is not None
-        if not writes_private and not changes_glue:
-            continue
-        with suppress(Forbidden):
-            for other in filter(may_be_public, await reader.list_zones_above([zone.domain])):
-                is_parent = other.domain != zone.domain
-                is_includer = not is_parent and other.is_readable and other.included_name == zone.key.name
-                if (is_parent and changes_glue) or (is_includer and writes_private):
-                    return True
-    return False
-
-
-async def _may_have_private_successor(reader: Reader, effect: Effect, removed: Collection[str]) -> bool:
-    """Return whether an included record or a waiting RecordSet with a private address may get a `removed` name."""
-    if effect.zone.spec.include is not None:
-        return True
-    changed = {each.record.key for each in effect.changes}
-    listed = (Record(each, effect.zone.domain) for each in await reader.list_record_sets([effect.zone.key]))
-    return any(each.name in removed and each.key not in changed and _has_private_address(each) for each in listed)
-
-
-def _has_private_address(record: Record) -> bool:
-    return any(is_private_address(str(each.network_address)) for each in networks_of(record))
 
 
 async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Prediction:
@@ -196,15 +125,14 @@ async def predict_move(reader: Reader, zone: ObjectKey, written: Sequence[Manife
     Return None if the user may not list the objects that this prediction needs.
     """
     from controllers.core.preview.dry_run import make_plan
-    from operations.change.predict.dry_run import PARSERS, parse_state
-    from operations.change.predict.zones import with_written
+    from operations.change.predict.dry_run import PARSERS, parse_state, with_written
 
     try:
         before = {ref: await reader.list_objects(ref) for ref in PARSERS}
     except Forbidden:
         return None
     state = parse_state(before)
-    plan = make_plan(state, with_written(state, list(map(_with_creation, written))), named_zones=[zone])
+    plan = make_plan(state, with_written(state, list(map(with_creation, written))), named_zones=[zone])
     return next(each.move_obstacles for each in plan.zones if each.key == zone)
 
 
@@ -226,7 +154,7 @@ def _select_related(stored: Sequence[Manifest], changes: Sequence[Change]) -> li
     return list(filter(is_related, stored))
 
 
-def _with_creation(obj: Manifest) -> Manifest:
+def with_creation(obj: Manifest) -> Manifest:
     """Return an object with the metadata that the API server gives it, if it is new."""
     return obj | {"metadata": {"generation": 1, "creationTimestamp": format_now()} | obj["metadata"]}
 
@@ -239,6 +167,6 @@ def as_stored(stored: Sequence[Manifest], changes: Sequence[Change]) -> list[Man
     new = [each.new for each in changes if each.new]
     deleted = [each.record.manifest for each in changes if not each.new] + find_overridden_copies(stored, new)
     mark = {"deletionTimestamp": format_now()}
-    return [_with_creation(each.manifest) for each in new] + [
+    return [with_creation(each.manifest) for each in new] + [
         each | {"metadata": each["metadata"] | mark} for each in deleted
     ]

@@ -45,10 +45,9 @@ async def propose_sources(reader: Reader, step: PatchZone) -> Proposal:
 async def _predict_removals(reader: Reader, edited: StoredZone) -> tuple[list[ConfirmRemoval], list[str]]:
     """Return the removals, and how to avoid those that another view causes."""
     # These are slow to import, and most commands do not predict.
-    from operations.change.predict.dry_run import parse_state
+    from operations.change.predict.dry_run import parse_state, with_written
     from operations.change.predict.scope import read_zone_scope
     from operations.change.predict.source_changes import Sources
-    from operations.change.predict.zones import with_written
 
     scope = await read_zone_scope(reader, [edited], [edited.manifest])
     if scope.is_partial:

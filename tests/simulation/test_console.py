@@ -128,7 +128,7 @@ def test_rejected_name_is_taken_back(site: Site, monkeypatch: pytest.MonkeyPatch
     async def deny(*_: object) -> Prediction:  # A tenant cannot read the grants.
         return Prediction(is_denied=True)
 
-    monkeypatch.setattr("operations.change.plan.predict_changes", deny)
+    monkeypatch.setattr("operations.change.predict.proposal.predict_changes", deny)
     cluster, view = site.cluster, site.public
     old = publish(view, "cart", author=SHOP)
     for name in ("not.granted", FOREIGN):

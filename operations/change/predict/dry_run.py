@@ -142,6 +142,18 @@ def parse_state(objects: Mapping[ResourceRef, Iterable[Manifest]]) -> ClusterSta
     return parsed.snapshot()
 
 
+def with_written(state: ClusterState, written: Sequence[Manifest]) -> ClusterState:
+    """Return `state` with the ZoneClasses, Zones and RecordSets that are `written`."""
+    kinds = (ZONE_CLASSES, ZONES, RECORD_SETS)
+    new = parse_state({ref: [each for each in written if each["kind"] == ref.kind] for ref in kinds})
+    return replace(
+        state,
+        zone_classes={**state.zone_classes, **new.zone_classes},
+        zones={**state.zones, **new.zones},
+        record_sets={**state.record_sets, **new.record_sets},
+    )
+
+
 class DryRun:
     """One simulated `dns-api apply`, with the cluster state `before` and `after` the apply.
 

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
-from controllers.core.preview.dry_run import ClusterState, make_plan
+from controllers.api.group import RECORD_SETS
+from controllers.core.preview.dry_run import make_plan
 from kube.errors import Forbidden
-from kube.objects import Manifest, ObjectKey
+from kube.objects import ObjectKey
 from operations.change.predict.consequences import MAX_ROUNDS, format_changes, predict_consequences
-from operations.change.predict.dry_run import parse_state
+from operations.change.predict.dry_run import parse_state, with_written
 from operations.change.predict.exposure import find_exposures
 from operations.change.predict.scope import ZoneScope
 from operations.change.predict.served import with_finished_moves, without_zone
@@ -58,18 +57,6 @@ async def predict_zone_changes(reader: Reader, proposal: Proposal, scope: ZoneSc
         guarded=sorted({*summarize_plan(plan).guarded, *consequences.new.guarded} - {*consequences.old.guarded}),
         exposures=find_exposures(consequences, _find_entered(proposal)),
         is_partial=is_partial,
-    )
-
-
-def with_written(state: ClusterState, written: Sequence[Manifest]) -> ClusterState:
-    """Return `state` with the ZoneClasses, Zones and RecordSets that are `written`."""
-    kinds = (ZONE_CLASSES, ZONES, RECORD_SETS)
-    new = parse_state({ref: [each for each in written if each["kind"] == ref.kind] for ref in kinds})
-    return replace(
-        state,
-        zone_classes={**state.zone_classes, **new.zone_classes},
-        zones={**state.zones, **new.zones},
-        record_sets={**state.record_sets, **new.record_sets},
     )
 
 
