@@ -154,6 +154,8 @@ def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, n
 def _describe_unmanaged(zone: ReadOnlyManifest, unmanaged: Sequence[str] | None) -> str:
     if unmanaged:
         return f"this file lacks {pluralize(len(unmanaged), 'record set')} that only the provider has"
+    with suppress(ValueError):
+        zone = at_active_place(zone)
     if unmanaged is None and not traits_of(_text(zone, "spec.provider.name")).has_only_declared_records:
         return "this file has only the records that dns-api manages; the provider may have others"
     return ""

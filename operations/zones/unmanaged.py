@@ -6,6 +6,7 @@ RecordSets, so both must say what they leave behind.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Final
@@ -34,6 +35,8 @@ from ownership.errors import BackendError
 from ownership.naming import is_ownership_name
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import RecordType
+from zonemodel.records.rdata import canonical_rdata
+from zonemodel.records.txt import join_strings
 
 _MAINTAINED_APEX_TYPES: Final = frozenset({"SOA", "NS", "DNSKEY", "CDS", "CDNSKEY", "ZONEMD", "TYPE65534"})
 
@@ -41,38 +44,59 @@ _MAINTAINED_APEX_TYPES: Final = frozenset({"SOA", "NS", "DNSKEY", "CDS", "CDNSKE
 async def find_unmanaged(
     reader: Reader, zone: StoredZone, records: Iterable[Record], *, may_transfer: bool = True
 ) -> list[str] | None:
-    """Return the names and types that a zone has at its provider without a RecordSet, or None if it cannot be listed.
+    """Return what a zone has at its provider without a RecordSet, as in `example.com MX`, or None if it cannot be listed.
 
     A cloud zone is listed with the credentials in this process's environment. Those of the console belong to its
     operator, so a remote reader never uses them. `records` are the zone's RecordSets.
     """
-    found = None if reader.is_remote else await _list_cloud_zone(zone)
-    if may_transfer and (listing := await transfer(reader.client, zone)) is not None:
-        found = [(each.name, str(each.type)) for each in select_content(listing, zone.domain)]
-    if found is None:
+    source = None if reader.is_remote else await _read_cloud_zone(zone)
+    listing = await transfer(reader.client, zone) if may_transfer else None
+    if source is not None:
+        found = {(str(owner_fqdn(name, zone.domain)), kind) for name, kind in _list_sets(source)}
+    elif listing is not None:
+        found = {(each.name, each.type) for each in select_content(listing, zone.domain)}
+    else:
         return None
     # The zone can be edited meanwhile, so the RecordSets from before and after the listing both count.
     later = await list_records(reader.client, [zone], reader.namespace)
-    declared: set[tuple[str, str]] = set()
-    for each in (each for each in (*records, *later) if not each.disabled):
+    declared = [each for each in (*records, *later) if not each.disabled]
+    for each in declared:
         # Cloudflare lists a CNAME at the apex as the addresses that it stands for.
         is_flattened = each.type is RecordType.CNAME and each.fqdn == zone.domain
-        declared.update((each.fqdn, kind) for kind in (ADDRESSES if is_flattened else (each.type,)))
-    return [escape_line(f"{name} {kind}") for name, kind in found if (name, kind) not in declared]
+        found -= {(each.fqdn, kind) for kind in (ADDRESSES if is_flattened else (each.type,))}
+    # Lists are often cut short, so the apex comes first and the many TXT records of other tools come last.
+    ordered = sorted(found, key=lambda each: (each[0] != zone.domain, each[1] == "TXT", each))
+    names = [f"{name} {kind}" for name, kind in ordered if not _is_maintained(name, kind, zone.domain)]
+    return list(map(escape_line, [*(_find_added_values(source, declared) if source else ()), *names]))
 
 
-async def _list_cloud_zone(zone: StoredZone) -> list[tuple[str, str]] | None:
+def _find_added_values(source: SourceZone, declared: Sequence[Record]) -> Iterator[str]:
+    """Describe the managed record sets that have further values at the provider, such as a verification at the apex."""
+    known: dict[tuple[str, str], set[bytes]] = defaultdict(set)
+    for record in (each for each in declared if each.rdatas and not each.routing_lines):
+        known[record.name, record.type].update(_normalize(record.type.code, each) for each in record.rdatas)
+    for rrset in source.rrsets:
+        name, kind = source.relative(rrset.owner), type_name(rrset.rdtype)
+        values = known.get((name, kind))
+        if values and not values.issuperset(_normalize(rrset.rdtype, each) for each in rrset.rdatas):
+            yield f"a value of {owner_fqdn(name, declared[0].domain)} {kind}"
+
+
+def _normalize(code: int, rdata: bytes) -> bytes:
+    """Return a form in which equal values compare equal. A provider can split a text into other strings."""
+    return join_strings(rdata) if code == RecordType.TXT.code else canonical_rdata(code, rdata)
+
+
+async def _read_cloud_zone(zone: StoredZone) -> SourceZone | None:
     provider, zone_id = zone.spec.provider.name.removesuffix(f".{GROUP}"), _find_cloud_id(zone)
     if zone_id is None:
         return None
     try:
         async with ZONE_ACCESS[provider].open(zone_id) as backend:
-            source = await backend.read_zone()
+            return await backend.read_zone()
     except (MissingCredentialsError, BackendError, ModuleNotFoundError) as error:
         inform(f"cannot list {zone.domain} with your own credentials: {escape_line(str(error))}")
         return None
-    listed = {(owner_fqdn(name, zone.domain), kind) for name, kind in _list_sets(source)}
-    return sorted(each for each in listed if not _is_maintained(*each, zone.domain))
 
 
 def _find_cloud_id(zone: StoredZone) -> str | None:

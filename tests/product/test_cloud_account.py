@@ -390,7 +390,8 @@ def test_move_names_what_stays_behind_and_asks(site: Site, imports: bool) -> Non
         site.up.world.sleep(30)
     finished = cli.run(*move, "--finish", "--yes")
     assert (finished.code, f"{DOMAIN} TXT" in finished.stderr) == (0, not imports), finished
-    assert ("v=spf1" in cli.ok("zone", "export", DOMAIN)) == imports
+    exported = cli.ok("zone", "export", DOMAIN)
+    assert ("v=spf1" in exported, "this file" in exported) == (imports, False)
 
 
 @pytest.mark.parametrize("imports", [False, True])
@@ -436,3 +437,17 @@ def test_user_of_one_namespace_is_asked_too_and_told_that_the_preview_is_partial
     admin.ok("zone", "include", "public", "lan", "--yes")
     assert f"{WWW} A 10.0.0.7" in admin.fails("record", "add", WWW, "A", "10.0.0.7", "--zone", "lan")
     assert site.addresses() == set()
+
+
+@only_cloudflare
+@pytest.mark.parametrize("ttl_s", [60, 3600])
+def test_value_that_is_added_to_a_managed_set_is_named_and_can_be_imported(site: Site, ttl_s: int) -> None:
+    import_with_dashboard_record(site)
+    cli, backend = site.cli, site.backend
+    cli.ok(*site.import_zone())
+    backend._state.add_record(backend._zone_id(DOMAIN), type="TXT", name=DOMAIN, content='"verify=1"', ttl=ttl_s)
+    site.up.world.sleep(7200)
+    exported = cli.run("zone", "export", DOMAIN)
+    assert (exported.code, f"a value of {DOMAIN} TXT" in exported.stderr) == (EXIT_SKIPPED, True)
+    cli.ok(*printed_import(exported.stderr))
+    assert "verify=1" in cli.ok("zone", "export", DOMAIN)

@@ -468,6 +468,12 @@ class Planner:
         if item.adoption is not None and not plan.owned:
             adopting = self._plan_adoption(plan, item.adoption, listing)
             return adopting if adopting.adopts else replace(adopting, foreign=foreign)
+        if item.adoption is not None and not item.adoption.may_redirect:
+            # Someone has added a value beside the item's records, for example in a dashboard. Once the RecordSet has
+            # that value too, as it does after an import, the adoption extends to the added record.
+            adopting = self._plan_adoption(plan, item.adoption, listing)
+            if adopting.adopts:
+                return adopting
         message = (
             f"{self.provider.title} already has an unmanaged record set for {item.source.type} {item.name}. "
             f"Adopt it with {self.provider.record_adoption_field}, or remove it. {ADOPTION_REQUIREMENTS}"
