@@ -299,6 +299,9 @@ class Manager:
 
     async def _lead(self) -> None:
         """Run the controllers, and restart them after each rollback."""
+        # A watch may not show the last writes of a restore or of the previous leader yet. With a new ZoneUnit and an
+        # old RecordSet in the caches, the core controller would publish the replaced value again.
+        await asyncio.gather(*(each.refresh() for each in (*self._informers(), *self._optional_informers())))
         while True:
             try:
                 self._controllers = asyncio.create_task(self._run_controllers())

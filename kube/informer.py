@@ -274,7 +274,7 @@ class Informer(ObjectCache[T]):
         self.synced = asyncio.Event()
         """Set once the initial list has been stored and delivered. Never cleared."""
         self.attempted = asyncio.Event()
-        """Set once the initial list has succeeded or failed. Never cleared."""
+        """Set once the initial list has succeeded or failed. Only `refresh` clears it, until the next attempt ends."""
         self.listed = asyncio.Event()
         """Like `synced`, but cleared from `invalidate` until the next list has been delivered."""
         self.on_rollback: Callable[[], None] = lambda: None
@@ -282,6 +282,7 @@ class Informer(ObjectCache[T]):
         self.is_optional = False
         """Whether the cluster may lack the kind. Its absence is then no failure, unless it has been listed before."""
         self._interrupt: asyncio.Timeout | None = None
+        self._is_refresh_due = False
         self._waiting = False
         self._latest_version = ""
         self._unseen = UnseenWrites(self._shows)
@@ -374,6 +375,17 @@ class Informer(ObjectCache[T]):
     def invalidate(self) -> None:
         """End the current watch or backoff and list again. The cache stays readable."""
         self.listed.clear()
+        self._interrupt_wait()
+
+    async def refresh(self) -> None:
+        """Wait for a list that begins after this call. If that list fails, the watch resumes with the old cache."""
+        self._is_refresh_due = True
+        while self._is_refresh_due:
+            self.attempted.clear()
+            self._interrupt_wait()
+            await self.attempted.wait()
+
+    def _interrupt_wait(self) -> None:
         # Other requests finish first, because uvloop logs an error if a TLS handshake is cancelled.
         if self._waiting and self._interrupt is not None and not self._interrupt.expired():
             self._interrupt.reschedule(0)
@@ -443,7 +455,7 @@ class Informer(ObjectCache[T]):
         """Run one watch, listing first if necessary. Return the error that ended it, if any."""
         self._waiting = False
         try:
-            if self._resume_from is None or not self.listed.is_set():
+            if self._resume_from is None or self._is_refresh_due or not self.listed.is_set():
                 await self._relist()
             else:
                 await self._check_resumable()
@@ -492,6 +504,7 @@ class Informer(ObjectCache[T]):
 
     async def _relist(self) -> None:
         """Fetch a full list, then replace the cache atomically."""
+        self._is_refresh_due = False
         earlier_writes = self._unseen.snapshot()
         listing, version, undecodable = await self._list_all(self._policy.page_limit)
         rolled_back = is_older(version, self._latest_version) or any(
@@ -559,8 +572,8 @@ class Informer(ObjectCache[T]):
     def _on_watch_open(self) -> None:
         self._record_contact()
         self._waiting = True
-        if not self.listed.is_set():
-            self.invalidate()
+        if self._is_refresh_due or not self.listed.is_set():
+            self._interrupt_wait()
 
     def _handle_event(self, event: WatchEvent) -> None:
         self._check_version_order(event.resource_version)

@@ -16,7 +16,7 @@ from structlog.testing import capture_logs
 from kube.client import Client
 from kube.informer import Change, Informer, WatchPolicy
 from kube.objects import ResourceRef
-from tests.kube.fake_api import FakeApi, error_response
+from tests.kube.fake_api import FakeApi, Request, error_response
 from tests.kube.informers import POLICY, Recorder, decode, key, run_informer, thing
 from tests.kube.things import COLLECTION, THINGS
 from tests.kube.virtual_loop import eventually
@@ -333,6 +333,34 @@ async def test_invalidate_interrupts_the_watch_and_relists(api: FakeApi, recorde
     recorder.informer.invalidate()
     await asyncio.wait_for(recorder.informer.listed.wait(), 1)
     assert list_count(api) == 2
+
+
+async def test_refresh_finds_a_write_that_the_watch_has_not_delivered(api: FakeApi, recorder: Recorder) -> None:
+    stored = api.stored(COLLECTION, "ns", "a")  # Changing it in place sends no event.
+    stored["spec"]["size"] = 2
+    stored["metadata"]["resourceVersion"] = "3"
+    await asyncio.wait_for(recorder.informer.refresh(), 1)
+    assert (recorder.state["a"], list_count(api)) == (2, 2)
+
+
+async def test_refresh_does_not_count_a_list_that_began_earlier(api: FakeApi, recorder: Recorder) -> None:
+    refreshes: list[asyncio.Task[None]] = []
+
+    def refresh_during_list(request: Request) -> None:
+        if request.is_list and not refreshes:
+            refreshes.append(asyncio.create_task(recorder.informer.refresh()))
+
+    api.intercept(refresh_during_list)
+    recorder.informer.invalidate()
+    await eventually(lambda: bool(refreshes) and refreshes[0].done())
+    assert list_count(api) == 3
+
+
+async def test_failed_refresh_leaves_the_cache_in_use(api: FakeApi, recorder: Recorder) -> None:
+    api.intercept(lambda request: error_response(403, "Forbidden"))
+    await asyncio.wait_for(recorder.informer.refresh(), 1)
+    assert recorder.informer.listed.is_set()
+    assert recorder.state == {"a": 1, "b": 1, "c": 1}
 
 
 async def test_malformed_events_restart_the_watch_without_relisting(api: FakeApi, recorder: Recorder) -> None:

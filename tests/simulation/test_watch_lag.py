@@ -1,20 +1,23 @@
-"""Late watch events cause few rejected writes, because a reconcile sees what the previous one wrote."""
+"""Late watch events cause few rejected writes and undo no change, because a reconcile sees the earlier writes."""
 
 from __future__ import annotations
 
 from collections import Counter
+from contextlib import ExitStack
 from typing import Any
 
 import pytest
 
+from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from kube.client import Client
 from kube.errors import KubeError
+from tests.simulation.delegations import run_parent_site
 from tests.simulation.hostnames import states
 from tests.simulation.orphans import run_tracked_zone
 from tests.simulation.tracked_zones import NEW, OLD, expose, ingress
 from tests.simulator import faults
 from tests.simulator.cluster import MANAGERS, Cluster, Features, run_cluster
-from tests.simulator.site import FOREIGN, PLATFORM, SHOP, Site, create_namespaces
+from tests.simulator.site import FOREIGN, PLATFORM, SHOP, Change, Site, create_namespaces
 
 pytestmark = pytest.mark.slow
 
@@ -93,3 +96,35 @@ def test_state_is_corrected_when_the_zone_unit_arrives_after_the_status() -> Non
         cluster.apply(site.public.record_set(site.change(PLATFORM, FOREIGN)))
         cluster.world.sleep(SETTLE_S)
         assert states(site)[f"{FOREIGN}.{site.domain}"] == "Refused/RecordSetConflict"
+
+
+@pytest.mark.parametrize("writer", ["restore", "previous leader"])
+def test_new_leader_does_not_undo_a_change_that_its_watch_lacks(writer: str) -> None:
+    with run_parent_site() as site, ExitStack() as stack:
+        cluster, public, backup = site.cluster, site.public, str(site.cluster.folder / "backup.json")
+        wanted, replaced = (public.record_set(Change(PLATFORM, "www", each)) for each in (NEW, OLD))
+        cluster.apply(wanted)
+        public.wait_for("www", NEW)
+        cluster.cli.ok("backup", backup)
+        cluster.apply(replaced)
+        public.wait_for("www", OLD)
+        cluster.world.sleep(SETTLE_S)
+        leader = cluster.leader
+        lagging = [each for each in MANAGERS if writer == "restore" or each != leader]
+
+        def lag_s(component: str, plural: str) -> tuple[float, float]:
+            return (60.0, 60.0) if component in lagging and plural == RECORD_SETS.plural else (0.0, 0.0)
+
+        faults.lag_watches(cluster, lag_s)
+        if writer == "restore":
+            cluster.cli.ok("restore", backup, "--zone", f"{PLATFORM}/{public.name}", "--prune")
+        else:
+            cluster.apply(wanted)
+            public.wait_for("www", NEW)
+            stack.enter_context(faults.cut_off(cluster, leader))
+        has_old_value: set[bool] = set()
+        cluster.listeners.append(lambda _: has_old_value.add(OLD in str(cluster.list(ZONE_UNITS))))
+        cluster.world.sleep(90.0)
+
+        assert has_old_value == {False}
+        public.wait_for("www", NEW)
