@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
 from controllers.api.group import HOSTED_ZONES
+from controllers.providers.hosted.zoneunit.stale import STALE_AFTER_S
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET
 from tests.simulation.console_pages import request
 from tests.simulation.delegations import LABEL, child_of, run_parent_site, wait_for_reason
@@ -90,12 +92,12 @@ WAITING = [
     ("record set www.new.test A --enable", "www.new.test", "A"),
     ("record delete www.new.test A", "www.new.test", "A"),
     ("zone rollback new.test --to 2 --yes", "www.new.test", "A"),
-    ("zone delete new.test --yes", "www.new.test", "A"),
+    ("zone delete new.test --yes", "new.test", "SOA"),
     ("zone create own.test --name-server ns.example.net", "own.test", "SOA"),
     ("zone set own.test --name-server ns.example.org --yes", "own.test", "NS"),
     ("zone import FILE --apply", "www.own.test", "A"),
     ("dnssec enable own.test", "own.test", "DNSKEY"),
-    ("zone delete own.test --yes", "www.own.test", "A"),
+    ("zone delete own.test --yes", "own.test", "SOA"),
     ("zone retransfer copy", "www.copy.test", "A"),
     ("zone convert copy --force", "copy.test", "SOA"),
 ]
@@ -125,6 +127,30 @@ def test_commands_wait_for_a_name_server_that_lags(tmp_path: Path) -> None:
             if result.code or settled == before or set(answers) != {settled}:
                 early.append((command, result.code, result.output[-300:], settled == before))
         assert not early, "\n".join(map(str, early))
+
+
+@pytest.mark.parametrize("fault", ["none", "stale", "unreachable", "new leader"])
+def test_deletion_of_a_zone_waits_until_a_name_server_is_stale(fault: str) -> None:
+    with run_parent_site() as site, ExitStack() as stack:
+        cluster, world = site.cluster, site.cluster.world
+        view = add_secondary(cluster, "")
+        server = list(cluster.ready_servers(view.group))[-1]
+        if fault != "none":
+            stack.enter_context(faults.delayed_watch(cluster, server, HOSTED_ZONES.plural))
+        if fault == "unreachable":
+            stack.enter_context(faults.cut_off(cluster, cluster.leader, server))
+
+        cluster.delete(view.zone())
+        assert world.run_until(lambda: cluster.find(HOSTED_ZONES, namespace=view.namespace, name=view.name) is None, 60)
+        if fault == "new leader":
+            leader = cluster.leader
+            stack.enter_context(faults.cut_off(cluster, leader))
+            assert world.run_until(lambda: cluster.leader != leader, 60)
+        started = world.now
+        assert world.run_until(lambda: cluster.get(view.zone()) is None, 60)
+
+        assert world.now - started == pytest.approx(0.0 if fault == "none" else STALE_AFTER_S, abs=0.9)
+        assert bool(view.answer_of(server, view.domain, "SOA")) == (fault != "none")
 
 
 def test_include_waits_for_the_name_servers_of_its_view() -> None:

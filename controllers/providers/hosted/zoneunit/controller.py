@@ -40,6 +40,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     SnapshotHistory,
     build_desired,
 )
+from controllers.providers.hosted.zoneunit.stale import STALE_AFTER_S
 from controllers.providers.hosted.zoneunit.status import (
     RolloutStatus,
     build_item_results,
@@ -382,8 +383,8 @@ class ZoneUnitReconciler:
         return publication
 
     async def _finalize(self, view: HostedView) -> Requeue | None:
-        """Delete the zone's HostedZones and remove the finalizer once they are gone."""
-        state = self._caches.setdefault(view.key, ZoneCache())
+        """Delete the zone's HostedZones and remove the finalizer once the name servers have dropped the zone."""
+        state = self._caches.setdefault(view.key, ZoneCache(unpublished_at=self._context.now()))
         if (replacement := self._pending_replacement(view)) is not None:
             if state.retained_for != replacement:
                 state.retained_for = replacement
@@ -399,7 +400,12 @@ class ZoneUnitReconciler:
             first = view.parts[0]
             self._emit_event(first, DELETED, f"This Zone no longer publishes {first.spec.zone.domain_name}.")
         if view.manifest is not None or view.pages:
+            state.unpublished_at = self._context.now()
             return Requeue(DELETION_POLL_S)
+        # A name server that keeps the zone for longer is stale, and must not block the deletion.
+        remaining_s = state.unpublished_at + STALE_AFTER_S - self._context.now()
+        if remaining_s > 0 and self._withdrawals.may_serve_zone(view):
+            return Requeue(remaining_s)
         self._caches.pop(view.key, None)
         self._stop_health_checks(view.key)
         self._aliases.forget(view.key)

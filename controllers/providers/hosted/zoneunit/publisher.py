@@ -146,6 +146,7 @@ class ZoneCache:
     stale_servers: StaleServerTracker = field(default_factory=StaleServerTracker)
     unreferenced_since: dict[str, float] = field(default_factory=dict)
     retained_for: ObjectKey | None = None  # The replacement that was last named in an Event.
+    unpublished_at: float = 0.0  # When a terminating zone lost its HostedZones. A new leader assumes that it just has.
 
     def get_content(
         self, parts: tuple[DesiredRecordSets, ...], published: SnapshotEntries, restrictions: Restrictions

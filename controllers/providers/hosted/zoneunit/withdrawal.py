@@ -1,4 +1,4 @@
-"""Verification that a hosted zone no longer serves a withdrawn address.
+"""Verification that a hosted zone no longer serves a withdrawn address, or that a deleted zone is no longer served.
 
 Both the published snapshot and each live server's answer are checked. A server with an outdated snapshot cannot
 confirm a withdrawal.
@@ -14,7 +14,8 @@ from typing import Final
 
 from controllers.api.record_withdrawal import ClassBinding, UnitWithdrawal, UnitWithdrawalStatus
 from controllers.api.zone_unit import ZoneUnit
-from controllers.probe.prober import ProbePlan, ProbeResult, ProbeScheduler
+from controllers.probe.answer import AnswerKind
+from controllers.probe.prober import MIN_INTERVAL_S, ProbePlan, ProbeResult, ProbeScheduler
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.hosted.zoneunit.snapshot import NO_REVISION, RecordKey, SnapshotEntries, SnapshotHistory
 from controllers.providers.hosted.zoneunit.status import RolloutStatus
@@ -215,6 +216,18 @@ class WithdrawalObserver:
                 if observation is not None
             }
         return build_withdrawal_statuses(main.spec.withdrawals, previous, class_binding(view), observations, now)
+
+    def may_serve_zone(self, view: HostedView) -> bool:
+        """Return whether a live server may still answer for a deleted zone, which has no manifest left to report on."""
+        has_successor = any(each.manifest is not None for each in view.conflicting_zones)
+        if has_successor or not view.endpoints:
+            return False
+        plan = ProbePlan(Fqdn(view.parts[0].spec.zone.domain_name), servers=view.endpoints, interval_s=MIN_INTERVAL_S)
+        probed = self._scheduler.request(view.key, plan)
+        if probed is None or probed.plan != plan:
+            return True
+        apex_answers = (answer for each in probed.round.answers.values() for answer in each.values())
+        return any(answer.outcome is AnswerKind.DATA for answer in apex_answers)
 
     def forget(self, view: HostedView) -> None:
         """Stop probing a zone and drop its cached state."""
