@@ -299,8 +299,8 @@ class Manager:
 
     async def _lead(self) -> None:
         """Run the controllers, and restart them after each rollback."""
-        # A watch may not show the last writes of a restore or of the previous leader yet. With a new ZoneUnit and an
-        # old RecordSet in the caches, the core controller would publish the replaced value again.
+        # A watch may not show the last writes of a restore yet. With the restored ZoneUnit but an earlier RecordSet in
+        # the caches, the core controller would publish the replaced or pruned records again.
         await asyncio.gather(*(each.refresh() for each in (*self._informers(), *self._optional_informers())))
         while True:
             try:

@@ -131,7 +131,7 @@ def test_commands_wait_for_a_name_server_that_lags(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("fault", ["none", "stale", "unreachable", "new leader"])
 def test_deletion_of_a_zone_waits_until_a_name_server_is_stale(fault: str) -> None:
-    with run_parent_site() as site, ExitStack() as stack:
+    with run_parent_site(second_manager=True) as site, ExitStack() as stack:
         cluster, world = site.cluster, site.cluster.world
         view = add_secondary(cluster, "")
         server = list(cluster.ready_servers(view.group))[-1]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import Counter
-from contextlib import ExitStack
 from typing import Any
 
 import pytest
@@ -16,7 +15,7 @@ from tests.simulation.hostnames import states
 from tests.simulation.orphans import run_tracked_zone
 from tests.simulation.tracked_zones import NEW, OLD, expose, ingress
 from tests.simulator import faults
-from tests.simulator.cluster import MANAGERS, Cluster, Features, run_cluster
+from tests.simulator.cluster import MANAGERS, Cluster, Features, Object, run_cluster
 from tests.simulator.site import FOREIGN, PLATFORM, SHOP, Change, Site, create_namespaces
 
 pytestmark = pytest.mark.slow
@@ -98,33 +97,28 @@ def test_state_is_corrected_when_the_zone_unit_arrives_after_the_status() -> Non
         assert states(site)[f"{FOREIGN}.{site.domain}"] == "Refused/RecordSetConflict"
 
 
-@pytest.mark.parametrize("writer", ["restore", "previous leader"])
-def test_new_leader_does_not_undo_a_change_that_its_watch_lacks(writer: str) -> None:
-    with run_parent_site() as site, ExitStack() as stack:
+@pytest.mark.parametrize("label", ["www", "added"])
+def test_leader_does_not_undo_a_restore_that_its_watch_lacks(label: str) -> None:
+    with run_parent_site() as site:
         cluster, public, backup = site.cluster, site.public, str(site.cluster.folder / "backup.json")
-        wanted, replaced = (public.record_set(Change(PLATFORM, "www", each)) for each in (NEW, OLD))
-        cluster.apply(wanted)
+        cluster.apply(public.record_set(Change(PLATFORM, "www", NEW)))
         public.wait_for("www", NEW)
         cluster.cli.ok("backup", backup)
-        cluster.apply(replaced)
-        public.wait_for("www", OLD)
+        cluster.apply(public.record_set(Change(PLATFORM, label, OLD)))
+        public.wait_for(label, OLD)
         cluster.world.sleep(SETTLE_S)
-        leader = cluster.leader
-        lagging = [each for each in MANAGERS if writer == "restore" or each != leader]
+        faults.lag_watches(cluster, lambda _, plural: (5.0, 5.0) if plural == RECORD_SETS.plural else (0.0, 0.0))
 
-        def lag_s(component: str, plural: str) -> tuple[float, float]:
-            return (60.0, 60.0) if component in lagging and plural == RECORD_SETS.plural else (0.0, 0.0)
+        cluster.cli.ok("restore", backup, "--zone", f"{PLATFORM}/{public.name}", "--prune")
 
-        faults.lag_watches(cluster, lag_s)
-        if writer == "restore":
-            cluster.cli.ok("restore", backup, "--zone", f"{PLATFORM}/{public.name}", "--prune")
-        else:
-            cluster.apply(wanted)
-            public.wait_for("www", NEW)
-            stack.enter_context(faults.cut_off(cluster, leader))
-        has_old_value: set[bool] = set()
-        cluster.listeners.append(lambda _: has_old_value.add(OLD in str(cluster.list(ZONE_UNITS))))
-        cluster.world.sleep(90.0)
+        requested: list[Object] = []
 
-        assert has_old_value == {False}
+        def note_items(_: object) -> None:
+            items = (item for unit in cluster.list(ZONE_UNITS) for item in unit["spec"].get("recordSets", ()))
+            requested.extend(item for item in items if not item.get("deletionRequested"))
+
+        cluster.listeners.append(note_items)
+        cluster.world.sleep(SETTLE_S)
+        assert (NEW in str(requested), OLD in str(requested)) == (True, False)
         public.wait_for("www", NEW)
+        public.wait_for("added")
