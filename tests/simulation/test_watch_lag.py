@@ -1,4 +1,4 @@
-"""Late watch events cause few rejected writes, because a reconcile sees what the previous one wrote."""
+"""Late watch events cause few rejected writes and undo no change, because a reconcile sees the earlier writes."""
 
 from __future__ import annotations
 
@@ -7,14 +7,16 @@ from typing import Any
 
 import pytest
 
+from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from kube.client import Client
 from kube.errors import KubeError
+from tests.simulation.delegations import run_parent_site
 from tests.simulation.hostnames import states
 from tests.simulation.orphans import run_tracked_zone
 from tests.simulation.tracked_zones import NEW, OLD, expose, ingress
 from tests.simulator import faults
-from tests.simulator.cluster import MANAGERS, Cluster, Features, run_cluster
-from tests.simulator.site import FOREIGN, PLATFORM, SHOP, Site, create_namespaces
+from tests.simulator.cluster import MANAGERS, Cluster, Features, Object, run_cluster
+from tests.simulator.site import FOREIGN, PLATFORM, SHOP, Change, Site, create_namespaces
 
 pytestmark = pytest.mark.slow
 
@@ -93,3 +95,30 @@ def test_state_is_corrected_when_the_zone_unit_arrives_after_the_status() -> Non
         cluster.apply(site.public.record_set(site.change(PLATFORM, FOREIGN)))
         cluster.world.sleep(SETTLE_S)
         assert states(site)[f"{FOREIGN}.{site.domain}"] == "Refused/RecordSetConflict"
+
+
+@pytest.mark.parametrize("label", ["www", "added"])
+def test_leader_does_not_undo_a_restore_that_its_watch_lacks(label: str) -> None:
+    with run_parent_site() as site:
+        cluster, public, backup = site.cluster, site.public, str(site.cluster.folder / "backup.json")
+        cluster.apply(public.record_set(Change(PLATFORM, "www", NEW)))
+        public.wait_for("www", NEW)
+        cluster.cli.ok("backup", backup)
+        cluster.apply(public.record_set(Change(PLATFORM, label, OLD)))
+        public.wait_for(label, OLD)
+        cluster.world.sleep(SETTLE_S)
+        faults.lag_watches(cluster, lambda _, plural: (5.0, 5.0) if plural == RECORD_SETS.plural else (0.0, 0.0))
+
+        cluster.cli.ok("restore", backup, "--zone", f"{PLATFORM}/{public.name}", "--prune")
+
+        requested: list[Object] = []
+
+        def note_items(_: object) -> None:
+            items = (item for unit in cluster.list(ZONE_UNITS) for item in unit["spec"].get("recordSets", ()))
+            requested.extend(item for item in items if not item.get("deletionRequested"))
+
+        cluster.listeners.append(note_items)
+        cluster.world.sleep(SETTLE_S)
+        assert (NEW in str(requested), OLD in str(requested)) == (True, False)
+        public.wait_for("www", NEW)
+        public.wait_for("added")
