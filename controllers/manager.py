@@ -21,6 +21,7 @@ from controllers.api.group import (
     NAMESPACES,
     PROVIDERS,
     RECORD_SETS,
+    RESTORE_HOLDER,
     ZONES,
 )
 from controllers.api.provider import Provider, parse_provider
@@ -257,7 +258,7 @@ class Manager:
             # admission.
             async with self._build_webhook_server():
                 try:
-                    await elector.run(self._lead)
+                    await elector.run(partial(self._lead, elector))
                 finally:
                     self._stopping = True
 
@@ -297,11 +298,12 @@ class Manager:
         if self._controllers is not None and not self._controllers.cancelling():
             self._rolled_back = self._controllers.cancel()
 
-    async def _lead(self) -> None:
+    async def _lead(self, elector: LeaderElector) -> None:
         """Run the controllers, and restart them after each rollback."""
         # A watch may not show the last writes of a restore yet. With the restored ZoneUnit but an earlier RecordSet in
         # the caches, the core controller would publish the replaced or pruned records again.
-        await asyncio.gather(*(each.refresh() for each in (*self._informers(), *self._optional_informers())))
+        if elector.predecessor == RESTORE_HOLDER:
+            await asyncio.gather(*(each.refresh() for each in (*self._informers(), *self._optional_informers())))
         while True:
             try:
                 self._controllers = asyncio.create_task(self._run_controllers())

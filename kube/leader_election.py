@@ -108,6 +108,8 @@ class LeaderElector:
         self._retry_period_s = retry_period_s
         self._clock = clock
         self._observed: _ObservedLease | None = None
+        self.predecessor = ""
+        """The last other holder that was observed. It stays set after that holder has released the Lease."""
         self._log = _log.bind(lease=f"{namespace}/{name}", identity=identity)
         self._leader_gauge = metrics.LEADER_STATUS.labels(name)
         self._leader_gauge.set(0)
@@ -238,6 +240,7 @@ class LeaderElector:
         spec = self._observed.spec
         if self._observed.holder in ("", self._identity):
             return True
+        self.predecessor = self._observed.holder
         duration_s = float(spec.get("leaseDurationSeconds") or self._lease_duration_s)
         return now >= self._observed.since + duration_s
 

@@ -32,6 +32,8 @@ CRDS: Final = ResourceRef(
 )
 SECRETS: Final = ResourceRef("", "v1", "secrets", "Secret")
 LEASES: Final = ResourceRef("coordination.k8s.io", "v1", "leases", "Lease")
+RESTORE_HOLDER: Final = "dns-api-restore"
+"""The holder of the managers' Lease while a restore pauses the controllers."""
 
 CORE_FINALIZER: Final = f"{GROUP}/core"
 PROVIDER_FINALIZER: Final = f"{GROUP}/provider"

@@ -18,6 +18,7 @@ from controllers.api.group import (
     LEASES,
     NAMESPACES,
     RECORD_SETS,
+    RESTORE_HOLDER,
     SECRETS,
     SERVICES,
     ZONE_CLASSES,
@@ -56,7 +57,7 @@ from operations.read.store import dnssec_status, has_frozen_names
 from zonemodel.snapshot import next_serial
 
 LEASE_NAME: Final = "dns-api-manager"
-PAUSED: Final = {"holderIdentity": "dns-api-restore", "leaseDurationSeconds": 2**31 - 1}
+PAUSED: Final = {"holderIdentity": RESTORE_HOLDER, "leaseDurationSeconds": 2**31 - 1}
 RESUMED: Final = {"holderIdentity": "", "leaseDurationSeconds": 1}
 STEP_DOWN_S: Final = 5.0
 """The leader reads its Lease at least twice in this time."""

@@ -19,7 +19,7 @@ import pytest
 
 from controllers.api.group import HOSTED_ZONES
 from tests.cli.command import Cli
-from tests.cli.console.session import sign_in
+from tests.cli.console.session import form_value, sign_in
 from tests.product.commands import patch
 from tests.product.product import READY, START_S, Product
 from tests.server.client import DnsClient
@@ -97,7 +97,9 @@ def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views)
     form = {"select": "ingress-class=internal", "fallback": "", "excludeNetworks": "", "include": ""}
     form |= {"defaults": "ttl=1m\nalias=false", "excludeHostnames": "test-.*"}
     assert views.browse("/zones/default/internal/sources", form | {"select": "class=x"})[0] == 422
-    status, page = views.browse("/zones/default/internal/sources", form)
+    review = views.browse("/zones/default/internal/sources", form)[1]
+    assert f"+ app.{DOMAIN} 60 A 10.0.0.7" in review
+    status, page = views.browse("/zones/default/internal/sources", form | {"confirm": form_value(review, "confirm")})
     assert (status, ">ingress-class=internal</textarea>" in page) == (200, True)
     assert ">ttl=60\nalias=false</textarea>" in page
     poll_until(lambda: answer(views.inside, "app") == ["10.0.0.7"], "the internal address")

@@ -153,6 +153,12 @@ def view(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Ite
         if request.param != HOSTED:
             tracking = {"ownership": {"mode": "Snapshot", "ownerID": "prod"}}
             cluster.patch(site.public.zone_class(), {"spec": {"parameters": tracking}})
+        if request.param in (
+            "route53",
+            "cloudflare",
+        ):  # A Zone from a manifest must name its zone to survive a rebuild.
+            adoption = cluster.backends[request.param].zone_adoption(site.domain)
+            cluster.patch(site.public.zone(), {"spec": {"adoption": adoption}})
         if request.param == "route53":
             add_weights(site.public)
         yield site.public

@@ -257,7 +257,8 @@ def test_commands_create_move_undelete_and_delete_a_delegated_zone() -> None:
         run("zone", "set", domain, "--delegation-ttl", "30", "--yes")
         assert f"Zone {PLATFORM}/{domain}" in run("record", "list", "--zone", parent.name)
         assert f"Zone {PLATFORM}/{domain}" in run("zone", "history", parent.name)
-        (path := cluster.folder / "export.zone").write_text(run("zone", "export", parent.name))
+        exported = cluster.cli.run("zone", "export", parent.name, "-n", PLATFORM)  # It names the foreign record.
+        (path := cluster.folder / "export.zone").write_text(exported.stdout)
         before = len(cluster.list(RECORD_SETS))
         run("zone", "import", str(path), "--apply")
         assert len(cluster.list(RECORD_SETS)) == before

@@ -66,6 +66,12 @@ def assume_served(state: ClusterState, plan: DryRunPlan) -> ClusterState:
     for key in (each.zone_class for each in plan.assumed):
         classes[key] = with_conditions(classes[key], {ConditionType.ACCEPTED: ACCEPTED})
     stored = units_by_zone(state)
+    edited_classes = {each.zone_class for each in plan.assumed}
+    for zone in state.zones.values():
+        # A plan omits a Zone whose name servers change only because its ZoneClass does.
+        if class_key_of(zone) in edited_classes and (own := stored[zone.key]):
+            zones[zone.key], own[0] = _report_zone(zone, classes[class_key_of(zone)], own[0])
+            units[own[0].key] = own[0]
     for diff in (each for each in plan.zones if each.key in zones):
         zone, old_units = zones[diff.key], stored[diff.key]
         if diff.result is not None:

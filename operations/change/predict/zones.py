@@ -44,8 +44,8 @@ async def predict_zone_changes(reader: Reader, proposal: Proposal, scope: ZoneSc
             sources = await Sources.read(reader.client, before, after, scope.endpoints)
         except Forbidden:
             is_partial = True
-    # The Zones that the command names are composed even if only their ZoneClass changes. But without the ZoneClass,
-    # a Zone would be rejected, and so would every record that follows. So a partial prediction has only one round.
+    # A Zone whose ZoneClass the user cannot read would be rejected, and so would every record that follows. So a
+    # partial prediction does not ask for the results of the Zones, and has only one round.
     named = [each.zone.key for each in proposal.effects if each.zone.key in after.zones and not is_partial]
     plan = make_plan(before, after, named_zones=named, skips_live=True)
     consequences = await predict_consequences(before, after, plan, sources, 1 if is_partial else MAX_ROUNDS)

@@ -43,7 +43,9 @@ async def test_child_zone_is_delegated_when_that_is_turned_on(url: str, up: Up, 
     async with sign_in(url) as session:
         assert "has no NS records" in (await session.send(f"{path}/delegation"))[1]
         assert (await session.send(f"{path}/delegation", {"delegation": "on", "delegation-ttl": "0"}))[0] == 422
-        await session.send(f"{path}/delegation", {"delegation": "on", "delegation-ttl": "1"})
+        form = {"delegation": "on", "delegation-ttl": "1"}
+        assert f"+ child.{served_zone} 1 NS" in (await session.send(f"{path}/delegation", form))[1]
+        await confirm(session, f"{path}/delegation", form)
         await asyncio.to_thread(cli.ok, "wait", "zone/child", "--for", "condition=Delegated")
         assert (
             f"the delegation of Zone {cli.namespace}/child" in (await session.send(f"/zones/{cli.namespace}/zone"))[1]
@@ -197,7 +199,7 @@ async def test_derived_records_show_their_origin(url: str, up: Up, cli: Cli, ser
         await confirm(session, path, form)
         while origin not in (await session.send(f"/zones/{cli.namespace}/{reverse}"))[1]:
             pass  # The console's cache follows a watch.
-        await session.send(f"/zones/{cli.namespace}/{reverse}/sources", {"reverse-from": "none"})
+        await confirm(session, f"/zones/{cli.namespace}/{reverse}/sources", {"reverse-from": "none"})
         await asyncio.to_thread(poll_until, lambda: not resolve(up, f"5.{reverse}", "PTR"), "the record to go")
 
 

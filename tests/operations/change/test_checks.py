@@ -186,9 +186,11 @@ PROXIED_AAAA = {
     "provider": CLOUDFLARE,
     "options": {"proxied": True, "ttl": "Auto"},
 }
+LIVE = {"conditions": [each | {"observedGeneration": 1} for each in SERVED["conditions"]]}
+PUBLIC_CLASS = zone_class("public", provider=ROUTE53)
 PUBLIC_VIEW = [
     zone("public", provider=ROUTE53, zoneClassRef={"name": "public"}, include={"name": "z"}),
-    zone_class("public", provider=ROUTE53),
+    PUBLIC_CLASS | {"spec": PUBLIC_CLASS["spec"] | {"identityRef": {"name": "aws"}, "parameters": {}}, "status": LIVE},
 ]
 GUARD = {"changeGuard": {"maxPercent": 1, "minRecords": 0}}
 SITUATIONS = [
@@ -273,7 +275,6 @@ HARMLESS = {
     "create": Situation("create"),
     "configure": Situation("configure"),
 }
-LIVE = {"conditions": [each | {"observedGeneration": 1} for each in SERVED["conditions"]]}
 
 
 def answer_discovery(request: ApiRequest) -> web.Response | None:
@@ -294,6 +295,9 @@ class Site:
     values: dict[str, str] = field(default_factory=dict)
 
     async def arrange(self, operation: Operation, situation: Situation) -> None:
+        if situation.others is PUBLIC_VIEW:
+            route53 = ROOT / "crds" / "providers" / f"{ROUTE53['name']}.yaml"
+            self.api.put(PROVIDERS.path(), yaml.safe_load(route53.read_text()))
         if situation.provider != HOSTED:
             path = ROOT / "crds" / "providers" / f"{situation.provider['name']}.yaml"
             self.api.put(PROVIDERS.path(), yaml.safe_load(path.read_text()))
