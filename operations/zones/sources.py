@@ -47,11 +47,14 @@ async def _predict_removals(reader: Reader, edited: StoredZone) -> tuple[list[Co
     # These are slow to import, and most commands do not predict.
     from operations.change.predict.dry_run import parse_state, with_written
     from operations.change.predict.scope import read_zone_scope
-    from operations.change.predict.source_changes import Sources
 
     scope = await read_zone_scope(reader, [edited], [edited.manifest])
     if scope.is_partial:
         raise Forbidden("The related objects cannot be listed.")
+    if not scope.can_affect_sources:
+        return [], []
+    from operations.change.predict.source_changes import Sources  # Loads the manager.
+
     objects = {ref: {ObjectKey.parse(each): each for each in scope.objects[ref]} for ref in (ZONES, RECORD_SETS)}
     before = parse_state(scope.objects)
     after = with_written(before, scope.written)

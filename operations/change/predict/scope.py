@@ -93,7 +93,8 @@ class ZoneScope:
     @property
     def can_affect_sources(self) -> bool:
         """Whether a source has a hostname in the Zones. With a Zone's default targets, any source can get one."""
-        return bool(self.endpoints) or any(each.spec.sources is not None for each in self.written_zones)
+        defaults = (each.spec.sources.defaults for each in self.written_zones if each.spec.sources is not None)
+        return bool(self.endpoints) or any(each is not None and each.targets for each in defaults)
 
     @property
     def has_consequences(self) -> bool:

@@ -468,10 +468,11 @@ class Planner:
         if item.adoption is not None and not plan.owned:
             adopting = self._plan_adoption(plan, item.adoption, listing)
             return adopting if adopting.adopts else replace(adopting, foreign=foreign)
-        if item.adoption is not None and not item.adoption.may_redirect:
-            # Someone has added a value beside the item's records, for example in a dashboard. Once the RecordSet has
-            # that value too, as it does after an import, the adoption extends to the added record.
-            adopting = self._plan_adoption(plan, item.adoption, listing)
+        adoption = item.adoption
+        if adoption is not None and (adoption.ids or adoption.may_update) and not adoption.may_redirect:
+            # Someone has added a value beside the item's records, for example in a dashboard. An import then gives the
+            # RecordSet that value too, and either lists the IDs or sets `match: Targets`.
+            adopting = self._plan_adoption(plan, adoption, listing)
             if adopting.adopts:
                 return adopting
         message = (

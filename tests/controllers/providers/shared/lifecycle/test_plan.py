@@ -108,6 +108,23 @@ def test_record_set_that_owns_records_adopts_no_more() -> None:
 
 
 @pytest.mark.parametrize(
+    ("adoption", "addresses", "is_adopted"),
+    [
+        ({"ids": ("1", "2")}, (ADDRESS, OTHER_ADDRESS), True),
+        ({"ids": ("1",)}, (ADDRESS, OTHER_ADDRESS), False),
+        ({"may_update": True}, (ADDRESS, OTHER_ADDRESS), True),
+        ({"may_update": True}, (ADDRESS,), False),
+        ({"may_update": True, "may_redirect": True}, (ADDRESS,), False),
+    ],
+)
+def test_import_can_adopt_a_value_that_was_added_later(
+    adoption: dict[str, Any], addresses: tuple[str, ...], is_adopted: bool
+) -> None:
+    planned = plan(a("www", *addresses, adoption=adoption), FIRST, SECOND, state=owns("1"))
+    assert (planned.adopts, planned.foreign) == (is_adopted, () if is_adopted else [SECOND])
+
+
+@pytest.mark.parametrize(
     ("ids", "expected"),
     [(("1",), Reason.EXTERNAL_RESOURCE_MISMATCH), (("1", "2", "9"), Reason.EXTERNAL_RESOURCE_NOT_FOUND)],
 )
