@@ -17,6 +17,7 @@ from controllers.api.group import NAMESPACES, RECORD_SETS
 from kube.objects import ObjectKey
 from operations.output.errors import CommandError
 from operations.zones.history import read_history
+from tests.conformance.drivers import CloudDriver
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.simulation.console_pages import request
 from tests.simulator.backends import CloudflareBackend
@@ -153,12 +154,8 @@ def view(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Ite
         if request.param != HOSTED:
             tracking = {"ownership": {"mode": "Snapshot", "ownerID": "prod"}}
             cluster.patch(site.public.zone_class(), {"spec": {"parameters": tracking}})
-        if request.param in (
-            "route53",
-            "cloudflare",
-        ):  # A Zone from a manifest must name its zone to survive a rebuild.
-            adoption = cluster.backends[request.param].zone_adoption(site.domain)
-            cluster.patch(site.public.zone(), {"spec": {"adoption": adoption}})
+        if isinstance(backend, CloudDriver):  # A Zone from a manifest must name its zone to survive a rebuild.
+            cluster.patch(site.public.zone(), {"spec": {"adoption": backend.zone_adoption(site.domain)}})
         if request.param == "route53":
             add_weights(site.public)
         yield site.public
