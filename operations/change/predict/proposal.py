@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from contextlib import suppress
 from dataclasses import replace
 
 from controllers.api.group import ZONE_CLASSES, ZONES
@@ -57,18 +56,28 @@ async def _may_reach_public_zone(reader: Reader, effects: Sequence[Effect]) -> b
         writes_private = any(each.new and _has_private_address(each.new) for each in effect.changes)
         if writes_private and not effect.is_chosen and may_be_public(zone):
             return True
-        # Without its RecordSet, a name server has the addresses in the ZoneClass again.
-        at_name_server = any(each.record.fqdn in zone.status.name_servers for each in effect.changes)
-        changes_glue = at_name_server and zone.spec.delegation is not None
-        if not writes_private and not changes_glue:
-            continue
-        with suppress(Forbidden):
-            for other in filter(may_be_public, await reader.list_zones_above([zone.domain])):
-                is_parent = other.domain != zone.domain
-                is_includer = not is_parent and other.is_readable and other.included_name == zone.key.name
-                if (is_parent and changes_glue) or (is_includer and writes_private):
-                    return True
+        if await _may_be_copied_to_public_zone(reader, effect, writes_private=writes_private):
+            return True
     return False
+
+
+async def _may_be_copied_to_public_zone(reader: Reader, effect: Effect, *, writes_private: bool) -> bool:
+    """Return whether a public parent may get the changed records as glue, or a public view may include them."""
+    zone = effect.zone
+    # A deletion can change glue too: without its RecordSet, a name server has the addresses in the ZoneClass again.
+    at_name_server = any(each.record.fqdn in zone.status.name_servers for each in effect.changes)
+    changes_glue = at_name_server and zone.spec.delegation is not None
+    if not writes_private and not changes_glue:
+        return False
+    try:
+        related = await reader.list_zones_above([zone.domain])
+    except Forbidden:
+        return True  # The related Zones are unknown. The prediction then tells the user that the preview is incomplete.
+    public = [each for each in related if may_be_public(each)]
+    if changes_glue and any(each.domain != zone.domain for each in public):
+        return True
+    views = (each for each in public if each.domain == zone.domain and each.is_readable)
+    return writes_private and any(each.included_name == zone.key.name for each in views)
 
 
 async def _may_have_private_successor(reader: Reader, effect: Effect, removed: Collection[str]) -> bool:
