@@ -335,6 +335,7 @@ def _check_following(release: Release, declared: list[Object]) -> None:
         behind = (each for each in release.find_behind(2) if each.hostname not in hidden)
         return [each for each in behind if not any(re.search(one, release.publication_of(each)) for one in patterns)]
 
+    _confirm_guarded_changes(release)
     release.note(f"  change all addresses; Helm has kept {kept}")
     for source in SOURCES:
         source.apply(cluster, 2)
@@ -346,3 +347,22 @@ def _check_following(release: Release, declared: list[Object]) -> None:
         message = f"{source.hostname} lacks its new addresses: {release.publication_of(source)}"
         release.report("revert_restores_names", message)
     release.check_names()
+
+
+def _confirm_guarded_changes(release: Release) -> None:
+    """Confirm what the change guard blocks after the rollback, as the Zone's status asks its owner to.
+
+    An edit of the default TTL changes every record at once, and so does the rollback of that edit. The guard is meant to
+    block such a change. This confirmation excuses no missing name, because `release.confirmed` stays as it is.
+    """
+    if not release.installation.has_guard:
+        return
+    cluster = release.cluster
+    cluster.world.sleep(FOLLOW_S)
+    for zone in cluster.list(ZONES):
+        blocked = zone.get("status", {}).get("blockedChange", {})
+        if blocked.get("cause") == "ChangeGuard":
+            release.note(f"  confirm: {blocked['message']}")
+            annotations = {"dns.appthrust.io/confirm-change": blocked["confirmation"]}
+            cluster.patch(zone, {"metadata": {"annotations": annotations}})
+    cluster.world.sleep(15.0)
