@@ -120,11 +120,13 @@ nav:
     - reference/name-server.md
     - reference/standalone.md
   - Limits and terms:
+    - reference/support-levels.md
     - reference/limits.md
     - reference/tested-services.md
     - benchmarks.md
     - reference/glossary.md
 - Development:
+  - development/maintain-the-core.md
   - development/writing-a-provider.md
   - development/simulator.md
   - development/cloud-fakes.md
