@@ -104,10 +104,6 @@ class Member:
         https = self.https and replace(self.https, target_name=normalize_name(self.https.target_name) or ".")
         return replace(self, target=normalize_name(self.target) or ".", https=https)
 
-    @property
-    def is_proxied(self) -> bool:
-        return self.substitute == PROXIED
-
     def in_set(self, set_identifier: str) -> Member:
         """Return the same value as part of one member of a routing policy. An empty identifier means simple routing."""
         if not set_identifier:

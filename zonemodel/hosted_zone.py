@@ -20,7 +20,6 @@ from zonemodel.records.model import ATOMIC_LIST
 
 GROUP: Final = "hosted.dns.appthrust.io"
 VERSION: Final = "v1alpha1"
-API_VERSION: Final = f"{GROUP}/{VERSION}"
 KIND: Final = "HostedZone"
 PLURAL: Final = "hostedzones"
 

@@ -176,8 +176,6 @@ class ProviderRegistration:
     record_adoption: Mapping[str, Any] | None = None
     """A RecordSet's `spec.adoption`, if records can be adopted without knowing their IDs."""
     records: RecordStyle = field(default_factory=RecordStyle)
-    class_parameter: str | None = None
-    """For a provider without identities, the ZoneClass parameter that selects the account."""
 
     @property
     def finds_zones_by_domain(self) -> bool:

@@ -215,7 +215,6 @@ CORE_TYPES: Final = tuple(map(RecordType, ("A", "AAAA", "TXT", "CNAME", "MX", "C
 """The types that a Provider can list in `supportedTypes`."""
 BODY_FIELDS: Final = tuple(RecordBodies.model_fields)
 _NAMED_TYPES: Final[Mapping[int, RecordType]] = {each.code: each for each in RecordType}
-TYPES_BY_CODE: Final[Mapping[int, RecordType]] = {each.code: each for each in CORE_TYPES}
 _TYPED_ONLY: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.NS})
 """Withdrawals and delegation rules read these bodies, so `rdata` would bypass them."""
 _LOWERCASE_BODIES: Final = frozenset({RecordType.CNAME.field, RecordType.MX.field, RecordType.NS.field})

@@ -91,12 +91,6 @@ class UpdateGateway:
         except (KubeError, TimeoutError) as error:
             self._log.warning("cannot store the results of the latest updates", error=repr(error))
 
-    def cached_secret(self, name: str) -> bytes | None:
-        """Return the last known secret for a TSIG name. It is good for prioritizing requests, not for authorizing them."""
-        key = self._keys.find(name) if self.ready.is_set() else None
-        cached = self._keys.state(key).cached if key else None
-        return cached.secret if cached else None
-
     async def handle(
         self, wire: bytes, client: str, udp: bool = False, group: str | None = None
     ) -> AsyncGenerator[bytes]:

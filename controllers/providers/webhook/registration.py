@@ -69,6 +69,5 @@ WEBHOOK: Final = ProviderRegistration(
     flags=(ENDPOINTS_FLAG,),
     egress_ports=(443,),  # The sidecars share the manager's pod.
     record_adoption={"enabled": True, "match": "Targets"},
-    class_parameter="endpoint",
     enabled=False,
 )
