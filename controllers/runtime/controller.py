@@ -101,10 +101,6 @@ def earlier_errors() -> UnexpectedErrors:
     return _EARLIER_ERRORS.get()
 
 
-class TerminalError(Exception):
-    """A reconcile error that is not retried until the next event for the key."""
-
-
 class Controller(Generic[K]):
     """A worker pool that calls `reconcile(key)` for each queued key, never concurrently for the same key.
 
@@ -245,10 +241,6 @@ class Controller(Generic[K]):
                 message=error.message,
                 delay_s=round(delay_s, 3),
             )
-        except TerminalError as error:
-            self._record_error(key, error)
-            self.queue.forget(key)
-            self._log.error("reconcile failed; not retrying", key=str(key), message=str(error))
         except asyncio.CancelledError as error:
             if self._stopping or not writes_allowed():
                 raise
@@ -279,7 +271,7 @@ class Controller(Generic[K]):
             self._log.warning("cannot report the failed reconcile", key=str(key), kind=type(failure).__name__)
 
     def _record_error(self, key: K, error: BaseException) -> None:
-        kind = type(error).__name__ if isinstance(error, KubeError | TerminalError) else "Unexpected"
+        kind = type(error).__name__ if isinstance(error, KubeError) else "Unexpected"
         metrics.RECONCILE_ERRORS.labels(self.name, kind).inc()
         if not is_access_failure(error):
             self._blocked.pop(key, None)

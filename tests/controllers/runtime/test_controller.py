@@ -9,7 +9,7 @@ import pytest
 from prometheus_client import REGISTRY
 from structlog.testing import capture_logs
 
-from controllers.runtime.controller import Controller, Requeue, TerminalError
+from controllers.runtime.controller import Controller, Requeue
 from kube.errors import (
     Conflict,
     Forbidden,
@@ -162,19 +162,6 @@ async def test_transient_rejection_is_logged_and_retried(kind: type[KubeError]) 
     assert [(entry["log_level"], entry["message"]) for entry in logs] == [("warning", "no role is known yet")]
     assert "exc_info" not in logs[0]
     assert errors(kind.__name__) == before + 1
-
-
-async def test_terminal_error_is_not_retried_until_next_event() -> None:
-    work = FakeReconciler()
-    work.outcomes = [TerminalError("spec.x: cannot work")]
-    with capture_logs() as logs:
-        async with running(work) as controller:
-            controller.enqueue("a")
-            await asyncio.sleep(1000)
-            assert work.finished == ["a"]
-            controller.enqueue("a")
-            await eventually(lambda: len(work.finished) == 2)
-    assert [(entry["log_level"], entry["message"]) for entry in logs] == [("error", "spec.x: cannot work")]
 
 
 @pytest.mark.parametrize("error", [RuntimeError("a bug"), Invalid("refused")])
