@@ -14,7 +14,7 @@ from ownership.backends.protocol import Backend, LegacyDiscovery, TxtRecord, add
 from ownership.entry import AmbiguousMarker, Entry, Marker, parse_entry, parse_marker
 from ownership.errors import AmbiguousError, BackendError, ConflictError, FormatError
 from ownership.naming import OwnerID, marker_name, quote
-from ownership.publish import CommitResult, Publisher, remove_empty_manifests
+from ownership.publish import Publisher, remove_empty_manifests
 from ownership.state import ZoneState, read_state
 from zonemodel.name import Fqdn, relative_to, to_wire
 
@@ -54,7 +54,6 @@ class MigrationResult:
     """The result of a migration. `incomplete_reason` is set if migrated markers could not be deleted."""
 
     migration: MigrationPlan
-    commit: CommitResult
     deleted: int
     incomplete_reason: str = ""
 
@@ -107,13 +106,13 @@ async def migrate(
     """
     migration = plan_migration(markers, owner)
     entries = [marker.entry for marker in migration.moved if isinstance(marker.entry, Entry)]
-    commit = await Publisher(backend, owner).add(entries)
+    await Publisher(backend, owner).add(entries)
     state = await read_state(backend, (owner,))
     if not state.may_delete:
-        return MigrationResult(migration, commit, 0, state.deletion_blocked_reason)
+        return MigrationResult(migration, 0, state.deletion_blocked_reason)
     if not set(entries).issubset(state.get_entries(owner)):
-        return MigrationResult(migration, commit, 0, "entries were concurrently removed from the snapshot")
-    return MigrationResult(migration, commit, *await delete_markers(backend, migration.moved, progress))
+        return MigrationResult(migration, 0, "entries were concurrently removed from the snapshot")
+    return MigrationResult(migration, *await delete_markers(backend, migration.moved, progress))
 
 
 async def delete_markers(

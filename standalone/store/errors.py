@@ -71,5 +71,3 @@ class ObjectTooLargeError(StoreError):
 
     def __init__(self, size_bytes: int, limit_bytes: int) -> None:
         super().__init__(f"the object is {size_bytes} bytes and the limit is {limit_bytes}")
-        self.size_bytes = size_bytes
-        self.limit_bytes = limit_bytes

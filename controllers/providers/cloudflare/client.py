@@ -65,7 +65,6 @@ class ResultPage:
 
     items: Sequence[Any]
     total_count: int
-    total_pages: int
 
 
 def read_result(body: bytes, status: int, *, authenticating: bool = False) -> Any:
@@ -82,7 +81,7 @@ def read_page(body: bytes, status: int) -> ResultPage:
     total, pages = info.get("total_count"), info.get("total_pages")
     if not isinstance(total, int) or not isinstance(pages, int):
         raise InvalidResponseError("Cloudflare API returned a list without total_count or total_pages")
-    return ResultPage(items, total, pages)
+    return ResultPage(items, total)
 
 
 def read_object(body: bytes, status: int, *, authenticating: bool = False) -> Mapping[str, Any]:

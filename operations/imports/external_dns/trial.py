@@ -100,7 +100,7 @@ class Trial:
             }
             apps = await self._configure_sources(all_settings)
             sidecars = Sidecars.build(webhooks, self.namespace)
-            release = Release(self.namespace, _find_cluster_uid(namespaces), entries, apps, sidecars)
+            release = Release(_find_cluster_uid(namespaces), entries, apps, sidecars)
             results, generated = await self._predict(release, self._build_empty_state(namespaces), installed)
         self._gaps += [*sidecars.gaps, *_find_split_by_prefix(all_settings)]
         self._warnings += [*sidecars.warnings, *self._find_unused_options(results)]

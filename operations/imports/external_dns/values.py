@@ -85,7 +85,6 @@ def _join_patterns(alternatives: Iterable[str]) -> list[str]:
 class Release:
     """The one release that replaces all instances."""
 
-    namespace: str
     cluster_uid: str
     entries: Sequence[Entry]
     apps: AppsConfig

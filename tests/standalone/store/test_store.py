@@ -160,7 +160,7 @@ async def test_store_rejects_oversized_object(tmp_path: Path) -> None:
     store = await Store.open(tmp_path, StoreLimits(object_bytes=1000))
     with pytest.raises(ObjectTooLargeError) as exc_info:
         await put(store, KEY, filler="x" * 1000)
-    assert exc_info.value.limit_bytes == 1000
+    assert str(exc_info.value).endswith("the limit is 1000")
     assert store.get(KEY) is None
     await store.close()
 

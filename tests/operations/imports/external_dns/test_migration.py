@@ -277,7 +277,7 @@ async def test_chart_creates_the_objects_that_the_trial_assumes(tmp_path: Path) 
     apps = AppsConfig(
         sources=frozenset({"ingress", "dnsendpoint", "istiogateway"}), istio_namespaces=frozenset({"istio"})
     )
-    values = Release(NAMESPACE, "uid", group_zones(zones, ()), apps, Sidecars.build(webhooks, NAMESPACE)).build_values()
+    values = Release("uid", group_zones(zones, ()), apps, Sidecars.build(webhooks, NAMESPACE)).build_values()
     assert [each["name"] for each in values["zones"]] == ["main", "main-private", "lan", "pdns"]
 
     (file := tmp_path / "values.yaml").write_text(dump_yaml([values]))
