@@ -119,10 +119,10 @@ def is_confirmed(question: str) -> bool:
         return False
 
 
-def require_confirmation(question: str = "Apply this plan?", flag: str = "--yes") -> None:
+def require_confirmation(question: str = "Apply this plan?") -> None:
     """Exit unless the user confirms. Call this outside the event loop, so that Ctrl-C interrupts it."""
     if not is_confirmed(question):
-        typer.echo(f"Nothing was changed. Use {flag} to continue without a prompt.", err=True)
+        typer.echo("Nothing was changed. Use --yes to continue without a prompt.", err=True)
         raise typer.Exit(1)
 
 

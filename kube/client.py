@@ -411,10 +411,9 @@ class Client:
         namespace: str = "",
         name: str = "",
         label_selector: str | None = None,
-        field_selector: str | None = None,
     ) -> dict[str, Any]:
         """Get an object or collection as a meta.k8s.io/v1 Table. Servers without Table support return it as is."""
-        query = _build_query(labelSelector=label_selector, fieldSelector=field_selector)
+        query = _build_query(labelSelector=label_selector)
         response = _decode_response(await self._request("GET", ref.path(namespace, name), query, accept=_TABLE))
         table: dict[str, Any] = response.value if response.intact else self._salvage(ref.kind, response.value)
         return table

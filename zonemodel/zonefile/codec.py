@@ -37,17 +37,14 @@ UNSTATED_TTL_S: Final = MAX_TTL_S + 1
 _SINGLETON_TYPES: Final = {SOA: "SOA", CNAME: "CNAME", DNAME: "DNAME"}
 
 
-def read_zone_file(
-    path: Path, origin: str | None, unparsed: list[UnparsedRecord] | None = None, scope: ReadScope | None = None
-) -> ZoneData:
+def read_zone_file(path: Path, origin: str | None, scope: ReadScope | None = None) -> ZoneData:
     """Parse a master file. Raises ZoneFileError.
 
     `origin` defaults to the SOA record's owner. $INCLUDE paths are relative to the including file.
     They must be within `scope`, which defaults to the file's directory tree.
-    If `unparsed` is given, invalid entries that are safe to skip are appended to it. That can include the SOA record.
     """
     scope = scope or ReadScope.around(path)
-    return parse_zone_text(read_file(path, str(path), scope), origin, str(path), unparsed, path.parent, scope)
+    return parse_zone_text(read_file(path, str(path), scope), origin, str(path), directory=path.parent, scope=scope)
 
 
 @dataclass(slots=True)
@@ -68,7 +65,10 @@ def parse_zone_text(
     directory: Path | None = None,
     scope: ReadScope = NO_FILES,
 ) -> ZoneData:
-    """Parse master file text like `read_zone_file`. `name` is for error messages, and $INCLUDE needs a `directory`."""
+    """Parse master file text like `read_zone_file`. `name` is for error messages, and $INCLUDE needs a `directory`.
+
+    If `unparsed` is given, invalid entries that are safe to skip are appended to it. That can include the SOA record.
+    """
     apex = None if origin is None else parse_origin(origin, Location(name, 1))
     warnings: list[str] = []
     sets = _read_sets(ZoneReader(text, name, apex, directory, scope=scope, unparsed=unparsed), unparsed, warnings)

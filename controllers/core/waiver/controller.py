@@ -5,9 +5,8 @@ The ZoneUnit controller applies waivers. Both controllers use `waiver_mismatch`,
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
-from datetime import datetime
 
 from controllers.api.condition import (
     Condition,
@@ -40,17 +39,10 @@ from kube.timestamp import format_time, utc_now
 class WaiverReconciler:
     """The reconciler of waiver status. The manager runs its `controller`."""
 
-    def __init__(
-        self,
-        client: Client,
-        informers: WithdrawalInformers,
-        recorder: EventRecorder,
-        wall_clock: Callable[[], datetime] = utc_now,
-    ) -> None:
+    def __init__(self, client: Client, informers: WithdrawalInformers, recorder: EventRecorder) -> None:
         self._client = client
         self._informers = informers
         self._recorder = recorder
-        self._wall_clock = wall_clock
         self.controller: Controller[ObjectKey] = Controller("withdrawal-waiver", self.reconcile, workers=1)
         self._watches = Watches()
         self._watches.watch(informers.waivers, own_key, self.controller)
@@ -65,7 +57,7 @@ class WaiverReconciler:
         waiver = self._informers.waivers.get(key)
         if waiver is None:
             return
-        status = build_status(waiver, self._informers.claims.get(claim_key_of(waiver)), format_time(self._wall_clock()))
+        status = build_status(waiver, self._informers.claims.get(claim_key_of(waiver)), format_time(utc_now()))
         if status == waiver.status:
             return
         with suppress(NotFound):

@@ -45,18 +45,11 @@ class StatusReport:
 class StatusReporter:
     """The writer of this server's status entries. `get_manifest` reads from the informer cache."""
 
-    def __init__(
-        self,
-        client: Client,
-        name: str,
-        get_manifest: Callable[[ObjectKey], Manifest | None],
-        now: Callable[[], datetime] = utc_now,
-    ) -> None:
+    def __init__(self, client: Client, name: str, get_manifest: Callable[[ObjectKey], Manifest | None]) -> None:
         self._client = client
         self._name = name
         self._manager = field_manager(name)
         self._get_manifest = get_manifest
-        self._now = now
         self._reports: dict[ObjectKey, StatusReport] = {}
         self._written: set[ObjectKey] = set()
         self._queue = WorkerPool("report", self._write_status)
@@ -114,7 +107,7 @@ class StatusReporter:
             state=report.state,
             message=report.message,
             notifications=report.notifications,
-            last_transition_time=format_time(self._now()),
+            last_transition_time=format_time(utc_now()),
         )
         return {
             "apiVersion": HOSTED_ZONES.api_version,
@@ -129,7 +122,7 @@ class StatusReporter:
             servers = [ServerStatus.model_validate(entry) for entry in entries]
         except ValueError:
             return  # Do not prune a list that cannot be parsed.
-        if not (indexes := find_stale_entries(servers, self._name, digest, self._now())):
+        if not (indexes := find_stale_entries(servers, self._name, digest, utc_now())):
             return
         try:
             operations = _build_removal_patch(entries, indexes)
