@@ -235,15 +235,13 @@ def _mismatch_condition(
             answers_text = [f"{name} {format_answer(answer)}" for name, answer in affected]
             got = format_list(answers_text, MAX_SERVERS_IN_MESSAGE, "; ")
             message = f"Expected {format_values(desired.values)}; {count} differ: {got}."
-            return _truncate_message(condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message))
+            return condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message)
         case AnswerMatch.NOT_FOUND:
             message = f"Expected {format_values(desired.values)}; not found on {count}: {_format_answers(affected)}."
-            return _truncate_message(condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, message))
+            return condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, message)
         case AnswerMatch.LAME:
-            return _truncate_message(
-                condition_false(
-                    Reason.PROVIDER_CONFLICT, f"{count} are not authoritative: {_format_answers(affected)}."
-                )
+            return condition_false(
+                Reason.PROVIDER_CONFLICT, f"{count} are not authoritative: {_format_answers(affected)}."
             )
         case _ if len(affected) == queried:
             text = (
@@ -251,10 +249,10 @@ def _mismatch_condition(
                 if queried
                 else "No name servers were found for the zone."
             )
-            return _truncate_message(condition_false(Reason.PROVIDER_UNAVAILABLE, text))
+            return condition_false(Reason.PROVIDER_UNAVAILABLE, text)
         case _:
-            return _truncate_message(
-                condition_unknown(Reason.PROVIDER_UNAVAILABLE, f"No answer from {count}: {_format_answers(affected)}.")
+            return condition_unknown(
+                Reason.PROVIDER_UNAVAILABLE, f"No answer from {count}: {_format_answers(affected)}."
             )
 
 
