@@ -20,7 +20,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
+from datetime import datetime
 from enum import IntEnum
 from typing import Any, Final
 
@@ -58,6 +58,7 @@ from controllers.apps.source.plan import (
 )
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 from kube.text import format_list
+from kube.timestamp import parse_time
 
 GATEWAY_API_GROUP: Final = "gateway.networking.k8s.io"
 GATEWAYS: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "gateways", "Gateway")
@@ -484,12 +485,9 @@ def _remaining_grace_s(rejection: AcceptedCondition, now: datetime, grace_s: flo
 
     If that time is invalid, always return a full period. The in-memory timer in `grace.py` then ends the period.
     """
-    try:
-        since = datetime.fromisoformat(rejection.last_transition_time)
-    except ValueError:
+    since = parse_time(rejection.last_transition_time)
+    if since is None:
         return grace_s
-    if since.tzinfo is None:
-        since = since.replace(tzinfo=UTC)
     return grace_s - (now - since).total_seconds()
 
 

@@ -16,7 +16,7 @@ from controllers.api.source_history import stored_settings
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import ALL_SOURCES, NO_DEFAULTS, SourceSettings
 from controllers.apps.endpoint.budget import Budget, RequestSize
-from controllers.apps.endpoint.inputs import DOMAIN_INDEX
+from controllers.apps.endpoint.inputs import allowed_zones
 from controllers.apps.endpoint.matching import SourceMetadata, label_selectors, result_key
 from controllers.apps.endpoint.selection import (
     MAX_ZONES_PER_DOMAIN,
@@ -135,6 +135,4 @@ class SourceZones:
             yield from sorted(self._of_domain(domain), key=lambda zone: zone.key)[:MAX_ZONES_PER_DOMAIN]
 
     def _of_domain(self, domain: str) -> list[Zone]:
-        return [
-            each for each in self._context.zones.by_index(DOMAIN_INDEX, domain) if not self._context.is_denied(each)
-        ]
+        return allowed_zones(self._context, domain)

@@ -16,7 +16,7 @@ import structlog
 from kube.client import Client
 from kube.errors import BadRequest, Conflict, Invalid, NotFound
 from kube.objects import ObjectKey
-from kube.timestamp import format_time, utc_now
+from kube.timestamp import format_time, parse_time, utc_now
 from kube.workqueue import WorkerPool
 from server.sources.hosted.manifest import HOSTED_ZONES, Manifest
 from zonemodel.hosted_zone import ServerState, ServerStatus
@@ -25,6 +25,8 @@ MAX_ENTRIES: Final = 32
 STALE_AFTER: Final = timedelta(minutes=10)
 _WORKERS: Final = 8
 _MAX_FIELD_MANAGER_LENGTH: Final = 128
+_EARLIEST: Final = datetime.min.replace(tzinfo=UTC)
+"""An entry with an invalid timestamp counts as the oldest."""
 _MAX_MESSAGE_LENGTH: Final = 2048
 
 log = structlog.get_logger(__name__)
@@ -146,7 +148,7 @@ def find_stale_entries(servers: Sequence[ServerStatus], own: str, digest: str, n
     more than MAX_ENTRIES live servers.
     """
     others = [(index, entry) for index, entry in enumerate(servers) if entry.name != own]
-    since = {index: _parse_time(entry.last_transition_time) for index, entry in others}
+    since = {index: parse_time(entry.last_transition_time) or _EARLIEST for index, entry in others}
     stale = {index for index, entry in others if entry.digest != digest and now - since[index] > STALE_AFTER}
     excess = len(servers) - len(stale) - MAX_ENTRIES
     if excess > 0:
@@ -176,12 +178,3 @@ def _to_report(entry: ServerStatus) -> StatusReport:
     return StatusReport(
         entry.observed_generation, entry.serial, entry.digest, entry.state, entry.message, entry.notifications
     )
-
-
-def _parse_time(text: str) -> datetime:
-    """Parse a timestamp, treating an invalid one as the earliest possible time."""
-    try:
-        timestamp = datetime.fromisoformat(text)
-    except ValueError:
-        return datetime.min.replace(tzinfo=UTC)
-    return timestamp if timestamp.tzinfo else timestamp.replace(tzinfo=UTC)
