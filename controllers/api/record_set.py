@@ -9,7 +9,7 @@ from typing import Annotated, Any, Final
 
 from pydantic import ConfigDict, Field, PrivateAttr, ValidationError
 
-from controllers.api.condition import Conditions, ConditionType, ProgrammedCause, find_condition
+from controllers.api.condition import Conditions, ConditionStatus, ConditionType, ProgrammedCause, find_condition
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
 from controllers.api.zone import ProviderData
 from zonemodel.model import INTERNED, CompactModel, Model
@@ -117,6 +117,19 @@ _LENIENT_FIELDS: Final = frozenset({"ttl", *BODY_FIELDS})
 def is_active(claim: RecordSet) -> bool:
     """Return whether a RecordSet's records should be published, because it is neither terminating nor disabled."""
     return not claim.deleting and not claim.spec.disabled
+
+
+def is_programmed(record_set: RecordSet) -> bool:
+    """Return whether a RecordSet is Programmed at its current generation."""
+    found = find_condition(record_set.status.conditions, ConditionType.PROGRAMMED)
+    if found is None or found.observed_generation != record_set.meta.generation:
+        return False
+    return found.status is ConditionStatus.TRUE
+
+
+def is_live(record_set: RecordSet) -> bool:
+    """Return whether a RecordSet is Programmed at its current generation, and is neither terminating nor disabled."""
+    return is_programmed(record_set) and is_active(record_set)
 
 
 def accepted_reason(record_set: RecordSet) -> str | None:

@@ -21,9 +21,6 @@ from controllers.api.adoption import generated_adoption
 from controllers.api.condition import (
     STALLED,
     AdvisoryType,
-    ConditionStatus,
-    ConditionType,
-    find_condition,
     is_condition_true,
 )
 from controllers.api.derived import DELEGATION, derivation_of
@@ -53,7 +50,7 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.group import RECORD_SETS
 from controllers.api.meta import ProviderRef
-from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.record_set import RecordSet, RecordSetSpec, is_programmed
 from controllers.api.replacement import can_replace
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.routing import ROUTING
@@ -586,14 +583,6 @@ def record_set_name(owner: ObjectKey, hostname: str, zone: Zone, fragment: Fragm
 
 def _failed_plan(zone: Zone | None, reason: EndpointReason, message: str) -> HostnamePlan:
     return HostnamePlan(zone, failure=EndpointFailure(reason, message))
-
-
-def is_programmed(record_set: RecordSet) -> bool:
-    """Return whether a RecordSet is Programmed at its current generation."""
-    found = find_condition(record_set.status.conditions, ConditionType.PROGRAMMED)
-    if found is None or found.observed_generation != record_set.meta.generation:
-        return False
-    return found.status is ConditionStatus.TRUE
 
 
 def previous_zones(plan: HostnamePlan, inputs: HostnameInputs) -> list[Zone]:

@@ -22,7 +22,7 @@ from controllers.api.condition import (
     is_condition_true,
 )
 from controllers.api.derived import CHILD_DS, DELEGATION, source_of
-from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.record_set import RecordSet, RecordSetSpec, is_live
 from controllers.api.traits import traits_of
 from controllers.api.ttl import minimum_ttl_s
 from controllers.api.zone_unit import UnitRecordSet, results_of
@@ -125,13 +125,6 @@ def _add_changes(plan: DelegationPlan, desired: Sequence[DerivedRecord], existin
 
 def _asks(child: Child) -> bool:
     return child.zone.spec.delegation is not None and not child.zone.deleting
-
-
-def is_live(record_set: RecordSet) -> bool:
-    programmed = find_condition(record_set.status.conditions, ConditionType.PROGRAMMED)
-    if programmed is None or record_set.deleting or record_set.spec.disabled:
-        return False
-    return programmed.status is ConditionStatus.TRUE and programmed.observed_generation == record_set.meta.generation
 
 
 def has_records(record_set: RecordSet, spec: RecordSetSpec) -> bool:

@@ -6,11 +6,11 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from controllers.api.condition import Reason
-from controllers.api.record_set import RecordSet
+from controllers.api.record_set import RecordSet, is_live
 from controllers.api.traits import traits_of
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
-from controllers.core.delegation.plan import has_records, is_live
+from controllers.core.delegation.plan import has_records
 from controllers.core.state.delegation_records import MissingGlueError, build_referral
 from controllers.core.state.family import Child, Family
 from controllers.core.state.inputs import ZoneInputs, zone_key_of

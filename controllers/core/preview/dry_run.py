@@ -25,7 +25,7 @@ from controllers.api.derived import derivation_of, possible_tenants
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
 from controllers.api.meta import ApiObject
 from controllers.api.provider import ConversionWebhook, Provider
-from controllers.api.record_set import RecordSet
+from controllers.api.record_set import RecordSet, is_live
 from controllers.api.record_withdrawal import (
     RecordWithdrawal,
     RecordWithdrawalWaiver,
@@ -37,7 +37,6 @@ from controllers.api.zone import BlockedChange, Zone
 from controllers.api.zone_class import ZoneClass, ZoneClassStatus
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus, select_active
 from controllers.core.declaration.hostname import guess_endpoint_namespaces
-from controllers.core.delegation.plan import is_live
 from controllers.core.move.preview import preview_move
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract, ContractCache

@@ -44,7 +44,7 @@ from controllers.api.endpoint import (
 )
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import FullRef
-from controllers.api.record_set import RecordSet
+from controllers.api.record_set import RecordSet, is_live
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import is_private_address
 from controllers.apps.endpoint.conversion_client import EndpointFailure
@@ -57,7 +57,6 @@ from controllers.apps.endpoint.status.state import (
     find_answering,
     find_skipped,
     is_outside_zones,
-    is_served,
     planned_state,
     skipped_state,
     with_frozen_records,
@@ -354,7 +353,7 @@ def find_private_addresses(status: EndpointRecordSetStatus) -> Iterator[str]:
 def _unprogrammed(plan: HostnamePlan, inputs: HostnameInputs) -> Iterator[Condition]:
     for each in plan.desired:
         answering = find_answering(each, plan, inputs)
-        if each.programmed or (answering is not None and is_served(answering)):
+        if each.programmed or (answering is not None and is_live(answering)):
             continue
         reason, message = str(Reason.PROVIDER_CHANGE_PENDING), "Waiting for the RecordSets to be Programmed."
         if answering is None and (stalled := _find_stalled(each)):

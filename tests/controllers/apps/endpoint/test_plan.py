@@ -10,12 +10,12 @@ import pytest
 from controllers.api.derived import DELEGATION
 from controllers.api.endpoint import EndpointReason
 from controllers.api.endpoint_group import ADOPTION_ANNOTATION
+from controllers.api.record_set import is_programmed
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.plan import (
     EndpointConversionRequest,
     awaits_delegation,
     build_requests,
-    is_programmed,
     is_replaced,
     previous_zones,
     report_unused_targets,
