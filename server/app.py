@@ -20,8 +20,9 @@ from server.plane.factory import make_plane
 from server.protocol.wire import ForwardedReply, Reply, Transport
 from server.registration import registered
 from server.sources.files import ZoneFileSource
-from server.sources.hosted.cache import CacheError, SnapshotCache
+from server.sources.hosted.cache import SnapshotCache
 from server.sources.hosted.watcher import HostedZoneWatcher
+from server.storage import CacheError
 from server.transfer.service import TransferService
 from zonemodel.name import Fqdn
 

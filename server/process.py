@@ -22,7 +22,7 @@ from server.listening.tls import CertificateError
 from server.observe.dnstap import DnstapMissingError
 from server.protocol.cookie import CookieSecretError
 from server.protocol.keyring import KeyFileError
-from server.sources.hosted.cache import CacheError
+from server.storage import CacheError
 from server.zone.validation import InvalidZoneError
 from zonemodel.zonefile.codec import ZoneFileError
 

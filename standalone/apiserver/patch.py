@@ -9,8 +9,9 @@ from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
 from standalone.apiserver.scheduling import MAX_INLINE_BYTES
 from standalone.apiserver.write import UpdateFunction, create_object, update_object
 from standalone.fields.apply import server_side_apply
-from standalone.patch import json_patch, merge_patch, strategic_merge_patch
-from standalone.patch.json_patch import MAX_COPIED_BYTES
+from standalone.patch.json_patch import MAX_COPIED_BYTES, json_patch
+from standalone.patch.merge_patch import merge_patch
+from standalone.patch.strategic import strategic_merge_patch
 from standalone.resource import JsonObject, PatchType, Resource
 from standalone.schema.errors import forbidden, required
 from standalone.status import (

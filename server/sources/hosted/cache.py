@@ -20,11 +20,9 @@ import structlog
 from kube.objects import ObjectKey
 from kube.ratelimit import Backoff
 from server.sources.hosted.content import PageLines, SnapshotContent, SnapshotHeader
-from server.storage import CacheDirectory, CacheError, fsync_directory, write_atomic
+from server.storage import CacheDirectory, fsync_directory, write_atomic
 from zonemodel.hosted_zone import HostedZoneSpec, PageRef, Transfer
 from zonemodel.name import Fqdn
-
-__all__ = ["CacheError", "CachedZone", "SnapshotCache"]
 
 _FORMAT_VERSION: Final = 1
 _MANIFEST_SUFFIX: Final = ".zone"

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from standalone.fields.managed_fields import track_update
-from standalone.patch import json_patch
+from standalone.patch.json_patch import json_patch
 from standalone.schema.structural import StructuralSchema
 from tests.cost import CallCounter
 

@@ -9,8 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from standalone.patch import json_patch
-from standalone.patch.json_patch import MAX_OPERATIONS
+from standalone.patch.json_patch import MAX_OPERATIONS, json_patch
 from standalone.status import ApiError
 
 JSON = st.recursive(

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from standalone.patch import merge_patch
+from standalone.patch.merge_patch import merge_patch
 from standalone.status import ApiError
 
 JSON = st.recursive(

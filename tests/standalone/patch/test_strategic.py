@@ -9,8 +9,9 @@ from typing import Any
 import pytest
 
 from standalone.apiserver.kinds.resources import BUILTIN_RESOURCES
-from standalone.patch import json_patch, strategic, strategic_merge_patch
-from standalone.patch.strategic import merge_items
+from standalone.patch import strategic
+from standalone.patch.json_patch import json_patch
+from standalone.patch.strategic import merge_items, strategic_merge_patch
 from standalone.resource import Resource
 from standalone.status import ApiError
 from tests.spy import spy
