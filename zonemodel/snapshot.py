@@ -75,20 +75,6 @@ def snapshot_digest(
     return _sha256(encode_canonical(header))
 
 
-def paginate(record_sets: Iterable[HostedRecordSet], page_count: int) -> list[tuple[HostedRecordSet, ...]]:
-    """Distribute record sets over `page_count` pages by a hash of the owner name, omitting empty pages.
-
-    For a fixed page count, a change to one name affects only one page.
-    """
-    pages: dict[int, list[HostedRecordSet]] = {}
-    for record_set in record_sets:
-        pages.setdefault(page_index(record_set.name, page_count), []).append(record_set)
-    return [
-        tuple(sorted(pages[index], key=lambda record_set: (record_set.name, record_set.type)))
-        for index in sorted(pages)
-    ]
-
-
 def page_count_for(size_bytes: int, current: int) -> int:
     """Return the page count for `size_bytes` of JSON: 0 for inline storage, otherwise a power of two.
 

@@ -29,10 +29,6 @@ class Zone:
     version: object = field(default_factory=object)
     weights: Weights = field(default_factory=lambda: NO_WEIGHTS)
 
-    def with_changes(self, changes: ZoneChanges) -> Zone:
-        """Return the next version of the zone, without validating it."""
-        return self.next_version(self.index.with_changes(changes), changes)
-
     def next_version(self, index: ZoneIndex, changes: ZoneChanges) -> Zone:
         """Return the next version of the zone, whose `index` is the result of `changes`."""
         return Zone(index, ZoneDelta(self.version, frozenset(changes.owners)), weights=self.weights)

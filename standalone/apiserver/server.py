@@ -16,8 +16,7 @@ from typing import Any, Self
 from aiohttp import web
 
 from kube.http_server import HttpLimits, HttpListener
-from kube.tls import client_context
-from kube.transport import ClientConfig, TransportFactory, config_with_token
+from kube.transport import TransportFactory
 from standalone.apiserver.admission import AdmissionChain, AdmissionHandler, AdmissionWebhook, parse_operations
 from standalone.apiserver.cleanup.crd import CrdFinalizer
 from standalone.apiserver.cleanup.event_ttl import EventTtlController
@@ -97,11 +96,6 @@ class ApiListener(ABC):
         if self._security is None:
             raise RuntimeError("the API server has not started")
         return self._security
-
-    def access(self) -> ClientConfig:
-        """Return the URL and credentials for a client that uses HTTP."""
-        context = client_context(cadata=self.security.ca_pem.decode())
-        return config_with_token(self.url, self.security.token, context)
 
     def _tls_context(self) -> ssl.SSLContext | None:
         return self.security.tls

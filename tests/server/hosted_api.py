@@ -9,9 +9,10 @@ from aiohttp import web
 
 from server.sources.hosted.manifest import HOSTED_ZONES
 from tests.kube.fake_api import FakeApi, Json, Request, error_response
+from tests.zonemodel.pages import paginate
 from zonemodel.hosted_zone import SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, PageRef, Source, Transfer
 from zonemodel.name import Fqdn
-from zonemodel.snapshot import page_name, paginate, record_sets_digest, snapshot_digest
+from zonemodel.snapshot import page_name, record_sets_digest, snapshot_digest
 
 COLLECTION = HOSTED_ZONES.path()
 NAMESPACE = "team"

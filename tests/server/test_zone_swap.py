@@ -19,6 +19,7 @@ from server.zone.index import ZoneChanges
 from tests.effort import effort
 from tests.server.client import DnsClient
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
+from tests.server.zone.versions import with_changes
 from zonemodel.rrset import RRset
 from zonemodel.zonefile.codec import parse_zone_text
 
@@ -145,4 +146,4 @@ def replace(server: ThreadedServer, apex: object, version: int) -> None:
     zone = next(zone for origin, zone in catalog.zones.items() if origin == apex)
     new: tuple[RRset, ...] = parse_zone_text(text(version), None, "swap").rrsets
     changes = ZoneChanges(tuple(rrset for rrset in new if zone.index.rrsets_at(rrset.owner).get(rrset.rdtype) != rrset))
-    catalog.replace(zone.with_changes(changes))
+    catalog.replace(with_changes(zone, changes))

@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.zonemodel.pages import paginate
 from zonemodel import rdtype
 from zonemodel.hosted_zone import SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, PageRef, Transfer
 from zonemodel.name import Fqdn, WireName, to_wire
@@ -27,7 +28,6 @@ from zonemodel.snapshot import (
     next_serial,
     page_count_for,
     page_name,
-    paginate,
     record_sets_digest,
     rrsets,
     snapshot_digest,

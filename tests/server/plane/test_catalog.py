@@ -32,6 +32,7 @@ require_native()
 
 from server.config import ZoneFile
 from server.plane.catalog import NativeCatalog, bulk_load_file, bulk_load_snapshot
+from tests.server.zone.versions import with_changes
 
 Key = TypeVar("Key")
 
@@ -217,8 +218,8 @@ def test_bulk_loaded_zone_matches_python_after_edits(tmp_path: Path, zone: ZoneD
         if updated is None:
             continue
         changes = zone_strategy.changes_between(zone, updated)
-        native = native.with_changes(changes)
-        python = python.with_changes(changes)
+        native = with_changes(native, changes)
+        python = with_changes(python, changes)
         zone = updated
         assert_same_zone(native, python)
 
@@ -343,7 +344,7 @@ def test_delegations_cnames_and_wildcards_compile_as_in_python(
         if updated is None:
             continue
         changes = zone_strategy.changes_between(zone, updated)
-        native = native.with_changes(changes)
+        native = with_changes(native, changes)
         zone = updated
         assert_same_zone(native, Zone(ZoneIndex.from_zone(zone)))
 
@@ -379,7 +380,7 @@ def test_bulk_loaded_and_python_compiled_zones_give_same_responses(
     for edit in edits:
         if (updated := zone_strategy.apply_edit(zone, edit)) is not None:
             changes = zone_strategy.changes_between(zone, updated)
-            actual, zone = actual.with_changes(changes), updated
+            actual, zone = with_changes(actual, changes), updated
     native.replace(actual)
     reference.replace(Zone(ZoneIndex.from_zone(zone)))
     for name in zone_strategy.names_around(zone):

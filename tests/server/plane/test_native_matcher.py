@@ -40,6 +40,7 @@ require_native()
 from server._native import Limiter, MessageWriter
 from server.plane.native import NativeMatcher
 from tests.server.matcher_pair import CLIENT, MatcherPair, fixture_zones
+from tests.server.zone.versions import with_changes
 
 NATIVE_SOURCES = Path(__file__).parents[3] / "server/native/src"
 QTYPES = (1, 2, 5, 6, 12, 15, 16, 28, 39, 43, 46, 255, 65280)
@@ -239,7 +240,7 @@ def test_zone_is_fully_loaded_when_patch_base_is_not_served() -> None:
     first = Zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))))
     owner = from_labels([b"www", *zone_strategy.APEX_LABELS])
     added = ZoneChanges((RRset(owner, 1, 60, (b"\x0a\0\0\1",)),))
-    second = first.with_changes(added)
+    second = with_changes(first, added)
     pair.replace(second)
     pair.assert_same_response(make_query(owner, 1))
     assert pair.native.native.answer(make_query(owner, 1), CLIENT, False) is not None

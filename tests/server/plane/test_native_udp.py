@@ -31,6 +31,7 @@ from zonemodel.rrset import RRset, ZoneData
 require_native()
 
 from server.plane.native import NativeUdpListener
+from tests.server.zone.versions import with_changes
 
 ALIAS, TARGET = from_labels([b"alias", *APEX_LABELS]), from_labels([b"target", *APEX_LABELS])
 HIT = dns.message.make_query("short.ent.test.", "A", flags=0).to_wire()
@@ -79,7 +80,7 @@ def test_response_never_mixes_zone_versions() -> None:
             client.start()
         for number in range(2, 200):
             changes = ZoneChanges((soa(number), address(number)))
-            zone = zone.with_changes(changes)
+            zone = with_changes(zone, changes)
             server.read(lambda zone=zone: server.server.catalog.replace(zone))  # type: ignore[misc]  # The default binds `zone`.
         ended.set()
         for client in clients:

@@ -12,6 +12,7 @@ from server.transfer.journal import TransferStorage
 from server.zone.catalog import Catalog
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.version import Zone
+from tests.server.zone.versions import with_changes
 from tests.server.zone_strategy import APEX, apex_ns, soa
 from zonemodel.name import WireName
 from zonemodel.rrset import RRset, ZoneData
@@ -27,7 +28,7 @@ def derive(zone: Zone, serial: int, *hosts: int) -> Zone:
     """Return a version with more hosts that knows its changes since `zone`."""
     sets = (rrset for at_name in version(serial, *hosts).sets.values() for rrset in at_name.values())
     changed = tuple(each for each in sets if zone.index.rrsets_at(each.owner).get(each.rdtype) != each)
-    return zone.with_changes(ZoneChanges(changed))
+    return with_changes(zone, ZoneChanges(changed))
 
 
 def open_storage(folder: Path) -> TransferStorage:

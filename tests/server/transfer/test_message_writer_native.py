@@ -27,6 +27,7 @@ require_native()
 
 from server.plane.catalog import bulk_load_file
 from server.plane.native import NativeTransferEncoder
+from tests.server.zone.versions import with_changes
 
 HEAD = b"\x12\x34\x84\x00"
 QUESTION = APEX + b"\0\xfc\0\x01"
@@ -109,7 +110,7 @@ def test_transfer_includes_changes_made_after_native_load(tmp_path: Path) -> Non
         (RRset(changed, 1, 77, (b"\x01\x02\x03\x04",)), RRset(new, 1, 78, (b"\x01\x02\x03\x05",))),
         tuple((gone, type_) for type_ in before.index.sets[gone]),
     )
-    after = before.with_changes(changes)
+    after = with_changes(before, changes)
     records = read(NATIVE.encode_zone(after.index, HEAD, b"", b""))
     assert sorted(records[1:-1]) == sorted(zone_records(after.index))
     assert {record.ttl_s for record in records if record.owner in {new, changed} and record.rdtype == 1} == {77, 78}

@@ -27,6 +27,7 @@ from server.zone.validation import validate_zone
 from server.zone.version import Zone
 from tests.server.client import framed, read_framed
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
+from tests.server.zone.versions import with_changes
 from tests.server.zone_strategy import (
     APEX,
     APEX_LABELS,
@@ -176,7 +177,7 @@ def test_large_cname_target_is_served_correctly_across_updates(tmp_path: Path) -
         for count in (4001, 2, 4000):
             catalog, changes = server.server.catalog, ZoneChanges((addresses(BIG, count),))
             zone = catalog.zones[APEX]
-            later = zone.with_changes(changes)
+            later = with_changes(zone, changes)
             server.read(partial(catalog.replace, later))
             assert_served(server, count)
         master_file(tmp_path, 3000)

@@ -17,6 +17,7 @@ from server.zone.catalog import Catalog
 from server.zone.index import ZoneIndex
 from server.zone.version import Zone
 from tests.server import zone_strategy
+from tests.server.zone.versions import with_changes
 from zonemodel.rrset import RRset, ZoneData
 
 CLIENT = "192.0.2.1"
@@ -57,7 +58,7 @@ def test_incremental_compile_matches_full_compile(versions: list[ZoneData]) -> N
     zone = Zone(ZoneIndex.from_zone(versions[0]))
     for before, after in itertools.pairwise(versions):
         changes = zone_strategy.changes_between(before, after)
-        zone = zone.with_changes(changes)
+        zone = with_changes(zone, changes)
         expected = Zone(ZoneIndex.from_zone(after))
         assert zone.index == expected.index
 
@@ -73,6 +74,6 @@ def test_successive_rrset_edits_match_full_compile(zone: ZoneData, edits: list[R
         if later is None:
             continue
         changes = zone_strategy.changes_between(version, later)
-        compiled = compiled.with_changes(changes)
+        compiled = with_changes(compiled, changes)
         version = later
         assert compiled.index == Zone(ZoneIndex.from_zone(version)).index

@@ -10,6 +10,7 @@ from server.zone.index import ZoneChanges
 from server.zone.validation import validate_zone
 from server.zone.version import Zone
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
+from tests.server.zone.versions import with_changes
 from zonemodel.name import to_wire
 from zonemodel.rrset import RRset
 from zonemodel.zonefile.codec import parse_zone_text
@@ -110,7 +111,7 @@ def test_cname_chain_still_stops_after_outer_zone_update(server: ThreadedServer)
     more = RRset(to_wire("more.outer.test"), 5, 300, (to_wire("www.inner.outer.test"),))
     shadowed = RRset(to_wire("www.inner.outer.test"), 1, 300, (b"\xc0\x00\x02\x09",))
     changes = ZoneChanges((more, shadowed))
-    later = first.with_changes(changes)
+    later = with_changes(first, changes)
     server.read(lambda: server.server.catalog.replace(later))
     assert_chains_stop_at_inner_zone(server)
     assert lookup(server, "more.outer.test.") == ["0", "www.inner.outer.test."]

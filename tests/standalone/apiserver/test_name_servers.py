@@ -19,6 +19,8 @@ from controllers.probe.address import Address
 from kube.client import Client
 from kube.errors import Forbidden, KubeError
 from kube.objects import ObjectKey, has_condition
+from kube.tls import client_context
+from kube.transport import ClientConfig, config_with_token
 from operations.access.name_server import NewServer, find_credential, issue_credential, revoke_credential
 from operations.output.errors import CommandError
 from operations.read.name_servers import list_name_servers
@@ -36,9 +38,14 @@ OWN_SLICE = registration_name(SERVER.name, "")
 STATUS: dict[str, Any] = {"status": {"servers": []}}
 
 
+def config_over_http(api: ApiServer) -> ClientConfig:
+    """Return the URL and the administrator's credentials for a client that uses HTTP."""
+    return config_with_token(api.url, api.security.token, client_context(cadata=api.security.ca_pem.decode()))
+
+
 @pytest.fixture
 async def admin(tmp_path: Path) -> AsyncIterator[Client]:
-    async with ApiServer(tmp_path / "data") as api, Client(api.access()) as client:
+    async with ApiServer(tmp_path / "data") as api, Client(config_over_http(api)) as client:
         name = f"{HOSTED_ZONES.plural}.{HOSTED_ZONES.group}"
         await client.create(CRDS, next(dict(each) for each in manifests() if each["metadata"]["name"] == name))
         await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}})
