@@ -71,11 +71,6 @@ class WorkQueue(Generic[K]):
         return len(self._queued) + len(self._dirty) + len(self._background)
 
     @property
-    def delayed(self) -> int:
-        """The number of keys scheduled for later."""
-        return len(self._due)
-
-    @property
     def idle(self) -> bool:
         """Whether no key is queued or being processed."""
         return not self._queued and not self._processing
@@ -152,10 +147,6 @@ class WorkQueue(Generic[K]):
     def forget(self, key: K) -> None:
         """Reset the key's backoff."""
         self._failures.pop(key, None)
-
-    def failures(self, key: K) -> int:
-        """Return the number of failures since the last `forget`."""
-        return self._failures.get(key, 0)
 
     async def get(self) -> K:
         """Wait for the next key. The caller must call `done` after processing it."""

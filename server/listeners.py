@@ -17,7 +17,7 @@ from server.config import Address, ServerConfig
 from server.listening.connection_limit import ConnectionLimiter
 from server.listening.context import ListenerContext
 from server.listening.sockets import DnsSockets, TlsSocket, open_dns_sockets, open_tls
-from server.listening.tcp import Connection, TcpListener
+from server.listening.tcp import TcpListener
 from server.listening.tls import CertificateStore
 from server.listening.udp import UdpListener
 from server.observe.counters import Counters
@@ -76,10 +76,6 @@ class Listeners:
     @property
     def matcher(self) -> Matcher:
         return self._context.matcher
-
-    @property
-    def connections(self) -> list[Connection]:
-        return [connection for tcp in self._tcp for connection in tcp.connections]
 
     def sync_counters(self) -> None:
         """Collect pending counts from the UDP listeners."""

@@ -147,11 +147,6 @@ class EventRecorder:
         self._routine_limit = _KeyedRateLimit(self._policy.routine_rate_per_s, self._policy.routine_burst)
         self._wake = asyncio.Event()
 
-    @property
-    def pending(self) -> int:
-        """The number of queued Events."""
-        return len(self._pending)
-
     def event(
         self,
         regarding: ObjectReference,

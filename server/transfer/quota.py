@@ -27,10 +27,6 @@ class TransferQuota:
         self._waiters: OrderedDict[str, OrderedDict[asyncio.Future[None], None]] = OrderedDict()
         self._waiter_count = 0
 
-    @property
-    def in_use(self) -> int:
-        return self._in_use
-
     @asynccontextmanager
     async def acquire(self, peer: str) -> AsyncIterator[None]:
         """Acquire a permit for the duration of the block. Raises QuotaExceededError if the wait queue is full."""

@@ -276,7 +276,7 @@ async def test_recorded_events_are_selectable_by_involved_object(client: Client)
     async with background(recorder.run()):
         for _ in range(2):
             recorder.event(regarding, EventType.NORMAL, "Programmed", "served")
-            await until(lambda: evaluate(lambda: recorder.pending == 0))
+            await until(lambda: evaluate(lambda: len(recorder._pending) == 0))
 
         async def counted() -> bool:
             found = await client.list(

@@ -78,7 +78,7 @@ async def test_add_after_delays_the_key() -> None:
     queue.add_after("late", 60)
     queue.add_after("soon", 5)
     queue.add_after("now", 0)
-    assert queue.delayed == 2
+    assert len(queue._due) == 2
     assert await queue.get() == "now"
     assert await queue.get() == "soon"
     assert 5 <= now() - start < 5.1
@@ -91,7 +91,7 @@ async def test_earliest_delay_wins() -> None:
     start = now()
     for delay_s in (30, 10, 20):
         queue.add_after("a", delay_s)
-    assert queue.delayed == 1
+    assert len(queue._due) == 1
     assert await drain(queue, 100) == ["a"]
     assert now() - start < 10 + 100.1
 
@@ -122,10 +122,10 @@ async def test_retries_back_off_per_key_until_forgotten() -> None:
     for number, delay_s in enumerate(delays[1:]):
         max_delay_s = min(2.0**number, 300)
         assert max_delay_s / 2 <= delay_s <= max_delay_s
-    assert queue.failures("a") == 12
+    assert queue._failures.get("a", 0) == 12
     assert queue.retry("b") <= 0.2
     queue.forget("a")
-    assert queue.failures("a") == 0
+    assert queue._failures.get("a", 0) == 0
     assert queue.retry("a") <= 0.2
 
 
@@ -267,4 +267,4 @@ async def test_pool_retries_a_failed_key_without_blocking_other_keys_or_join(err
         await asyncio.sleep(100)
         task.cancel()
     assert handled == ["a", "b", "a"]
-    assert pool.failures("a") == 0
+    assert "a" not in pool._failures

@@ -110,7 +110,7 @@ async def test_conflicts_are_retried_quickly_and_logged_at_debug() -> None:
             await asyncio.sleep(10)
             assert len(work.finished) == 7
             assert all(0.1 <= gap <= 0.55 for gap in work.gaps())
-            assert controller.queue.failures("a") == 0
+            assert controller.queue._failures.get("a", 0) == 0
     assert {entry["log_level"] for entry in logs} == {"debug"}
     assert not any("exc_info" in entry for entry in logs)
 

@@ -190,25 +190,25 @@ async def test_normal_events_of_an_object_do_not_suppress_its_warnings(client: C
     recorder = EventRecorder(client, "composer", policy=EventPolicy(object_burst=2))
     for number in range(3):
         recorder.event(ZONE, EventType.NORMAL, "Submitted", f"change {number}")
-    assert recorder.pending == 2
+    assert len(recorder._pending) == 2
     recorder.event(ZONE, EventType.WARNING, "ProviderConflict", "two zones have this name")
-    assert recorder.pending == 3
+    assert len(recorder._pending) == 3
 
 
 async def test_event_queue_is_bounded(client: Client) -> None:
     recorder = EventRecorder(client, "composer", policy=EventPolicy(max_pending=10))
     for number in range(20_000):
         recorder.event(ObjectReference("x.io/v1", "Zone", "ns", f"z{number}"), "Normal", "Accepted", "accepted")
-    assert recorder.pending == 10
+    assert len(recorder._pending) == 10
 
 
 async def test_routine_events_do_not_use_up_the_limit_of_other_events(client: Client) -> None:
     recorder = EventRecorder(client, "composer", policy=EventPolicy(routine_burst=2, normal_burst=3))
     for number in range(5):
         recorder.routine_event(ObjectReference("x.io/v1", "RecordSet", "team-a", f"r{number}"), "Accepted", "")
-    assert recorder.pending == 2
+    assert len(recorder._pending) == 2
     recorder.event(ObjectReference("x.io/v1", "RecordSet", "team-a", "repaired"), EventType.NORMAL, "Accepted", "")
-    assert recorder.pending == 3
+    assert len(recorder._pending) == 3
 
 
 async def test_bulk_of_normal_events_is_dropped_without_affecting_others(client: Client) -> None:
@@ -217,7 +217,7 @@ async def test_bulk_of_normal_events_is_dropped_without_affecting_others(client:
 
     def record(namespace: str, kind: str, name: str, severity: EventType = EventType.NORMAL) -> int:
         recorder.event(ObjectReference("x.io/v1", kind, namespace, name), severity, "Accepted", "")
-        return recorder.pending
+        return len(recorder._pending)
 
     assert [record("team-a", "RecordSet", f"r{number}") for number in range(5)] == [1, 2, 3, 3, 3]
     assert dropped("too many in one namespace") == before + 2
@@ -225,4 +225,4 @@ async def test_bulk_of_normal_events_is_dropped_without_affecting_others(client:
     assert record("team-a", "Zone", "example") == 5
     assert record("team-b", "RecordSet", "r0") == 6
     recorder.event(ObjectReference("x.io/v1", "RecordSet", "team-a", "r4"), EventType.NORMAL, "Adopted", "")
-    assert recorder.pending == 7, "routine Events must not crowd out a rare one"
+    assert len(recorder._pending) == 7, "routine Events must not crowd out a rare one"

@@ -502,7 +502,7 @@ async def test_deferred_reply_is_cancelled_when_client_disconnects() -> None:
         reset = struct.pack("ii", 1, 0)  # Send RST, because after FIN the client could still be reading.
         clients[1][1].get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, reset)
         clients[1][1].transport.abort()
-        await wait_until(lambda: len(delegate.listeners.connections) == 2, "the disconnect")
+        await wait_until(lambda: sum(len(tcp.connections) for tcp in delegate.listeners._tcp) == 2, "the disconnect")
         delegate.proceed.set()
         assert await read_id(clients[2][0]) == 2
         assert delegate.computed == [0, 2]

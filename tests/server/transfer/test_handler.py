@@ -271,7 +271,7 @@ async def test_quota_enforces_limits_and_fifo_order() -> None:
         waits.cancel()
         release.set()
     assert order == ["a1", "b1", "a2", "b2"]
-    assert quota.in_use == 0
+    assert quota._in_use == 0
 
 
 async def test_quota_alternates_between_waiting_peers() -> None:

@@ -160,7 +160,7 @@ async def test_cancelled_waiter_leaves_the_queue_and_takes_no_permit() -> None:
             with pytest.raises(TimeoutError):
                 async with asyncio.timeout(0), quota.acquire("b"):
                     pass
-    assert (quota.in_use, quota._by_peer) == (0, {})
+    assert (quota._in_use, quota._by_peer) == (0, {})
 
 
 def test_names_beyond_the_reach_of_a_pointer_are_written_in_full() -> None:

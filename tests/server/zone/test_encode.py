@@ -223,7 +223,7 @@ def test_large_tcp_answer_does_not_block_later_queries(tmp_path: Path, monkeypat
         client.sendall(framed(long.to_wire()) + framed(quick.to_wire()))
         assert dns.message.from_wire(read_framed(client)).id == quick.id
         counted = server.read(lambda: sum(server.server.counters.tcp))
-        (connection,) = server.read(lambda: list(server.server.listeners.connections))
+        (connection,) = server.read(lambda: [each for tcp in server.server.listeners._tcp for each in tcp.connections])
         server.read(partial(trigger_idle_timeout, connection))
         proceed.set()
         reply = dns.message.from_wire(read_framed(client))

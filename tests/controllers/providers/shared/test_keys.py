@@ -88,5 +88,5 @@ async def test_provider_watches_only_while_leading(provider: ProviderRegistratio
             for handler in shared.zone_units._handlers:
                 handler(Change(unit().key, unit(), new))
         running.conversions.notify(ObjectKey("team", "class"))
-        assert len(queues["zone-unit"]) + queues["zone-unit"].delayed == len(queues["zone-class"]) == 1
+        assert len(queues["zone-unit"]) + len(queues["zone-unit"]._due) == len(queues["zone-class"]) == 1
     assert not any(each._handlers for each in informers)
