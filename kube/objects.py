@@ -254,6 +254,18 @@ class ObjectReference:
         return {name: value for name, value in fields.items() if value}
 
 
+def field_text(obj: Mapping[str, Any], path: str) -> str:
+    """Return the value at a dotted path as the text that a field selector compares. A missing value is empty."""
+    value: Any = obj
+    for part in path.split("."):
+        value = value.get(part) if isinstance(value, Mapping) else None
+    if value is None:
+        return ""
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    return str(value)
+
+
 def has_condition(obj: Mapping[str, Any], condition_type: str) -> bool:
     """Return whether the object has the given condition with status True."""
     conditions = (obj.get("status") or {}).get("conditions") or ()  # kube-apiserver initially returns null for a CRD.

@@ -10,7 +10,7 @@ from math import prod
 from typing import Any, Final, NamedTuple
 
 from kube.client import MAX_SEARCH_TEXTS
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import ObjectKey, ResourceRef, field_text
 
 MAX_REQUESTS: Final = 24
 """A field selector has no alternatives, so each value takes a request. With more values, one full list is cheaper."""
@@ -47,7 +47,7 @@ class Selection:
         return [ListRequest(ref, namespace, ",".join(each), search) for each in product(*terms)]
 
     def matches(self, obj: Mapping[str, Any]) -> bool:
-        return all(_read_field(obj, path) in values for path, values in self.fields.items())
+        return all(field_text(obj, path) in values for path, values in self.fields.items())
 
 
 EVERYTHING: Final = Selection()
@@ -122,12 +122,3 @@ def with_records_at(names: Iterable[str], *, or_types: Iterable[str] = (), among
     texts = {f'"name":"{each}"' for each in names}
     texts.update(f'"type":"{each.lower()}"' for each in or_types)
     return Selection(among.fields, texts)
-
-
-def _read_field(obj: Mapping[str, Any], path: str) -> str:
-    value: Any = obj
-    for name in path.split("."):
-        value = value.get(name) if isinstance(value, dict) else None
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    return "" if value is None else str(value)

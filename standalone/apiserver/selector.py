@@ -12,6 +12,7 @@ from typing import Any
 import orjson
 
 from kube.client import MAX_SEARCH_TEXTS
+from kube.objects import field_text
 from standalone.apiserver.conversion import decode_record
 from standalone.apiserver.metadata.names import validate_label_value, validate_qualified_name
 from standalone.resource import Resource
@@ -148,7 +149,7 @@ def get_indexed_term(resource: Resource, field_selector: str) -> str | None:
 
 def index_terms(resource: Resource, record: Record) -> list[str]:
     obj = decode_record(resource, record)
-    return [f"{path}={_get_field(obj, path)}" for path in resource.selectable_fields]
+    return [f"{path}={field_text(obj, path)}" for path in resource.selectable_fields]
 
 
 def _matches_fields(selector: Selector, resource: Resource, record: Record) -> bool:
@@ -160,21 +161,10 @@ def _matches_fields(selector: Selector, resource: Resource, record: Record) -> b
             value = record.key.namespace
         else:
             obj = decode_record(resource, record) if obj is None else obj
-            value = _get_field(obj, requirement.key)
+            value = field_text(obj, requirement.key)
         if not requirement.matches(value):
             return False
     return True
-
-
-def _get_field(obj: Mapping[str, Any], path: str) -> str:
-    value: Any = obj
-    for part in path.split("."):
-        value = value.get(part) if isinstance(value, Mapping) else None
-    if value is None:
-        return ""
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    return str(value)
 
 
 def _split_terms(text: str) -> list[str]:

@@ -11,6 +11,7 @@ from unittest.mock import Mock
 import pytest
 from multidict import MultiDict
 
+from kube.objects import field_text
 from kube.untrusted import to_json_value
 from standalone import discovery, status
 from standalone.apiserver import scheduling
@@ -21,7 +22,7 @@ from standalone.apiserver.kinds.resources import EVENT, NAMESPACE
 from standalone.apiserver.request import OWNER, parse_list_options
 from standalone.apiserver.router import ResourcePath, _check_path, _negotiate_media_type, parse_path
 from standalone.apiserver.security import server_names
-from standalone.apiserver.selector import _get_field, build_matcher, parse_field_selector
+from standalone.apiserver.selector import build_matcher, parse_field_selector
 from standalone.apiserver.server import ApiServer
 from standalone.apiserver.watch import _filter_event
 from standalone.openapi import swagger, v3
@@ -80,7 +81,7 @@ def test_only_exact_floats_become_integers() -> None:
 
 
 def test_boolean_fields_are_selected_by_their_json_text() -> None:
-    assert [_get_field({"a": each}, "a") for each in (True, False)] == ["true", "false"]
+    assert [field_text({"a": each}, "a") for each in (True, False)] == ["true", "false"]
 
 
 def test_transition_time_changes_with_the_status() -> None:
