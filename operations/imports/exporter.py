@@ -70,7 +70,6 @@ class ZoneExport:
     """
 
     zone: ZoneData
-    record_sets: int
     skipped: tuple[str, ...]
     aliases: tuple[str, ...] = ()
     omitted: tuple[str, ...] = ()
@@ -142,7 +141,6 @@ def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, n
     omitted = _format_omitted(each for each in manifests if _belongs_to_zone(each, zone))
     return ZoneExport(
         data,
-        len(record_sets) + len(aliases),
         tuple(skipped),
         tuple(_format_aliases(aliases)),
         (*omitted, *(f"; not managed by dns-api: {each}" for each in options.unmanaged or ())),
@@ -268,7 +266,7 @@ def _export_published(
         data = assemble_zone(manifest, [each for each in manifests if _is_kind(each, HOSTED_ZONES.kind)])
     except ValueError as error:
         raise ZoneExportError(f"{_label(manifest)}: {error}") from error
-    return ZoneExport(data, len(data.rrsets), ())
+    return ZoneExport(data, ())
 
 
 def _select_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions) -> ReadOnlyManifest:

@@ -45,6 +45,12 @@ def sets_of(data: ZoneData) -> dict[tuple[WireName, int], RRset]:
     return {(each.owner, each.rdtype): each for each in data.rrsets}
 
 
+def find_hosts(data: ZoneData, *names: str) -> list[str]:
+    """Return those of the names below example.com that have records in a zone."""
+    owners = {each.owner for each in data.rrsets}
+    return [name for name in names if to_wire(f"{name}.example.com") in owners]
+
+
 def soa_numbers(sets: Mapping[tuple[WireName, int], RRset], domain: str = "example.com") -> list[int]:
     (rdata,) = sets[to_wire(domain), SOA_TYPE].rdatas
     return [int.from_bytes(rdata[at : at + 4], "big") for at in range(len(rdata) - 20, len(rdata), 4)]
@@ -162,7 +168,7 @@ def test_unrelated_rejected_and_terminating_objects_are_skipped() -> None:
         ExportOptions(),
         0,
     )
-    assert found.record_sets == 1
+    assert find_hosts(found.zone, "a", "b", "c", "d") == ["a"]
     assert (to_wire("a.example.com"), 1) in sets_of(found.zone)
     assert found.skipped == (
         "RecordSet b-a: belongs to the Zone other",
@@ -180,7 +186,7 @@ def test_cross_namespace_record_sets_are_matched_by_zone_ref() -> None:
     found = export_zone(
         [zone(namespace="dns"), far, near, unrelated], ExportOptions(server_names=("ns1.example.net",)), 0
     )
-    assert found.record_sets == 2
+    assert find_hosts(found.zone, "near", "far", "stranger") == ["near", "far"]
     assert found.skipped == ("RecordSet team/stranger-a: belongs to the Zone z",)
 
 
@@ -257,7 +263,7 @@ async def test_gather_finds_record_sets_in_all_namespaces(tmp_path: Path) -> Non
             await gather(client, "absent", "default")
     names = [(each["kind"], each["metadata"]["name"]) for each in found]
     assert names == [("Zone", "z"), ("ZoneClass", "c"), ("RecordSet", "near-a"), ("RecordSet", "far-a")]
-    assert export_zone(found, ExportOptions(), 0).record_sets == 2
+    assert find_hosts(export_zone(found, ExportOptions(), 0).zone, "near", "far", "stranger") == ["near", "far"]
 
 
 DEFINITIONS = ResourceRef(

@@ -71,7 +71,10 @@ def test_apex_cname_is_exported_as_an_alias_would_be() -> None:
     manifests = import_text("@ CNAME a.test.\n@ MX 10 a.test.", "cloudflare").manifests
     assert "apex" in export_zone(manifests, OPTIONS, 1).alias_warning
     standard = export_zone(manifests, replace(OPTIONS, aliases=False), 1)
-    assert (standard.record_sets, len(standard.skipped), standard.alias_warning) == (1, 1, "")
+    words = standard.format_file().split()
+    assert "MX" in words
+    assert "CNAME" not in words
+    assert (len(standard.skipped), standard.alias_warning) == (1, "")
 
 
 @pytest.mark.parametrize("comment", ["", "the shop", "cf_tags=cf-proxied:true", "see cf_ttl=auto"])
