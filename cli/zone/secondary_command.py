@@ -20,13 +20,13 @@ from operations.change.proposal import Proposal
 from operations.change.waiting import with_progress
 from operations.output.errors import CommandError
 from operations.read.objects import StoredZone
+from operations.read.published import secondary_status
 from operations.read.reader import Reader, fetch_zone
 from operations.read.store import find_owner, get_zone
 from operations.zones.connection import change_connection, uses_own_server
 from operations.zones.secondary import (
     only_primary,
     request_retransfer,
-    secondary_status,
     set_primaries,
     wait_for_transfer,
 )

@@ -106,6 +106,16 @@ def test_record_add_stays_light_until_the_record_is_served(products: Products) -
     assert 0 < state["requests"] <= 13
 
 
+@pytest.mark.real_process
+def test_zone_list_loads_no_more_modules_than_record_list(products: Products) -> None:
+    """Both commands run, because `record list` imports some modules only then."""
+    with products.run() as up:
+        Cli({"KUBECONFIG": str(up.kubeconfig)}).ok("zone", "create", "z.test", "--name-server=ns.z.test=192.0.2.53")
+        of_zones = set(run("zone", "list", KUBECONFIG=str(up.kubeconfig))["modules"])
+        of_records = set(run("record", "list", KUBECONFIG=str(up.kubeconfig))["modules"])
+    assert len(of_zones) <= len(of_records), sorted(of_zones - of_records)
+
+
 def test_main_help_imports_no_parsers() -> None:
     command = [sys.executable, "-X", "importtime", "-m", "cli.main", "--help"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True)

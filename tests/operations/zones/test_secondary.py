@@ -15,11 +15,11 @@ from operations.imports.apply import PatchHeader
 from operations.imports.conversion import BecomePrimary, StageRecords, propose_conversion
 from operations.output.errors import CommandError
 from operations.read.objects import StoredZone
+from operations.read.published import secondary_status
 from operations.zones.secondary import (
     create_with_key,
     has_tried_transfer,
     is_transferred,
-    secondary_status,
     set_primaries,
 )
 from tests.kube.fake_api import FakeApi
