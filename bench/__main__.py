@@ -44,6 +44,7 @@ from bench import (
 from bench.fleet_cluster import TARGETS
 from bench.name_server import BIND, KNOT, NSD, prefer_programs_in, used_peers
 from bench.report import describe_machine
+from tools.apparmor import unconfined_programs
 
 _MODULES: Final[dict[str, ModuleType]] = {
     "admission": admission,
@@ -105,7 +106,8 @@ def main() -> int:
         options["peers"] = [_PEERS[name] for name in options["peers"]]
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # An installed package has its bytecode.
     print(f"machine: {describe_machine()}", flush=True)
-    results = [_run(name, options) for name in names]
+    with unconfined_programs():
+        results = [_run(name, options) for name in names]
     return 0 if all(results) else 1
 
 

@@ -11,7 +11,7 @@ import sys
 import tempfile
 import uuid
 from collections.abc import Callable, Generator, Iterator, Mapping
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from unittest.mock import patch
@@ -27,6 +27,7 @@ from tests.isolation import has_real_control_plane, isolated
 from tests.shards import CI_SHARD_COUNT, Shard, find_group, shard_number
 from tests.simulator.world import active_world
 from tests.support import requirements
+from tools.apparmor import unconfined_programs
 
 if TYPE_CHECKING:
     from tests.product.run import Products, SharedProducts
@@ -100,6 +101,9 @@ def pytest_configure(config: pytest.Config) -> None:
     if SEED is not None:
         config.option.hypothesis_seed = str(SEED)
     _use_memory_for_temporary_files()
+    whole_run = ExitStack()
+    config.add_cleanup(whole_run.close)
+    whole_run.enter_context(unconfined_programs())
     config.pluginmanager.register(CpuReport())
     config.pluginmanager.register(requirements)
 

@@ -73,7 +73,7 @@ def run_kea(folder: Path, ddns: dict[str, Any], dhcp_settings: dict[str, Any]) -
             path, log = folder / f"{program}.conf", folder / f"{program}.log"
             path.write_text(json.dumps(config))
             environment = (f"KEA_PIDFILE_DIR={folder}", f"KEA_LOCKFILE_DIR={folder}")
-            process = ManagedProcess(["env", *environment, f"/usr/sbin/{program}", "-c", str(path), *options], log)
+            process = ManagedProcess(["env", *environment, program, "-c", str(path), *options], log)
             process.start()
             stack.callback(process.stop)
             poll_until(lambda log=log, ready=ready: ready in log.read_text(), program)  # type: ignore[misc]

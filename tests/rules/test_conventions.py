@@ -8,6 +8,7 @@ from pathlib import Path
 
 from tests.rules.source import ROOT, sources
 from tests.support.requirements import FIXES
+from tools.apparmor import CONFINED_PROGRAMS
 
 FORBIDDEN_MODULE_NAMES = {"utils", "util", "helpers", "helper", "base", "common", "misc"}
 BROAD_EXCEPT = re.compile(r"except (\(.*)?\bException\b")
@@ -74,6 +75,13 @@ def test_only_one_module_looks_for_programs() -> None:
     lookup = re.compile(r"\bshutil\.which\b|\bimportorskip\b|\[\"/usr/s?bin/|\bif (not )?has_native\(\):")
     users = {each.path.name for each in sources("tests") if lookup.search(each.text)}
     assert users - {Path(__file__).name} == {"requirements.py"}
+
+
+def test_confined_daemons_are_not_started_by_their_packaged_path() -> None:
+    """Only a name without a directory finds the copy that `tools/apparmor.py` makes. A placeholder could be any name."""
+    packaged = re.compile(rf"(?<![\w}}])(/usr)?/s?bin/(\{{|{'|'.join(CONFINED_PROGRAMS)})")
+    users = [each.path for each in sources("tests", "bench", "tools") if packaged.search(each.text)]
+    assert users == []
 
 
 def test_tests_start_only_programs_that_they_can_skip_without() -> None:
