@@ -35,15 +35,20 @@ def is_native_enabled() -> bool:
 def has_native() -> bool:
     """Return whether the native extension is built and up to date, and warn once if not."""
     try:
-        from server import _native
+        import server._native
+    except ModuleNotFoundError:
+        log.warning(
+            "Using the slower Python data plane because the Rust extension is not built; install Rust and reinstall."
+        )
+        return False
     except ImportError as error:
         log.warning(
-            "Using the slower Python data plane because the Rust extension is not built; install Rust and reinstall.",
+            "Using the slower Python data plane because the Rust extension cannot be loaded; reinstall dns-api.",
             reason=str(error),
         )
         return False
-    library = Path(_native.__file__)
-    if getattr(_native, "STUBS", None) != library.with_name("_native.pyi").read_text(encoding="utf-8"):
+    library = Path(server._native.__file__)
+    if getattr(server._native, "STUBS", None) != library.with_name("_native.pyi").read_text(encoding="utf-8"):
         log.warning(
             "Using the slower Python data plane because the Rust extension is out of date; run `make setup` or reinstall.",
             file=str(library),
