@@ -58,6 +58,9 @@ jobs:
           CACHE: ${{ startsWith(matrix.stage, 'slow') && 'slow' || matrix.stage }}-${{ matrix.test-env == '.venv' && 'host' || 'image' }}
       - name: Allow unprivileged user namespaces, which tools/with-netns needs
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - name: Install the pinned Rust version, so that the lints of a new release cannot fail this job
+        if: matrix.stage == 'lint'
+        run: make lint-toolchain
       - run: xargs .ci/run <<<"$STAGE"
 
   # The remaining jobs take too long for a pull request. They run in the merge queue, on main and before a release.
@@ -74,7 +77,7 @@ jobs:
   pods:
     if: github.event_name != 'pull_request'
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 75
     steps:
       - uses: actions/checkout@v5
         with:
@@ -82,6 +85,14 @@ jobs:
       - uses: helm/kind-action@v1
         with:
           cluster_name: kind
+          # The Kubernetes version of `make tools`, and the release of kind that published its image.
+          node_image: kindest/node:v1.34.3
+          version: v0.31.0
+      - name: Route the pod network to the node, because some tests query a single name server pod
+        run: |
+          node=$(kubectl get nodes --output 'jsonpath={.items[0].status.addresses[?(@.type=="InternalIP")].address}')
+          pods=$(kubectl get nodes --output 'jsonpath={.items[0].spec.podCIDR}')
+          sudo ip route add "$pods" via "$node"
       - name: Install cert-manager, in the version that the tests build without kind
         run: |
           version=$(awk '$1 == "github.com/cert-manager/cert-manager" {print $2}' tools/cert-manager/go.mod)

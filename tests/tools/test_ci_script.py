@@ -5,11 +5,13 @@ from __future__ import annotations
 import os
 import subprocess
 from pathlib import Path
+from typing import Any
 
 import pytest
 import yaml
 
 from tests.shards import CI_SHARD_COUNT
+from tools.conda_tools import PACKAGES
 from tools.process import ROOT
 
 FAKE_MAKE = """#!/bin/sh
@@ -75,9 +77,12 @@ def words_passed_to_make(folder: Path, *stages: str) -> list[str]:
     return words
 
 
+def read_jobs() -> Any:
+    return yaml.safe_load((ROOT / ".github/workflows/ci.yaml").read_text())["jobs"]
+
+
 def test_jobs_of_the_workflow_cover_every_stage_and_shard(tmp_path: Path) -> None:
-    workflow = yaml.safe_load((ROOT / ".github/workflows/ci.yaml").read_text())
-    matrix = workflow["jobs"]["test"]["strategy"]["matrix"]
+    matrix = read_jobs()["test"]["strategy"]["matrix"]
     stages = {*matrix["stage"], *(job["stage"] for job in matrix["include"])}
     shards = {f"SHARD={number}/{CI_SHARD_COUNT}" for number in range(1, CI_SHARD_COUNT + 1)}
 
@@ -87,6 +92,19 @@ def test_jobs_of_the_workflow_cover_every_stage_and_shard(tmp_path: Path) -> Non
     # The target of each stage installs what it needs.
     assert side_by_side == everything - {"setup", "SHARD="} | shards
     assert "require=1" in everything
+
+
+def test_lint_job_installs_the_pinned_rust() -> None:
+    """With the runner's own Rust, the findings of clippy and rustfmt would not fail the job."""
+    steps = read_jobs()["test"]["steps"]
+    (installation,) = (step for step in steps[:-1] if step.get("run") == "make lint-toolchain")
+    assert installation["if"] == "matrix.stage == 'lint'"
+
+
+def test_kind_has_the_kubernetes_version_of_the_pinned_tools() -> None:
+    (kind,) = (step for step in read_jobs()["pods"]["steps"] if "kind-action" in step.get("uses", ""))
+    version = PACKAGES["kube-apiserver"].partition("==")[2]
+    assert kind["with"]["node_image"] == f"kindest/node:v{version}"
 
 
 def test_short_run_selects_only_slow_tests_that_exist(tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 from collections.abc import Callable
@@ -13,6 +14,8 @@ import pytest
 from tools.process import ROOT
 
 UV = ".venv/bin/uv"
+(LINT_RUST,) = re.findall(r"^LINT_RUST := (.+)", (ROOT / "Makefile").read_text(), re.MULTILINE)
+NEWER_RUST = "1.999.0"
 
 
 @pytest.fixture
@@ -22,11 +25,14 @@ def checkout(tmp_path: Path) -> Path:
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).touch()
     shutil.copy(ROOT / "Makefile", folder)
-    script = folder / "tools/create-venv"
-    script.parent.mkdir()
-    script.write_text(f"#!/bin/sh\nmkdir -p .venv/bin\npwd >> {UV}\n")
-    script.chmod(0o755)
+    write_script(folder / "tools/create-venv", f"mkdir -p .venv/bin\npwd >> {UV}")
     return folder
+
+
+def write_script(path: Path, body: str) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(f"#!/bin/sh\n{body}\n")
+    path.chmod(0o755)
 
 
 def make(folder: Path, *arguments: str) -> str:
@@ -61,3 +67,37 @@ def test_clean_keeps_the_data(checkout: Path, directory: str, variables: list[st
 def test_run_overrides_only_the_given_addresses(checkout: Path, variables: list[str], flags: list[str]) -> None:
     command = make(checkout, "--dry-run", "run", *variables).splitlines()[-1].split()
     assert command[2 : command.index("--data-dir")] == flags
+
+
+@pytest.mark.parametrize(("is_built", "notes", "setting"), [(False, 1, "1"), (True, 0, "")])
+def test_run_without_the_extension_prints_a_note_and_keeps_the_server_from_repeating_it(
+    checkout: Path, is_built: bool, notes: int, setting: str
+) -> None:
+    write_script(checkout / ".venv/bin/dns-api", 'echo "pure=$DNS_API_PURE_PYTHON"')
+    if is_built:
+        (checkout / "server/_native.abi3.so").touch()
+    output = make(checkout, "run", "PRODUCT=setup.py", "--assume-old=setup.py")  # This skips the installation.
+    assert output.count("The Rust extension is not built") == notes
+    assert f"pure={setting}" in output.splitlines()
+
+
+def passes_rust_lint(checkout: Path, *, default: str, has_pinned: bool, failing: str) -> bool:
+    """Run `make lint-native` with a cargo whose subcommand `failing` fails. With `has_pinned`, rustup has LINT_RUST."""
+    programs = checkout / "programs"
+    version = f'if [ "$1" = --version ]; then echo "cargo ${{RUSTUP_TOOLCHAIN:-{default}}} (fake)"; fi'
+    write_script(programs / "cargo", f'{version}\n[ "$1" != "{failing}" ]')
+    write_script(programs / "rustup", "true" if has_pinned else "false")
+    environment = {"PATH": f"{programs}:{os.environ['PATH']}"}
+    return subprocess.run(["make", "lint-native"], cwd=checkout, env=environment, check=False).returncode == 0
+
+
+@pytest.mark.parametrize("linter", ["clippy", "fmt"])
+def test_only_the_findings_of_the_pinned_rust_fail_lint(checkout: Path, linter: str) -> None:
+    assert passes_rust_lint(checkout, default=LINT_RUST, has_pinned=False, failing="nothing")
+    assert not passes_rust_lint(checkout, default=LINT_RUST, has_pinned=False, failing=linter)
+    assert not passes_rust_lint(checkout, default=NEWER_RUST, has_pinned=True, failing=linter)
+    assert passes_rust_lint(checkout, default=NEWER_RUST, has_pinned=False, failing=linter)
+
+
+def test_failed_rust_test_fails_lint_in_any_version(checkout: Path) -> None:
+    assert not passes_rust_lint(checkout, default=NEWER_RUST, has_pinned=False, failing="test")
