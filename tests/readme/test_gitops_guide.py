@@ -1,0 +1,115 @@
+"""Follow "Keep a zone file in Git" in the GitOps guide. No command has a terminal, as in a CI job."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.readme.shell import Shell, code_blocks, read_section
+from tests.readme.tutorials import run_up
+from tools.polling import poll_until
+
+pytestmark = pytest.mark.slow
+
+GUIDE = "docs/guides/gitops.md"
+# The code blocks are indented, because they are in a numbered list.
+STEPS = re.sub(r"^ {4}", "", read_section(GUIDE, "Keep a zone file in Git"), flags=re.MULTILINE)
+ZONE_FILE = code_blocks(STEPS, "text")[0]
+IMPORT = re.findall(r"^\$ (dns-api zone import .*)", STEPS, re.MULTILINE)[0]
+CREATE_INGRESS = re.findall(r"^\$ (kubectl create ingress .*)", STEPS, re.MULTILINE)[0]
+INGRESS_ADDRESS = "192.0.2.10"
+
+
+@pytest.fixture
+def shell(tmp_path: Path) -> Iterator[Shell]:
+    with run_up(tmp_path) as (started, _):
+        commit(started)
+        yield started
+
+
+def commit(shell: Shell, *lines: str) -> None:
+    """Write the guide's zone file with additional lines."""
+    (shell.folder / "example.com.zone").write_text(ZONE_FILE + "".join(f"{line}\n" for line in lines))
+
+
+def address_of(shell: Shell, label: str) -> str:
+    return shell.ok(f"dig +short @127.0.0.1 -p 1053 {label}.example.com").strip()
+
+
+def wait_for_address(shell: Shell, label: str, address: str) -> None:
+    poll_until(lambda: address_of(shell, label) == address, f"{label} to have the address {address!r}")
+
+
+def test_import_prunes_removed_and_manual_records_but_not_those_of_an_ingress(shell: Shell) -> None:
+    shell.follow(STEPS)
+    assert address_of(shell, "old") == ""
+    assert "Plan: 0 to create, 0 to change, 0 to delete" in shell.ok(IMPORT)
+
+    shell.ok("dns-api record add manual.example.com A 192.0.2.7")
+    assert "- manual.example.com" in shell.ok(f"{IMPORT} --dry-run")
+    assert address_of(shell, "manual") == "192.0.2.7"
+    shell.ok(IMPORT)
+    assert address_of(shell, "manual") == ""
+
+
+def test_ingress_keeps_a_name_that_the_file_gets_later(shell: Shell) -> None:
+    shell.ok(IMPORT)
+    shell.ok(CREATE_INGRESS)
+    wait_for_address(shell, "shop", INGRESS_ADDRESS)
+
+    commit(shell, "new A 192.0.2.3", "shop A 192.0.2.99")
+    result = shell.run(IMPORT)
+    assert result.returncode == 3, result.stdout
+    assert "Ingress default/shop" in result.stdout
+    assert address_of(shell, "shop") == INGRESS_ADDRESS
+    assert address_of(shell, "new") == ""
+
+    shell.ok("kubectl delete ingress shop")
+    wait_for_address(shell, "shop", "")
+    shell.ok(IMPORT)
+    assert address_of(shell, "shop") == "192.0.2.99"
+
+
+def test_file_keeps_a_name_until_its_line_is_removed(shell: Shell) -> None:
+    commit(shell, "shop A 192.0.2.99")
+    shell.ok(IMPORT)
+    shell.ok(CREATE_INGRESS)
+    poll_until(lambda: "HostnameRefused" in shell.ok("kubectl describe ingress shop"), "the event")
+    assert address_of(shell, "shop") == "192.0.2.99"
+
+    commit(shell, 'shop TXT "verified"')
+    shell.ok(IMPORT)
+    wait_for_address(shell, "shop", INGRESS_ADDRESS)
+
+
+def test_job_fails_until_a_blocked_deletion_is_confirmed(shell: Shell) -> None:
+    commit(shell, *(f"host{number} A 192.0.2.1" for number in range(12)))
+    shell.ok(IMPORT)
+    shell.ok("dns-api zone set example.com --change-guard 30% --yes")
+
+    commit(shell)
+    result = shell.run(IMPORT)
+    assert result.returncode == 1, result.stdout
+    assert "change guard" in result.stdout
+
+    poll_until(lambda: "12 of" in shell.ok("dns-api describe zone/example.com"), "the guard to see all deletions")
+    shell.ok("dns-api zone confirm example.com --yes")
+    shell.ok(IMPORT)
+    assert address_of(shell, "host0") == ""
+
+
+def test_child_zone_has_the_ingresses_below_a_served_file(tmp_path: Path) -> None:
+    section = read_section(GUIDE, "Serve a very large file")
+    (delegation,) = re.findall(r"with the line `(.+?)`", section)
+    zones = tmp_path / "zones"
+    zones.mkdir()
+    (zones / "example.com.zone").write_text(f"{ZONE_FILE}{delegation}\n")
+
+    with run_up(tmp_path, f"--zone-dir={zones}") as (shell, _):
+        shell.follow(section)
+        shell.ok(CREATE_INGRESS.replace("shop.example.com", "shop.apps.example.com"))
+        wait_for_address(shell, "shop.apps", INGRESS_ADDRESS)
+        assert address_of(shell, "old") == "192.0.2.2"
