@@ -81,6 +81,16 @@ def test_run_without_the_extension_prints_a_note_and_keeps_the_server_from_repea
     assert f"pure={setting}" in output.splitlines()
 
 
+def test_every_test_target_installs_the_product(checkout: Path) -> None:
+    """Each job of a workflow starts from a new checkout, and `dns-api up` reads its version from the installed package."""
+    targets = set(re.findall(r"^(test[\w-]*):", (checkout / "Makefile").read_text(), re.MULTILINE))
+    targets.remove("test-bare")  # It runs `make test` in another directory.
+    (checkout / "tools/conda_tools.py").touch()
+    for target in sorted(targets):
+        commands = make(checkout, "--dry-run", target, "PROVIDER=route53", "ZONE=example.com")
+        assert "--reinstall-package dns-api" in commands, target
+
+
 def passes_rust_lint(checkout: Path, *, default: str, has_pinned: bool, failing: str) -> bool:
     """Run `make lint-native` with a cargo whose subcommand `failing` fails. With `has_pinned`, rustup has LINT_RUST."""
     programs = checkout / "programs"
