@@ -157,6 +157,20 @@ async def test_cost_of_a_dynamic_update(harness: Harness, work: Work) -> None:
     assert work.reconciles.total() <= 6, work.reconciles
 
 
+async def test_update_of_a_paged_zone_needs_no_further_reconciles(harness: Harness, work: Work) -> None:
+    await harness.set_up()
+    updater = await create_key(harness, maxRecords=1000)
+    text = "x" * 250
+    assert await updater.send(*(f"add host-{number} 60 TXT {text}" for number in range(70))) == "NOERROR"
+    await asyncio.sleep(20)
+    work.clear()
+    assert await updater.send("add new 60 A 192.0.2.2") == "NOERROR"
+    await asyncio.sleep(SETTLED_S)
+    assert [work.requests.count(method, "hostedzones") for method in ("POST", "DELETE")] == [1, 1]
+    # One reconcile publishes the snapshot, and one reads the name server's report. The events of the pages need none.
+    assert work.reconciles["hosted-zone-unit"] == 2
+
+
 async def test_lone_change_waits_for_no_timer(harness: Harness) -> None:
     await harness.set_up()
     updater = await create_key(harness)

@@ -157,6 +157,7 @@ class ZoneUnitReconciler:
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Publish the zone's snapshot and update its status from the name servers' reports."""
         self._reporter.start_reconcile(key)
+        self.writer.start_reconcile(key)
         view = gather(self._context, self._informers, key)
         decision = decide_publication(view, self._context.binding)
         self._dnssec.export_expiry(view)

@@ -357,7 +357,7 @@ class SnapshotPublisher:
             else:
                 waits_s.append(remaining_s)
 
-        await run_concurrently(self._writer.delete(page.meta) for page in unused)
+        await run_concurrently(self._writer.delete_unused_page(page) for page in unused)
         return min(waits_s, default=None)
 
     async def _sync_history(

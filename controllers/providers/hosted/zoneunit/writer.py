@@ -70,10 +70,21 @@ class HostedZoneWriter:
         self._client = client
         self._replaced: dict[ObjectKey, ObjectMeta] = {}
         """The manifests whose spec this writer has replaced, until the event arrives. It often precedes the response."""
+        self._created_pages: dict[ObjectKey, set[str]] = {}
+        self._deleted_pages: dict[ObjectKey, set[str]] = {}
+
+    def start_reconcile(self, zone: ObjectKey) -> None:
+        """Forget the pages that the zone's last reconcile wrote. An event that arrives this late needs a reconcile."""
+        self._created_pages.pop(zone, None)
+        self._deleted_pages.pop(zone, None)
 
     def take_echo(self, key: ObjectKey, old: HostedObject | None, new: HostedObject | None) -> bool:
-        """Return whether an event only shows this writer's replacement of a manifest. Call this for every event."""
+        """Return whether an event only shows this writer's change to a page or a manifest. Call this for every event."""
         replaced = self._replaced.pop(key, None)
+        if old is None and isinstance(new, PageObject):
+            return key.name in self._created_pages.get(new.zone_key, ())
+        if new is None and isinstance(old, PageObject):
+            return key.name in self._deleted_pages.get(old.zone_key, ())
         if replaced is None or not isinstance(old, ManifestObject) or not isinstance(new, ManifestObject):
             return False
         is_next_spec = (new.meta.uid, new.meta.generation) == (replaced.uid, replaced.generation + 1)
@@ -127,6 +138,7 @@ class HostedZoneWriter:
                 "recordSets": [orjson.Fragment(entry.json) for entry in page.entries],
             }
         }
+        self._created_pages.setdefault(key, set()).add(page.name)
         try:
             await self._client.create(
                 HOSTED_ZONES, _build_object(key.namespace, page.name, owner, spec, labels=group_labels(group))
@@ -178,6 +190,11 @@ class HostedZoneWriter:
             if isinstance(parsed, ManifestObject):
                 raise
             raise _name_conflict_error(parsed) from None
+
+    async def delete_unused_page(self, page: PageObject) -> None:
+        """Like `delete`, but the event causes no reconcile, because no snapshot refers to the page."""
+        self._deleted_pages.setdefault(page.zone_key, set()).add(page.meta.name)
+        await self.delete(page.meta)
 
     async def delete(self, meta: ObjectMeta) -> None:
         """Delete a HostedZone unless it has already been deleted or recreated."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any
 
 import pytest
@@ -10,7 +11,7 @@ from controllers.api.group import ZONE_UNITS
 from controllers.providers.hosted.zoneunit.publisher import PAGE_COUNT_ANNOTATION
 from kube.objects import ObjectKey
 from tests.controllers.providers.hosted.builders import colliding_texts
-from tests.controllers.providers.hosted.harness import TEAM, Harness, item, keys
+from tests.controllers.providers.hosted.harness import INTERVALS, TEAM, Harness, item, keys
 from tools.polling import wait_until
 
 pytestmark = pytest.mark.slow
@@ -87,6 +88,39 @@ async def test_deleted_page_is_recreated(env: Harness) -> None:
     await wait_until(is_back)
     await env.wait_until_idle()
     assert env.servers["ns-a"].serials == serials
+
+
+async def test_page_that_was_once_unused_is_recreated(env: Harness) -> None:
+    items = [text(number) for number in range(50)]
+    await published(env, items)
+    pages = await env.pages()
+
+    async def has_original_pages() -> bool:
+        return await env.pages() == pages
+
+    await env.edit("zone", [text(0, generation=2), *items[1:]])
+    await env.wait_until(lambda: env.is_programmed("zone", "t0", generation=2))
+    await env.wait_until_idle()
+    (replaced,) = pages - await env.pages()
+
+    # A page is named after its content, so the original text brings the deleted page back.
+    await env.edit("zone", [{**text(0, generation=3), "txt": items[0]["txt"]}, *items[1:]])
+    await wait_until(has_original_pages)
+    await env.wait_until_idle()
+    await env.client.delete(env.hosted_ref, namespace=TEAM, name=replaced)
+    await env.wait_until_idle()
+    assert await has_original_pages()
+
+
+async def test_page_of_another_writer_is_deleted_after_its_retention(env: Harness) -> None:
+    await published(env, [text(number) for number in range(50)])
+    await env.wait_until_idle()
+    pages = await env.pages()
+    stray = await env.hosted(min(pages))
+    assert stray is not None
+    await env.client.create(env.hosted_ref, {**stray, "metadata": {"namespace": TEAM, "name": "zone.stray"}})
+    await asyncio.sleep(INTERVALS.page_retention_s + 1)
+    assert await env.pages() == pages
 
 
 @pytest.mark.parametrize("large", [0, 8], ids=["one page in each bucket", "split and empty buckets"])
