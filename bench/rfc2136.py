@@ -4,6 +4,9 @@ Each update adds a name over UDP. Every server stores the change on disk and ser
 append to a journal. In `dns-api up`, the change passes through admission, a RecordSet, a ZoneUnit and a HostedZone.
 The rows for "stored" use a key that is answered before the change is served. The servers take turns, and the result is
 the median time until the last response.
+
+The last rows compare the CPU time of `dns-api up` for one update in a large zone and in an empty zone. It includes the
+statuses and the history that follow the response.
 """
 
 from __future__ import annotations
@@ -24,15 +27,22 @@ import dns.query
 import dns.tsig
 import dns.update
 
+from bench import usage
 from bench.dns_zone import ORIGIN
 from bench.name_server import BIND, KNOT, ROOT, NameServer, run_server, scratch_directory
-from bench.report import Measurement, repeated
+from bench.report import Measurement, compare, repeated
 from bench.standalone_process import COMMAND, StandaloneProcess, run_standalone
+from bench.workload import domain, run_workload
 
 TIMEOUT_S: Final = 30
 PAUSE_S: Final = 0.5
 """Lets `dns-api up` finish its status and history writes, and keeps a key below its rate limit."""
 SERVED, STORED = "dns-api", "dns-api, stored"
+RECORDS: Final = 940
+LOAD_TIMEOUT_S: Final = 600.0
+CPU_ROUNDS: Final = 24
+"""Enough to fill one ZoneUnit part of the large zone. An update costs more when its part is nearly full."""
+MAX_CPU_RATIO: Final = 1.3
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +64,12 @@ class Primary:
     key: dns.tsig.Key
 
 
-def measure() -> Iterator[Measurement]:
+def measure(records: int = RECORDS) -> Iterator[Measurement]:
+    yield from _measure_latency()
+    yield from _measure_cpu(records)
+
+
+def _measure_latency() -> Iterator[Measurement]:
     with ExitStack() as stack:
         up = stack.enter_context(run_standalone(ROOT / "examples/hosted"))
         primaries = {SERVED: create_key(up, "served"), STORED: create_key(up, "stored")}
@@ -65,6 +80,42 @@ def measure() -> Iterator[Measurement]:
         for workload in WORKLOADS:
             for name, runs_ms in _take_turns(primaries, workload).items():
                 yield repeated(f"{workload.title}: {name}", runs_ms, "ms")
+
+
+def _measure_cpu(records: int) -> Iterator[Measurement]:
+    large_ms, empty_ms = [], []
+    with run_standalone() as large, run_standalone() as empty:
+        large_zone, empty_zone = _create_zone(large, records), _create_zone(empty, 0)
+        for number in range(CPU_ROUNDS + 1):
+            owner = f"new-{number}"
+            large_ms.append(_update_cpu_ms(large, large_zone, owner))
+            empty_ms.append(_update_cpu_ms(empty, empty_zone, owner))
+            _delete_name(empty_zone, owner)
+            time.sleep(PAUSE_S)
+    # The first update of each process also fills caches, so it is left out.
+    results = {f"{records:,} records": large_ms[1:], "empty zone": empty_ms[1:]}
+    yield from compare("CPU of one dynamic update", results, "ms", MAX_CPU_RATIO)
+
+
+def _create_zone(up: StandaloneProcess, records: int) -> Primary:
+    run_workload(up.kubeconfig, 1, records, LOAD_TIMEOUT_S)
+    primary = create_key(up, "served", domain(0))
+    usage.wait_until_idle(up.process.pid)
+    return primary
+
+
+def _update_cpu_ms(up: StandaloneProcess, primary: Primary, owner: str) -> float:
+    before_s = usage.cpu_s(up.process.pid)
+    send_updates(primary, [owner])
+    time.sleep(PAUSE_S)
+    return 1000 * (usage.cpu_s(up.process.pid) - before_s)
+
+
+def _delete_name(primary: Primary, owner: str) -> None:
+    update = dns.update.UpdateMessage(primary.domain, keyring=primary.key)
+    update.delete(owner)
+    if dns.query.udp(update, "127.0.0.1", TIMEOUT_S, primary.port).rcode():
+        raise RuntimeError(f"the server on port {primary.port} did not delete {owner}")
 
 
 def create_key(up: StandaloneProcess, respond_when: str, domain: str = "example.com") -> Primary:
