@@ -10,7 +10,7 @@ import fnmatch
 import inspect
 import os
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Final
@@ -71,6 +71,7 @@ _MODULES: Final[dict[str, ModuleType]] = {
     "update": update,
 }
 _PEERS: Final = {"nsd": NSD, "knot": KNOT, "bind": BIND}
+_PARTS: Final[dict[str, Collection[str]]] = {"alternatives": alternatives.PARTS, "fleet": fleet.PARTS}
 
 
 def main() -> int:
@@ -82,14 +83,22 @@ def main() -> int:
     parser.add_argument(
         "--seconds", type=float, help="Duration of a query sample in summary, or of idling in everyday and fleet."
     )
-    parser.add_argument("--parts", nargs="+", choices=fleet.PARTS, help="For fleet: what to run. Default: all.")
+    parts = "; ".join(f"for {name}, any of {', '.join(choices)}" for name, choices in _PARTS.items())
+    parser.add_argument("--parts", nargs="+", metavar="PART", help=f"What to run: {parts}. Default: all.")
     parser.add_argument("--programs", nargs="+", choices=fleet.PROGRAMS, help="For fleet: the columns. Default: all.")
     parser.add_argument("--targets", choices=TARGETS, help="For fleet: what the Ingresses point to. Default: elb.")
     parser.add_argument(
         "--peer-dir",
         type=Path,
         action="append",
-        help="Directory with the nsd, knotd or named to compare with. Default: those of `make bench-peers`, else PATH.",
+        help="Directory with the nsd, knotd, named or pdns_server to compare with. "
+        "Default: those of `make bench-peers`, else PATH.",
+    )
+    parser.add_argument(
+        "--operator-dir",
+        type=Path,
+        help="For alternatives: a directory with the PowerDNS Operator's binary, named manager, and its CRDs as "
+        "*.yaml files. Without it, that comparison is skipped.",
     )
     group = parser.add_argument_group("summary options", "With --workloads or --peers, the chart is not redrawn.")
     group.add_argument("--workloads", dest="patterns", nargs="+", help=f"Globs for {', '.join(summary.WORKLOADS)}.")
@@ -120,6 +129,9 @@ def _validate(parser: argparse.ArgumentParser, names: Sequence[str], options: Ma
     for name in names:
         if not options.keys() <= inspect.signature(_MODULES[name].measure).parameters.keys():
             parser.error(f"an option does not apply to the benchmark {name}; see --help")
+        for part in options.get("parts", ()):
+            if part not in _PARTS[name]:
+                parser.error(f"the benchmark {name} has no part {part!r}; see --help")
 
 
 def _run(name: str, options: Mapping[str, Any]) -> bool:

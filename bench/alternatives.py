@@ -1,30 +1,26 @@
-"""How soon a change is answered, compared with external-dns and with PowerDNS on SQLite.
+"""How soon a change is answered, compared with external-dns, PowerDNS on SQLite and the PowerDNS Operator.
 
 - A Service gets a new address. dns-api and external-dns watch it on the same kube-apiserver. external-dns runs with
   `--events` and its default intervals, and writes to PowerDNS.
 - A zone file is imported with `dns-api zone import --apply` into `dns-api up`, and with `pdnsutil load-zone`.
 - An address in that zone is changed through each server's HTTP API. A run is the median of several changes.
+- Records are created and edited as Kubernetes objects. See `bench.powerdns_operator`.
 """
 
 from __future__ import annotations
 
 import asyncio
-import json
-import socket
-import sqlite3
-import subprocess
 import time
-import urllib.request
-from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from bench import external_dns
+from bench import external_dns, powerdns_operator
 from bench.cluster_process import Cluster, is_available, run_cluster
 from bench.dns_zone import ORIGIN, address, write_large_zone
 from bench.edit import wait_for_answer
-from bench.name_server import POWERDNS, scratch_directory, used_peers
+from bench.powerdns import API_KEY, HOST, PowerDns, find_schema, run_powerdns
 from bench.report import Measurement, compare, median
 from bench.standalone_process import StandaloneProcess, run_standalone
 from bench.workload import NAMESPACE, apply_zones, domain
@@ -32,79 +28,33 @@ from bench.zone_import import import_zone
 from controllers.api.group import RECORD_SETS, SERVICES
 from kube.client import Client
 from kube.config import connect
-from tools.polling import poll_until
 from tools.ports import free_port
 from tools.process import ManagedProcess
 
+PARTS: Final = ("powerdns", "external-dns", "operator")
 RECORDS: Final = 3000
 EDITS_PER_ROUND: Final = 7
 PAUSE_S: Final = 0.5
 TIMEOUT_S: Final = 120.0
-HOST: Final = "127.0.0.1"
-API_KEY: Final = "bench"
-SCHEMA: Final = Path("/usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql")
 SERVICE: Final = "web"
 HOSTNAME_ANNOTATION: Final = "external-dns.kubernetes.io/hostname"
 
 
-class PowerDns:
-    """The configuration and clients of a PowerDNS server with an empty database."""
-
-    def __init__(self, directory: Path) -> None:
-        self.directory = directory
-        self.dns_port, self.api_port = free_port(), free_port()
-        self.url = f"http://{HOST}:{self.api_port}"
-        with closing(sqlite3.connect(directory / "pdns.db")) as database:
-            database.executescript(SCHEMA.read_text(encoding="utf-8"))
-        settings = {
-            "launch": "gsqlite3",
-            "gsqlite3-database": directory / "pdns.db",
-            "socket-dir": directory,
-            "local-address": HOST,
-            "local-port": self.dns_port,
-            "api": "yes",
-            "api-key": API_KEY,
-            "webserver-port": self.api_port,
-            "security-poll-suffix": "",
-            "zone-cache-refresh-interval": 0,  # Otherwise, a zone from pdnsutil is not served for five minutes.
-        }
-        (directory / "pdns.conf").write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-
-    def pdnsutil(self, *arguments: str) -> None:
-        subprocess.run(("pdnsutil", f"--config-dir={self.directory}", *arguments), check=True, capture_output=True)
-
-    def set_address(self, name: str, value: str) -> None:
-        records = [{"content": value, "disabled": False}]
-        rrset = {"name": f"{name}.", "type": "A", "ttl": 300, "changetype": "REPLACE", "records": records}
-        url = f"{self.url}/api/v1/servers/localhost/zones/{ORIGIN}."
-        body = json.dumps({"rrsets": [rrset]}).encode()
-        request = urllib.request.Request(url, body, {"X-API-Key": API_KEY}, method="PATCH")
-        urllib.request.urlopen(request, timeout=TIMEOUT_S).close()
-
-
-@contextmanager
-def run_powerdns() -> Iterator[PowerDns]:
-    used_peers[POWERDNS.program] = POWERDNS
-    with scratch_directory() as directory, ExitStack() as stack:
-        server = PowerDns(directory)
-        process = ManagedProcess([POWERDNS.program, f"--config-dir={directory}"], directory / "log")
-        process.start()
-        stack.callback(process.stop)
-
-        def is_listening() -> bool:
-            process.assert_running()
-            with socket.socket() as probe:
-                return probe.connect_ex((HOST, server.api_port)) == 0
-
-        poll_until(is_listening, "PowerDNS")
-        yield server
-
-
-def measure(records: int = RECORDS, rounds: int = 3) -> Iterator[Measurement]:
-    if not SCHEMA.exists():
+def measure(
+    records: int | None = None, rounds: int = 3, parts: Sequence[str] = PARTS, operator_dir: Path | None = None
+) -> Iterator[Measurement]:
+    if find_schema() is None:
         print("  skipped: PowerDNS or its SQLite backend is missing; run `make bench NAME=alternatives`", flush=True)
         return
-    yield from _compare_with_powerdns(records, rounds)
+    if "powerdns" in parts:
+        yield from _compare_with_powerdns(records or RECORDS, rounds)
+    if "external-dns" in parts:
+        yield from _measure_external_dns(rounds)
+    if "operator" in parts:
+        yield from powerdns_operator.measure(operator_dir, records or powerdns_operator.RECORDS, rounds)
+
+
+def _measure_external_dns(rounds: int) -> Iterator[Measurement]:
     if not external_dns.binary_path().exists():
         print("  skipped: external-dns is not built; run `make bench NAME=alternatives`", flush=True)
     elif is_available():

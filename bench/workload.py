@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import aclosing, suppress
 from pathlib import Path
 from typing import Any, Final
@@ -18,6 +18,8 @@ from zonemodel.hosted_zone import GROUP as HOSTED
 
 NAMESPACE: Final = "default"
 PROVIDER: Final = {"name": HOSTED, "version": "v1alpha1"}
+
+Predicate = Callable[[dict[str, Any]], bool]
 
 
 def zone_class() -> dict[str, Any]:
@@ -110,28 +112,33 @@ async def wait_for_edit(client: Client, edited: dict[str, Any], timeout_s: float
 
 async def wait_until_programmed(client: Client, count: int, timeout_s: float) -> None:
     """Wait until `count` RecordSets are Programmed at their current generation, or raise TimeoutError."""
+    await wait_until_ready(client, RECORD_SETS, is_programmed, count, timeout_s)
+
+
+async def wait_until_ready(client: Client, ref: ResourceRef, is_ready: Predicate, count: int, timeout_s: float) -> None:
+    """Wait until `is_ready` is true for `count` objects of a kind, or raise TimeoutError."""
     async with asyncio.timeout(timeout_s):
         while True:
             with suppress(Gone):
-                if await _watch_until_programmed(client, count):
+                if await _watch_until_ready(client, ref, is_ready, count):
                     return
 
 
-async def _watch_until_programmed(client: Client, count: int) -> bool:
+async def _watch_until_ready(client: Client, ref: ResourceRef, is_ready: Predicate, count: int) -> bool:
     """Return False if the watch ends first. Polling would cost the API server more than the work that is measured."""
-    programmed: set[str] = set()
-    async for page in client.list_pages(RECORD_SETS, namespace=NAMESPACE):
-        programmed.update(each["metadata"]["name"] for each in page.items if is_programmed(each))
+    ready: set[str] = set()
+    async for page in client.list_pages(ref, namespace=NAMESPACE):
+        ready.update(each["metadata"]["name"] for each in page.items if is_ready(each))
         version = page.resource_version
-    if len(programmed) >= count:
+    if len(ready) >= count:
         return True
-    events = client.watch(RECORD_SETS, namespace=NAMESPACE, resource_version=version, bookmarks=False)
+    events = client.watch(ref, namespace=NAMESPACE, resource_version=version, bookmarks=False)
     async with aclosing(events):
         async for event in events:
-            programmed.discard(event.object["metadata"]["name"])
-            if event.type is not WatchEventType.DELETED and is_programmed(event.object):
-                programmed.add(event.object["metadata"]["name"])
-            if len(programmed) >= count:
+            ready.discard(event.object["metadata"]["name"])
+            if event.type is not WatchEventType.DELETED and is_ready(event.object):
+                ready.add(event.object["metadata"]["name"])
+            if len(ready) >= count:
                 return True
     return False
 
