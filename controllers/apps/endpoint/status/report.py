@@ -51,7 +51,7 @@ from controllers.apps.endpoint.conversion_client import EndpointFailure
 from controllers.apps.endpoint.inputs import HostnameInputs, record_key
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, plan_without_zone, report_unused_targets
 from controllers.apps.endpoint.retention import Decision
-from controllers.apps.endpoint.selection import SourceRequest, Verdict
+from controllers.apps.endpoint.selection import Verdict
 from controllers.apps.endpoint.status.state import (
     explain,
     find_answering,
@@ -146,13 +146,13 @@ def _warn_of_unsafe_handover(source: EndpointRecordSet, inputs: HostnameInputs) 
     Suppose that the public Zone selects only the class of an Ingress, and that the Zone `lan` selects all sources. A
     test from the LAN shows that the route works, but the public records are deleted once the Ingress gives them up.
     """
+    route = inputs.placer.routes.get(source.key)
+    if route is None or route.spec.standby:
+        return None
     without_route = (each for each in inputs.placements() if each.other_source and not each.has_route)
     publishing = {record_key(each)[0] for each in inputs.record_sets}
     losing = [each for each in without_route if each.zone.key in publishing]
     if not losing:
-        return None
-    request = SourceRequest.of(source, inputs.hostname)
-    if not request.is_route or request.spec.standby:
         return None
     selecting = [each for each in inputs.placements() if not _is_absent(source.key, each.zone, inputs)]
     if selecting and not any(each.other_source for each in selecting):
