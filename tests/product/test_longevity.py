@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import gc
+import sqlite3
 from collections import Counter, deque
 from collections.abc import Iterator
 
@@ -79,14 +80,29 @@ def count_retained() -> Counter[str]:
         if type(each) is functools._lru_cache_wrapper and each.cache_parameters()["maxsize"] is not None:
             each.cache_clear()
     gc.collect()
+    cursor_references = set(find_cursor_references())
     counts: Counter[str] = Counter()
     for each in gc.get_objects():
-        if type(each) is Counter:  # An earlier result.
+        is_earlier_result = type(each) is Counter
+        if is_earlier_result or each is cursor_references or id(each) in cursor_references:
             continue
         counts[type(each).__qualname__] += 1
-        if issubclass(type(each), dict | list | set | deque):
+        # A deque with a limit, such as a rate limiter's list of recent requests, may still be filling up.
+        is_bounded = type(each) is deque and each.maxlen is not None
+        if issubclass(type(each), dict | list | set | deque) and not is_bounded:
             counts[f"items of {type(each).__qualname__}"] += len(each)
     return counts
+
+
+def find_cursor_references() -> Iterator[int]:
+    """Yield the IDs of the lists in which SQLite connections keep weak references to cursors, and of those references.
+
+    The sqlite3 module removes the dead references only after every 200 cursors, so such a list grows and shrinks.
+    """
+    for connection in (each for each in gc.get_objects() if type(each) is sqlite3.Connection):
+        for references in (each for each in gc.get_referents(connection) if type(each) is list):
+            yield id(references)
+            yield from map(id, references)
 
 
 @pytest.mark.slow
