@@ -36,7 +36,7 @@ def provider_facts(registration: ProviderRegistration) -> dict[str, Any]:
     return {
         "adoptsZonesByID": registration.zone_adoption_key is not None,
         "hasConversion": registration.endpoint is not None,
-        "isPublic": traits.is_public,
+        "isCloud": traits.is_cloud,
         "isWritable": not traits.is_written_by_hand,
         "readsSecrets": any(each.resource == SECRETS.plural for each in registration.permissions),
         "secretRefPath": list(registration.identity.secret_ref) if registration.identity else [],

@@ -34,6 +34,7 @@ from operations.imports.apply import ImportOptions, propose_import
 from operations.imports.formats.master_file import read_pasted_text
 from operations.imports.importer import format_problems
 from operations.output.errors import CommandError, format_api_error, parse_causes
+from operations.read import reach
 from operations.read.classless import reverse_zones
 from operations.read.connection import RFC2136
 from operations.read.glue import glue_of, read_glue, read_zone_class
@@ -41,6 +42,7 @@ from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
 from operations.read.routing import RoutingEdit
+from operations.read.setting import DEFAULT
 from operations.read.store import ObjectStatus, Record, has_frozen_names, record_namespace, relative_name
 from operations.read.values import (
     ALIAS,
@@ -192,6 +194,7 @@ def _zone_request(request: Request, domain: Fqdn, namespace: str) -> lifecycle.Z
         catalog="catalog" in request.form,
         derives_pointers=True,
         adopted_id=request.field("adopt") or None,
+        reachable_from=reach.parse_reach(request.field(reach.FIELD) or DEFAULT),
     )
     return with_primaries(wanted, primaries, request.field("tsig") or None)
 

@@ -14,6 +14,7 @@ from kube.text import pluralize
 from operations.backup.archive import encode_backup
 from operations.backup.zone_backup import backup_name, collect_zone_backup, describe_secrets
 from operations.output.errors import CommandError
+from operations.read import reach
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, fetch_zone
 from operations.read.setting import DNSSEC, SETTINGS, Edits, normalize, settings_of
@@ -87,15 +88,22 @@ async def delegation(request: Request) -> Page | Redirect:
         with collect_errors(errors):
             enabled = request.field("delegation") == "on"
             ttl = request.field(TTL_FIELD) if enabled else None
-            # Saving another TTL must not also delegate from the public parents that the Zone skips.
-            stays_on = enabled and zone.spec.delegation is not None
+            # A user who changes only another field must not get the warnings and errors of turning delegation on or off.
+            is_unchanged = enabled == (zone.spec.delegation is not None)
             proposal = await propose_delegation(
-                client, zone, enabled=None if stays_on else enabled, ttl=ttl, force=False
+                client,
+                zone,
+                enabled=None if is_unchanged else enabled,
+                ttl=ttl,
+                reach=request.field(reach.FIELD) or None,
+                force=False,
             )
             done = Redirect(f"{zone_path(zone)}/delegation", "Saved. The parent zone follows within a few seconds.")
-            return await review_change(request, proposal, Dialog(done, zone, always_asks=False, wait_s=0))
+            has_new_reach = request.field(reach.FIELD) not in ("", reach.format_reach(zone.spec.reachable_from))
+            return await review_change(request, proposal, Dialog(done, zone, always_asks=has_new_reach, wait_s=0))
     stored = zone.manifest["spec"].get("delegation")
     current = {"delegation": "off" if stored is None else "on", TTL_FIELD: str((stored or {}).get("ttl", ""))}
+    current[reach.FIELD] = reach.format_reach(zone.spec.reachable_from)
     shown = {"form": request.form if errors else current, "state": describe_delegation(zone)}
     return Page("delegation", 422 if errors else 200, zone=zone, errors=errors, **shown)
 

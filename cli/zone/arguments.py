@@ -15,6 +15,14 @@ ZoneArgument = Annotated[str, typer.Argument(metavar="ZONE", help=ZONE_HELP)]
 WholeClassOption = Annotated[
     bool, typer.Option("--whole-class", help="Also change the other Zones that use the same ZoneClass.")
 ]
+ReachableFromOption = Annotated[
+    str | None,
+    typer.Option(
+        metavar="internet|private-network|default",
+        help="Where the name servers can be queried from. A public parent never delegates to a private zone, and a "
+        "public zone warns about private addresses. This restricts no query.",
+    ),
+]
 
 
 def parse_object_name(text: str, option: str) -> str:

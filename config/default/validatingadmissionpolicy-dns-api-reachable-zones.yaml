@@ -30,7 +30,8 @@ spec:
   - name: versions
     expression: '[dyn(oldObject), dyn(object)]'
   - name: ofZone
-    expression: 'variables.versions.map(zone, has(zone.spec.delegation) ? [''delegation''] : [])'
+    expression: 'variables.versions.map(zone, (has(zone.spec.delegation) ? [''delegation''] : []) + [''reachableFrom='' +
+      string(zone.spec.?reachableFrom.orValue(''default''))])'
   - name: ofZoneClass
     expression: variables.versions.map(zoneClass, zoneClass.spec.?parameters.?nameServers.orValue([]) .filter(server, zoneClass.spec.provider.name
       == 'hosted.dns.appthrust.io') .map(server, string(server.name) + server.?addresses.orValue([]).map(each, ' %s=%s'.format([server.name,
@@ -70,9 +71,10 @@ spec:
     expression: variables.versions.exists(each, sets.equivalent(variables.confirmation, each.metadata.?annotations[?'dns.appthrust.io/confirmed-removal'].orValue('').split('
       ')))
   - name: advice
-    expression: '{''Zone'': ''set delegate: true for this domain in zones'', ''ZoneClass'': ''list the old names and addresses
-      in zones[].parameters.nameServers'', ''Service'': ''restore zones[].address or the service settings under providers.hosted'',
-      ''Deployment'': ''restore serverGroups, hostPort, hostIP or hostNetwork under providers.hosted''}[request.kind.kind]'
+    expression: '{''Zone'': (''delegation'' in variables.removed ? ''set delegate: true'' : ''restore reachableFrom'') + ''
+      for this domain in zones'', ''ZoneClass'': ''list the old names and addresses in zones[].parameters.nameServers'', ''Service'':
+      ''restore zones[].address or the service settings under providers.hosted'', ''Deployment'': ''restore serverGroups,
+      hostPort, hostIP or hostNetwork under providers.hosted''}[request.kind.kind]'
   validations:
   - expression: object.metadata.?labels[?'dns.appthrust.io/name-servers'].orValue('') in ['', 'dns-api'] || (oldObject !=
       null && oldObject.metadata.?labels == object.metadata.?labels)

@@ -49,7 +49,8 @@ class ProviderTraits:
         creates_zones: Whether the provider can create a zone, or None if that is unknown.
         keeps_zone_after_deletion: Whether the name servers can go on serving a zone after its ZoneUnits are deleted.
         has_server_groups: Whether a ZoneClass selects a server group, which serves all zones of that group.
-        is_public: Whether anyone can query a zone, unless its ZoneClass is private.
+        is_cloud: Whether the provider is a public cloud service. To find out who can query a zone, do not read this
+            trait, but ask `zone_tree.Servers`.
         may_shadow_delegation: Whether the server of a parent zone can also have a child zone that the provider cannot
             remove. The server then answers from that child zone, even if the parent delegates the child elsewhere.
         serves_transfers: Whether secondary name servers may transfer the zones. Record sets must then stay within the
@@ -72,7 +73,7 @@ class ProviderTraits:
     creates_zones: bool | None = None
     keeps_zone_after_deletion: bool = True
     has_server_groups: bool = False
-    is_public: bool = False
+    is_cloud: bool = False
     may_shadow_delegation: bool = False
     serves_transfers: bool = False
     manages_dnssec_keys: bool = False
@@ -107,14 +108,14 @@ TRAITS: Final[Mapping[str, ProviderTraits]] = MappingProxyType(
         ),
         f"route53.{GROUP}": ProviderTraits(
             creates_zones=True,
-            is_public=True,
+            is_cloud=True,
             has_proxy=False,
             aliases=Aliases.BY_RESOURCE,
             setting_scopes=_ALL_FEATURES | {SettingScope.ROUTE53},
         ),
         f"cloudflare.{GROUP}": ProviderTraits(
             creates_zones=True,
-            is_public=True,
+            is_cloud=True,
             has_automatic_ttl=True,
             has_proxy=True,
             max_comment_chars=100,

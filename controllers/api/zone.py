@@ -254,13 +254,13 @@ class AutomaticDelegation(Model):
             "Defaults to the zone's own group.",
         ),
     ] = None
-    skip_public_parents: Annotated[
-        bool | None,
-        Field(
-            description="Whether to leave out the parents at public providers, such as Route 53 and Cloudflare. "
-            "Set this if the Internet cannot reach the zone's name servers."
-        ),
-    ] = None
+
+
+class ReachableFrom(StrEnum):
+    """The network from which a zone's name servers can be queried. Only `zone_tree.py` interprets these values."""
+
+    INTERNET = "Internet"
+    PRIVATE_NETWORK = "PrivateNetwork"
 
 
 class Reverse(Model):
@@ -331,6 +331,15 @@ class ZoneSpec(Model):
         Field(
             description="Maintains the zone's NS, glue and DS records in its parent Zone, even if this object is empty. "
             "A parent in another namespace must grant type NS for the name."
+        ),
+    ] = None
+    reachable_from: Annotated[
+        ReachableFrom | None,
+        Field(
+            description="Where the zone's name servers can be queried from. This restricts no query. A public parent "
+            "never delegates to a zone on a PrivateNetwork, and a zone on the Internet warns about private addresses. "
+            "Defaults to PrivateNetwork if the Zone has no spec.delegation and its ZoneClass lists only private name "
+            "servers. At Route 53 and Cloudflare, the ZoneClass decides."
         ),
     ] = None
     reverse: Annotated[
@@ -499,6 +508,9 @@ class ZoneStatus(Model):
             json_schema_extra={"x-kubernetes-list-type": "set"},
         ),
     ] = ()
+    reachable_from: Annotated[
+        ReachableFrom | None, Field(description="Value of spec.reachableFrom, or its default. Absent if it is unknown.")
+    ] = None
     provider: Annotated[ProviderData | None, Field(description="Provider-specific status of the zone.")] = None
     blocked_change: Annotated[
         BlockedChange | None, Field(description="Change that is held back until it is confirmed.")
@@ -595,10 +607,6 @@ def find_zone_rejection(zone: Zone) -> Condition | None:
     if found is None or found.observed_generation != zone.meta.generation:
         return None
     return found if found.status is ConditionStatus.FALSE else None
-
-
-def skips_public_parents(zone: Zone) -> bool:
-    return zone.spec.delegation is not None and bool(zone.spec.delegation.skip_public_parents)
 
 
 def covers_child(parent: Zone | None, child: Zone | None) -> bool:

@@ -1,4 +1,4 @@
-"""Decide how Zones relate: which servers serve a Zone, which Zones are its parents, and which may delegate to it.
+"""Decide how Zones relate: which servers serve a Zone, who can reach those servers, and which Zones may delegate to it.
 
 A domain can have several Zones, one for each view, so each server group has its own tree of Zones. Suppose that there
 are Zones for example.com and lab.example.com. The table shows how the clients of the parent reach the child:
@@ -10,9 +10,13 @@ are Zones for example.com and lab.example.com. The table shows how the clients o
     hosted, group `lan`        Route 53                       DELEGABLE
     Route 53                   hosted, group `lan`            NONE
     Route 53                   Route 53, private              NONE
+    Route 53                   hosted, on a private network   NONE
 
 In the fourth row, clients on the LAN can follow a delegation to public name servers. In the fifth row, a delegation
 would publish the name servers of the LAN, and lead to servers that other clients cannot reach.
+
+This is the only module that decides whether a zone is public or private. `Servers.serving` has the rule. For many
+zones the answer is unknown, and such a zone counts as neither public nor private. See ADR 0033.
 
 This module does no I/O. Callers look the Zones up themselves, because the core controller reads ZoneUnits, while a
 command reads only the objects that its user may read.
@@ -20,24 +24,30 @@ command reads only the objects that its user may read.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
-from typing import TYPE_CHECKING, TypeVar
+from ipaddress import ip_address
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from controllers.api.meta import FullRef
+from controllers.api.move import MoveStep
 from controllers.api.server_group import PRIVATE_GROUP, group_of_class
 from controllers.api.traits import traits_of
-from controllers.api.zone import Zone
+from controllers.api.zone import ReachableFrom, Zone, pending_move
+from controllers.api.zone_sources import is_private_address
 from kube.objects import ObjectKey
+from zonemodel.field import Field
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
-from zonemodel.name import ancestors
+from zonemodel.name import ancestors, with_ancestors
 
 if TYPE_CHECKING:
     from controllers.api.zone_class import ZoneClass
     from controllers.api.zone_unit import ZoneUnitSpec
 
 T = TypeVar("T")
+_LOCAL_DOMAINS: Final = frozenset({"localhost", "local", "home.arpa", "internal", "lan", "home", "corp"})
+"""Domains that the Internet does not resolve: those of RFC 6761, 6762 and 8375, and the usual names of private networks."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,15 +60,23 @@ class Servers:
         group: The server group, or None if it is unknown, for example because the ZoneClass is missing.
         zone_class: The key of the ZoneClass, or None for a hosted zone, whose servers depend only on the group. At
             other providers, two ZoneClasses can lead to different servers, or to different views of one server.
+        reachable_from: Whether the zone is public or private, or None if that is unknown. Outside the clouds, the
+            answer depends on the Zone, so `of_class` and `of_unit` leave it unknown until `serving` is called.
     """
 
     provider: str
     group: str | None
     zone_class: ObjectKey | None
+    reachable_from: ReachableFrom | None = field(default=None, compare=False)
 
     @classmethod
     def build(cls, provider: str, group: str | None, zone_class: ObjectKey) -> Servers:
-        return cls(provider, group, None if traits_of(provider).has_server_groups else zone_class)
+        traits, reachable_from = traits_of(provider), None
+        if group == PRIVATE_GROUP:
+            reachable_from = ReachableFrom.PRIVATE_NETWORK
+        elif traits.is_cloud:  # If the group of a cloud zone is unknown, this is the safe assumption.
+            reachable_from = ReachableFrom.INTERNET
+        return cls(provider, group, None if traits.has_server_groups else zone_class, reachable_from)
 
     @classmethod
     def of_class(cls, zone_class: ZoneClass) -> Servers:
@@ -71,27 +89,69 @@ class Servers:
         return cls.build(spec.provider.name, group, spec.zone.zone_class_ref.key)
 
     @classmethod
-    def of_zone(cls, zone: Zone, group: str | None) -> Servers:
+    def of_zone(cls, zone: Zone, group: str | None, zone_class: ZoneClass | None = None) -> Servers:
         """Return the servers of a Zone. The caller reads `group` from the ZoneClass or from the Zone's status."""
-        return cls.build(zone.spec.provider.name, group, zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
+        class_key = zone.spec.zone_class_ref.resolve_key(zone.meta.namespace)
+        return cls.build(zone.spec.provider.name, group, class_key).serving(zone, zone_class)
+
+    @classmethod
+    def of_zone_in(cls, zone: Zone, zone_class: ZoneClass | None) -> Servers:
+        """Return the servers of a Zone. The server group is unknown if the Zone's ZoneClass is missing."""
+        return cls.of_zone(zone, group_of_class(zone_class) if zone_class is not None else None, zone_class)
+
+    def serving(self, zone: Zone | None, zone_class: ZoneClass | None) -> Servers:
+        """Return these servers with the answer to whether `zone` is public or private. The first rule that fits wins:
+
+        1. At a cloud, the ZoneClass decides.
+        2. The Zone's `spec.reachableFrom` decides.
+        3. A Zone that asks for no delegation is private if its ZoneClass lists only private name servers.
+
+        A Zone that asks for a delegation gets no default, because companies delegate to private addresses on purpose.
+        Nor does a secondary zone, whose name servers are listed on its primary.
+        """
+        if zone is None or self.reachable_from is not None:
+            return self
+        if zone.spec.reachable_from is not None:
+            return replace(self, reachable_from=zone.spec.reachable_from)
+        if zone.spec.delegation is not None or zone.spec.secondary is not None:
+            return self
+        if zone_class is None:
+            # The ZoneClass is missing, or the user may not read it. The status has the core controller's last result.
+            is_private = zone.status.reachable_from is ReachableFrom.PRIVATE_NETWORK
+        else:
+            is_private = are_private_servers(_list_name_servers(zone_class))
+        return replace(self, reachable_from=ReachableFrom.PRIVATE_NETWORK) if is_private else self
 
     @property
     def is_hosted(self) -> bool:
         return self.zone_class is None
 
     @property
+    def is_public(self) -> bool:
+        """Whether the whole Internet is known to reach the zone."""
+        return self.reachable_from is ReachableFrom.INTERNET
+
+    @property
     def is_private(self) -> bool:
-        """Whether the zone is a private cloud zone. A VPC's resolver finds such a zone without any delegation."""
+        """Whether only a private network is known to reach the zone."""
+        return self.reachable_from is ReachableFrom.PRIVATE_NETWORK
+
+    @property
+    def is_private_cloud_zone(self) -> bool:
+        """Whether the ZoneClass has `zoneType: Private`. A VPC's resolver finds such a zone without any delegation."""
         return self.group == PRIVATE_GROUP
 
     @property
-    def is_public(self) -> bool:
-        """Whether the provider serves the zone to the whole Internet.
+    def may_be_public(self) -> bool:
+        """Whether the zone is public, or nothing suggests otherwise. A named server group suggests an internal view."""
+        return self.is_public or (self.group == DEFAULT_SERVER_GROUP and not self.is_private)
 
-        A cloud zone whose group is unknown counts as public, which is the safe assumption. Who can query any other
-        zone depends on its network, so the result is false there.
+    def stays_out_of(self, parent: Servers) -> bool:
+        """Return whether this zone is private and `parent` is public, so that the parent must not publish its data.
+
+        The result is false for two zones on the same name servers, because those servers answer for both zones anyway.
         """
-        return traits_of(self.provider).is_public and not self.is_private
+        return self.is_private and parent.is_public and not self.are_shared_with(parent)
 
     def are_shared_with(self, other: Servers) -> bool:
         """Return whether both zones are known to be hosted zones in the same server group.
@@ -106,7 +166,81 @@ class Servers:
         That is `requested`, the Zone's `spec.delegation.serverGroup`, or else the zone's own group. A private cloud
         zone ignores `requested`.
         """
-        return self.group if requested is None or self.is_private else requested
+        return self.group if requested is None or self.is_private_cloud_zone else requested
+
+
+def _list_name_servers(zone_class: ZoneClass) -> dict[str, list[str]]:
+    """Return the addresses of each name server in `parameters.nameServers`. An invalid class can have any shape."""
+    servers = {}
+    for server in Field("", zone_class.spec.parameters).child("nameServers").items():
+        servers[server.child("name").text or ""] = [each.text or "" for each in server.child("addresses").items()]
+    return servers
+
+
+def are_private_servers(servers: Mapping[str, Collection[str]]) -> bool:
+    """Return whether the Internet certainly reaches none of some name servers. `servers` has the addresses of each.
+
+    A server without addresses may be public, unless its name is below a local domain, as ns1.home.arpa is.
+    """
+    for name, addresses in servers.items():
+        has_local_name = not _LOCAL_DOMAINS.isdisjoint(with_ancestors([name]))
+        try:
+            has_private_addresses = bool(addresses) and all(map(is_private_address, addresses))
+        except ValueError:
+            return False
+        if not has_local_name and not has_private_addresses:
+            return False
+    return bool(servers)
+
+
+def find_local_address(addresses: Iterable[str | bytes]) -> str | None:
+    """Return the first address that would send each resolver to its own machine or link instead of a name server.
+
+    A public zone never gets such an address as glue. Private addresses do not count, because companies delegate to
+    their internal servers on purpose.
+    """
+    for address in map(ip_address, addresses):
+        host = getattr(address, "ipv4_mapped", None) or address
+        if host.is_loopback or host.is_unspecified or host.is_link_local:
+            return str(address)
+    return None
+
+
+def is_or_becomes_public(zone: Zone, servers: Servers) -> bool:
+    """Return whether a Zone on `servers` is public, or is moving to a cloud. A move publishes there from its start."""
+    move = pending_move(zone)
+    # No move ends at a private cloud zone, so the provider of the destination is enough to decide.
+    is_moving_to_cloud = (
+        move is not None and move.step is not MoveStep.CANCEL and traits_of(move.provider.name).is_cloud
+    )
+    return is_moving_to_cloud or servers.is_public
+
+
+def explain_contradiction(provider: str, declared: str | None, group: str | None = None) -> str:
+    """Return why a Zone at a cloud cannot have `declared` as its `spec.reachableFrom`, or "" if it can.
+
+    `group` is the server group of the Zone's ZoneClass, if that is known.
+    """
+    if not traits_of(provider).is_cloud:
+        return ""
+    cloud = provider.partition(".")[0]
+    if declared == ReachableFrom.PRIVATE_NETWORK:
+        return f"{cloud} answers queries from the whole Internet, unless the ZoneClass makes the zone private"
+    if declared == ReachableFrom.INTERNET and group == PRIVATE_GROUP:
+        return f"{cloud} answers only in the zone's VPCs, because the ZoneClass has zoneType Private"
+    return ""
+
+
+def may_widen_audience(target: Servers, source: Servers) -> bool:
+    """Return whether copying the names of the zone `source` to the zone `target` may show them to further clients."""
+    if source.is_public:
+        return False
+    if target.is_public:
+        return True
+    # If neither view of a domain is known to be public, the default server group is the public one by convention.
+    if target.group == DEFAULT_SERVER_GROUP and source.group != DEFAULT_SERVER_GROUP:
+        return True
+    return source.is_private and target.may_be_public
 
 
 class Link(Enum):
@@ -135,9 +269,11 @@ def can_delegate(parent: Servers, child: Servers, child_view: str | None = None)
 
     A child in the default server group can be delegated from any group, and any other child only from its own group. If
     the child sets `spec.delegation.serverGroup`, that `child_view` counts as its group. A private cloud zone never
-    delegates.
+    delegates, and a public zone never delegates to a private one.
     """
-    return not parent.is_private and is_visible(child.view(child_view), parent.group)
+    if parent.is_private_cloud_zone or child.stays_out_of(parent):
+        return False
+    return is_visible(child.view(child_view), parent.group)
 
 
 def is_visible(group: str | None, client_group: str | None) -> bool:
@@ -173,9 +309,12 @@ def may_refer_to(
 def is_in_other_view(parent: Servers, child: Servers, child_view: str | None = None) -> bool:
     """Return whether the clients of a parent zone certainly cannot reach a child zone, because it is in another view.
 
-    The result is false if either server group is unknown. It is also false for two private cloud zones, which may be
-    attached to the same VPCs although neither delegates. `child_view` is the child's `spec.delegation.serverGroup`.
+    That is always so for a private child of a public parent. Otherwise, the result is false if either server group is
+    unknown. It is also false for two private cloud zones, which may be attached to the same VPCs although neither
+    delegates. `child_view` is the child's `spec.delegation.serverGroup`.
     """
+    if child.stays_out_of(parent):
+        return True
     if parent.group is None or child.group is None or parent.group == child.group:
         return False
     return find_link(parent, child, child_view) is Link.NONE

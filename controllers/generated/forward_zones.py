@@ -66,6 +66,22 @@ class Origins:
         is_unknown = any(each.group is None for each in own | other)
         return is_unknown and self.has_pointers(forward.zone.ref.name)
 
+    def may_disclose(self, reverse: ZoneUnitSpec, forward: ZoneUnitSpec, view_count: int) -> bool:
+        """Return whether PTR records could show the names of a forward zone in another view to the wrong clients.
+
+        `view_count` is the number of Zones that have the forward zone's domain.
+        """
+        own, other = self._servers_of(reverse), self._servers_of(forward)
+        if other.is_public:
+            return False
+        # If a domain has several views, any view that is not known to be public can be the internal one.
+        may_be_internal = not is_visible(other.group, DEFAULT_SERVER_GROUP) or view_count > 1
+        return may_be_internal or other.stays_out_of(own)
+
+    def _servers_of(self, spec: ZoneUnitSpec) -> Servers:
+        zone_class = self.zone_class(spec.zone.zone_class_ref.key)
+        return Servers.of_unit(spec).serving(self.zone(spec.zone.ref.key), zone_class)
+
     def _views_of(self, spec: ZoneUnitSpec) -> Iterator[Servers]:
         """Yield a zone's current and earlier views. That of a hosted class is unknown once the class is deleted."""
         yield Servers.of_unit(spec)
@@ -102,7 +118,9 @@ def select_forward_zones(reverse: Zone, main_units: Sequence[ZoneUnit], origins:
         elif not _has_address_records(spec):
             if named is not None:
                 problems.append(f"Zone {name} in spec.reverse.zones is a reverse, secondary or catalog zone.")
-        elif origins.share_view(own, spec) or (named is not None and not _may_be_internal(spec, views_per_domain)):
+        elif origins.share_view(own, spec) or (
+            named is not None and not origins.may_disclose(own, spec, views_per_domain[spec.zone.domain_name])
+        ):
             servers = tuple(_server_addresses(spec, origins.zone_class(spec.zone.zone_class_ref.key)))
             zones.append(ForwardZone(spec.zone.ref.key, Fqdn(spec.zone.domain_name), servers))
         elif named is not None:
@@ -111,12 +129,6 @@ def select_forward_zones(reverse: Zone, main_units: Sequence[ZoneUnit], origins:
                 "Select a Zone that has the same name servers as this one."
             )
     return Selection(tuple(zones), tuple(problems))
-
-
-def _may_be_internal(spec: ZoneUnitSpec, views_per_domain: Mapping[str, int]) -> bool:
-    """Return whether a zone can be the internal view of its domain. Nothing says which of several views is public."""
-    is_public = is_visible(Servers.of_unit(spec).group, DEFAULT_SERVER_GROUP)
-    return not is_public or views_per_domain[spec.zone.domain_name] > 1
 
 
 def _has_address_records(spec: ZoneUnitSpec) -> bool:

@@ -1,7 +1,7 @@
 hosted:
   adoptsZonesByID: false
   hasConversion: true
-  isPublic: false
+  isCloud: false
   isWritable: true
   readsSecrets: false
   secretRefPath: []
@@ -9,7 +9,7 @@ hosted:
 route53:
   adoptsZonesByID: true
   hasConversion: true
-  isPublic: true
+  isCloud: true
   isWritable: true
   readsSecrets: false
   secretRefPath: []
@@ -17,7 +17,7 @@ route53:
 cloudflare:
   adoptsZonesByID: true
   hasConversion: true
-  isPublic: true
+  isCloud: true
   isWritable: true
   readsSecrets: true
   secretRefPath:
@@ -27,7 +27,7 @@ cloudflare:
 external:
   adoptsZonesByID: false
   hasConversion: true
-  isPublic: false
+  isCloud: false
   isWritable: false
   readsSecrets: false
   secretRefPath: []
@@ -35,7 +35,7 @@ external:
 rfc2136:
   adoptsZonesByID: false
   hasConversion: true
-  isPublic: false
+  isCloud: false
   isWritable: true
   readsSecrets: true
   secretRefPath:
@@ -45,7 +45,7 @@ rfc2136:
 webhook:
   adoptsZonesByID: false
   hasConversion: true
-  isPublic: false
+  isCloud: false
   isWritable: true
   readsSecrets: false
   secretRefPath: []

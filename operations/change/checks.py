@@ -33,6 +33,7 @@ from operations.read.apex import is_hosted, read_copied_records
 from operations.read.classless import is_private_reverse_zone
 from operations.read.glue import read_standby_class, read_zone_class, retains_records
 from operations.read.objects import StoredZone, parse_each, servers_of
+from operations.read.reach import warn_of_exposed_zones
 from operations.read.reader import Reader
 from operations.read.selection import (
     MAX_REQUESTS,
@@ -91,7 +92,7 @@ class Evidence:
         if parent.spec.secondary is None:
             return await self.read_records(parent)
         # A secondary zone gets no delegation from dns-api, so only a child on the same servers takes names from it.
-        is_neighbor = servers_of(parent).are_shared_with(Servers.of_zone(child.zone, child.server_group))
+        is_neighbor = servers_of(parent).are_shared_with(child.servers)
         return await read_copied_records(self.reader.client, parent) if is_neighbor else []
 
     async def read_records(self, zone: StoredZone) -> list[Record]:
@@ -209,7 +210,7 @@ async def _read_children(evidence: Evidence, parent: Effect) -> list[StoredZone]
     below = [each for each in zones if each.domain != zone.domain and is_at_or_below(each.domain, zone.domain)]
     children = [each for each in below if each.status.name_servers and servers.are_shared_with(servers_of(each))]
     for created in evidence.having(Fate.CREATED):
-        is_neighbor = servers.are_shared_with(Servers.of_zone(created.zone, created.server_group))
+        is_neighbor = servers.are_shared_with(created.servers)
         if is_neighbor and created.zone.domain in domains:
             children.append(created.zone)
     return children
@@ -302,7 +303,7 @@ def _would_freeze(parent: StoredZone, child: Effect, zones: Sequence[StoredZone]
     existing = [each for each in zones if each.domain == domain and is_usable(each)]
     created = [each for each in evidence.having(Fate.CREATED) if each.zone.domain == domain]
     children = [(each, servers_of(each)) for each in existing]
-    children += [(each.zone, Servers.of_zone(each.zone, each.server_group)) for each in created]
+    children += [(each.zone, each.servers) for each in created]
     return is_cut_off(servers_of(parent), children)
 
 
@@ -450,10 +451,16 @@ async def public_reverse_zones(evidence: Evidence) -> AsyncIterator[Concern]:
     """
     for group in sorted({each.server_group for each in evidence.having(Fate.CREATED)} - {"", PRIVATE_GROUP}):
         for zone in await evidence.read_zones(below_domains(["arpa"])):
-            is_public = is_hosted(zone) and zone.is_readable and not group_in(zone.provider_data)
-            if is_public and is_private_reverse_zone(zone.domain):
+            if is_hosted(zone) and servers_of(zone).may_be_public and is_private_reverse_zone(zone.domain):
                 fix = f"if those are public, move it to the server group {group}"
                 yield Concern(f"the private reverse zone {zone.domain} stays on the default name servers; {fix}")
+
+
+async def private_zones_on_public_servers(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Warn if the change writes a public or private Zone, and the same name servers have a Zone of the other kind."""
+    written = [(each.zone, each.servers) for each in evidence.effects if each.fate is Fate.CREATED or each.zone_class]
+    for text in await warn_of_exposed_zones(evidence.reader, written):
+        yield Concern(text)
 
 
 async def rejected_records(evidence: Evidence) -> AsyncIterator[Concern]:
@@ -495,6 +502,7 @@ CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     unchecked_health,
     managed_records,
     public_reverse_zones,
+    private_zones_on_public_servers,
     rejected_records,
     guarded_zones,
     private_data,

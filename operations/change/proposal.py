@@ -12,6 +12,7 @@ from enum import Enum, auto
 from typing import TypeVar
 
 from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_tree import Servers
 from kube.client import Client
 from kube.objects import Manifest
 from operations.change.diff import Section
@@ -44,7 +45,7 @@ class Effect:
 
     Attributes:
         server_group: The server group that will serve a new Zone. A new Zone has no status to read the group from.
-        zone_class: The ZoneClass that the Zone will have, if a manifest writes the Zone or that ZoneClass.
+        zone_class: The ZoneClass that the Zone will have, if the Zone is new or a manifest writes either object.
         is_chosen: Whether the user has entered the records for this Zone. An import picks a Zone by its domain.
     """
 
@@ -54,6 +55,11 @@ class Effect:
     server_group: str = ""
     zone_class: ZoneClass | None = None
     is_chosen: bool = True
+
+    @property
+    def servers(self) -> Servers:
+        """The name servers that the Zone will have, if the Zone is new or `zone_class` is set."""
+        return Servers.of_zone(self.zone, self.server_group, self.zone_class)
 
 
 @dataclass(frozen=True, slots=True)

@@ -30,14 +30,12 @@ class Authority:
 
     Attributes:
         targets: The servers that answer for the zone, current ones first.
-        is_public: Whether a server has an address on the Internet.
         is_delegated: Whether a resolver is known to get here by following delegations.
     """
 
     domain: str
     records: ZoneRecords | None
     targets: Sequence[Target] = ()
-    is_public: bool = False
     is_delegated: bool = True
 
     def __str__(self) -> str:
@@ -184,7 +182,7 @@ class ZoneObservation:
     def authority(self) -> Authority:
         targets = (*self.servers_that_are(Verdict.CURRENT), *self.servers_that_are(Verdict.STALE))
         is_reached = self.is_delegated and self.parent is not None and self.parent.is_delegated
-        return Authority(self.domain, self.records, targets, self.own.is_public or self.delegated.is_public, is_reached)
+        return Authority(self.domain, self.records, targets, is_reached)
 
 
 @dataclass(frozen=True, slots=True)

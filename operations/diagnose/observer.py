@@ -10,7 +10,6 @@ from collections import defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Sequence
 from dataclasses import replace
 from functools import partial
-from ipaddress import ip_address
 from typing import Final, Generic, TypeVar
 
 import dns.flags
@@ -149,8 +148,7 @@ class Observer:
         ]
         targets = [each for each in targets if can_be_server(each.address.host) and self.client.may_query(each.address)]
         targets.sort(key=lambda each: ":" in each.address.host)
-        is_public = any(ip_address(each.address.host).is_global for each in targets)
-        return Authority(parent, None, tuple(targets), is_public) if targets else None
+        return Authority(parent, None, tuple(targets)) if targets else None
 
     async def _ask(self, authority: Authority, question: Question) -> tuple[dns.message.Message, Answer] | None:
         """Return the first authoritative response from a zone's servers."""

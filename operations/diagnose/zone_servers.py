@@ -186,11 +186,6 @@ class ZoneServers:
             by_name.setdefault(each.name, []).append(each.address)
         return tuple(Server(name, tuple(addresses)) for name, addresses in by_name.items())
 
-    @property
-    def is_public(self) -> bool:
-        """Whether a server has an address on the Internet."""
-        return any(ip_address(host).is_global for hosts in self.hosts.values() for host in hosts)
-
     def with_target(self, target: Target) -> ZoneServers:
         """Add a server, unless one has its address."""
         return (

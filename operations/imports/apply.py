@@ -9,7 +9,7 @@ from typing import Final
 
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
 from controllers.api.server_group import is_private
-from controllers.api.zone_class import ZoneClass, parse_zone_class
+from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import parse_server
 from controllers.providers.shared.source_zone import SkipReason, SourceZone
 from kube.client import Client
@@ -325,11 +325,7 @@ async def _find_destination(client: Client, request: ZoneRequest, options: Impor
             raise CommandError(f"no server is connected for {request.domain}; {fix}") from None
         request = replace(request, connection=source)
         creation = await CreateZone.build(client, request, delegate=False)
-    zone = creation.zone
-    zone_class = (
-        _parse_new_class(creation.objects[0]) if creation.creates_class else await read_zone_class(client, zone)
-    )
-    return _Destination(zone, zone_class, replace(creation, precedes_records=True))
+    return _Destination(creation.zone, creation.zone_class, replace(creation, precedes_records=True))
 
 
 def _requested_apex(source: SourceZone, request: ZoneRequest) -> Apex:
@@ -394,10 +390,6 @@ def _managed_zone(zone: StoredZone) -> Manifest | None:
 def import_target(zone: StoredZone) -> ImportTarget:
     key, spec = zone.key, zone.spec
     return ImportTarget(key.name, key.namespace, spec.zone_class_ref, spec.provider)
-
-
-def _parse_new_class(manifest: Manifest) -> ZoneClass:
-    return parse_zone_class(manifest | {"metadata": {"uid": "", "resourceVersion": "", **manifest["metadata"]}})
 
 
 @dataclass(frozen=True, slots=True)

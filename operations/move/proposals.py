@@ -14,6 +14,7 @@ from controllers.api.delegation import read_dnskeys
 from controllers.api.move import Move, MovePhase, MoveStep
 from controllers.api.traits import traits_of
 from controllers.api.zone import count_switched, pending_move
+from controllers.api.zone_tree import Servers, explain_contradiction
 from controllers.core.state.grant import evaluate_zone_grant
 from kube.client import Client
 from kube.objects import Manifest
@@ -40,7 +41,7 @@ from operations.read.apex import published_by_key
 from operations.read.glue import glue_of
 from operations.read.manifests import ManifestFormat, dump_manifests
 from operations.read.moves import describe_move, is_moving
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, servers_of
 from operations.read.providers import find_registration
 from operations.read.reader import Reader
 from operations.read.store import Record, find_owner, short_name
@@ -63,6 +64,9 @@ async def propose_start(
     destination = await choose_destination(reader, old, outside.records, request)
     new = destination.side
     await require_provider(client, new.zone.spec.provider.name)
+    if reason := explain_contradiction(new.zone.spec.provider.name, zone.spec.reachable_from):
+        fix = f"to make it public, first run `dns-api zone set {short_name(zone.key)} --reachable-from default`"
+        raise CommandError(f"zone {zone.domain} is on a private network, but {reason}; {fix}")
     _require_own_name_servers(new, outside.records)
     await _require_valid_signatures(outside, old, new)
     move = _choose_entry(zone, destination).model_copy(update={"delete_records": erase or None})
@@ -75,6 +79,9 @@ async def propose_start(
         notes.append("Other zones use name servers inside this one, so their addresses become records.")
     warnings = [*find_lost_settings(old, new), *await _compare_contents(outside, old, destination)]
     warnings += find_joined_text(outside.records, new.zone.spec.provider.name)
+    if servers_of(zone).is_public and not Servers.of_zone_in(new.zone, new.zone_class).is_public:
+        command = f"dns-api zone set {short_name(zone.key)} --reachable-from internet"
+        warnings.append(f"at {new.location}, the zone is protected from private addresses only if you run `{command}`")
     switched = (zone.spec.moves or ())[: count_switched(zone.spec, zone.status)]
     patch = {"moves": [each.dump() for each in (*switched, move)], **_keep_parent(old, new)}
     return await _declare(reader, zone, patch, Proposal(steps, notes=notes, warnings=warnings), is_preview=is_preview)

@@ -11,11 +11,9 @@ from pydantic import ValidationError
 
 from controllers.api.condition import Condition, ConditionStatus, ConditionType, find_condition, is_condition_true
 from controllers.api.meta import ApiObject, NamespacedRef
-from controllers.api.move import MoveStep
 from controllers.api.server_group import group_in
-from controllers.api.traits import traits_of
-from controllers.api.zone import ZoneSpec, ZoneStatus, active_spec, pending_move, place_key_of
-from controllers.api.zone_tree import Servers
+from controllers.api.zone import ZoneSpec, ZoneStatus, active_spec, place_key_of
+from controllers.api.zone_tree import Servers, is_or_becomes_public
 from kube.objects import Manifest, ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
@@ -130,11 +128,9 @@ def servers_of(zone: StoredZone, *, group_if_unreadable: str | None = None) -> S
     return Servers.of_zone(zone, group_in(zone.provider_data) if zone.is_readable else group_if_unreadable)
 
 
-def may_be_public(zone: StoredZone) -> bool:
-    """Return whether a Zone is public, or is moving to a provider whose zones usually are."""
-    move = pending_move(zone) if zone.is_readable else None
-    is_moving_there = move is not None and move.step is not MoveStep.CANCEL and traits_of(move.provider.name).is_public
-    return is_moving_there or servers_of(zone).is_public
+def publishes_to_internet(zone: StoredZone) -> bool:
+    """Return whether a Zone is public, or is moving to a public cloud."""
+    return is_or_becomes_public(zone, servers_of(zone))
 
 
 def at_active_place(zone: Mapping[str, Any]) -> Manifest:

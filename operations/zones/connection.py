@@ -127,7 +127,7 @@ async def read_class_account(client: Client, zone: StoredZone) -> AccountName | 
 
 async def describe_account(client: Client, zone: StoredZone, connection: Connection | None) -> list[str]:
     """Return the lines of a plan that name the cloud account of a new zone, and say which credentials are stored."""
-    if not traits_of(zone.spec.provider.name).is_public:
+    if not traits_of(zone.spec.provider.name).is_cloud:
         return []
     if not isinstance(connection, CloudConnection):
         label = await read_class_account(client, zone) or "unknown to you"

@@ -7,6 +7,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from controllers.api.group import ZONES
+from controllers.api.server_group import group_of_class
+from controllers.api.zone_class import ZoneClass
 from kube.client import Client
 from kube.objects import Manifest
 from operations.change.proposal import Effect, Fate, Step, Wait, WriteContext
@@ -19,8 +21,8 @@ from operations.read.store import format_keys
 from operations.read.waiting import wait_for
 from operations.zones.connection import CloudConnection, describe_account, is_turned_away
 from operations.zones.deletion import Deletion, delete_zone, finish_deletion, is_name_taken
-from operations.zones.lifecycle import ZoneRequest, build_zone, read_future_group
-from operations.zones.parent import wait_for_delegation, with_delegation
+from operations.zones.lifecycle import ZoneRequest, build_zone, read_future_class
+from operations.zones.parent import choose_delegation, wait_for_delegation
 from operations.zones.secondary import create_with_key, has_tried_transfer, wait_for_transfer
 from operations.zones.settings import is_signed
 from operations.zones.sharing import allows_all_namespaces
@@ -32,6 +34,7 @@ class CreateZone(Step):
 
     Attributes:
         objects: The result of `build_zone`.
+        zone_class: The new or existing class of the Zone, or None if the user cannot read the class.
         key_text: The TSIG key of a secondary zone.
         precedes_records: Later steps write to the zone, so this one waits until it is accepted.
         account_notes: The lines of the plan that name the cloud account.
@@ -39,7 +42,7 @@ class CreateZone(Step):
 
     request: ZoneRequest
     objects: Sequence[Manifest]
-    server_group: str
+    zone_class: ZoneClass | None
     key_text: str | None = field(default=None, repr=False)
     precedes_records: bool = False
     account_notes: Sequence[str] = ()
@@ -52,11 +55,21 @@ class CreateZone(Step):
 
         Raises CommandError or KubeError, or ZoneImportError if `request.apex` is needed and invalid.
         """
-        *classes, zone = await with_delegation(client, await build_zone(client, request), delegate)
+        *classes, zone = await build_zone(client, request)
+        if request.reachable_from is not None:
+            zone["spec"]["reachableFrom"] = request.reachable_from.value
         parsed = parse_required(StoredZone.parse, zone)
-        group = await read_future_group(client, parsed, classes)
+        zone_class = await read_future_class(client, parsed, classes)
+        if delegate is None:
+            zone["spec"] |= await choose_delegation(client, parsed, zone_class)
+        elif delegate:
+            zone["spec"]["delegation"] = {}
         notes = await describe_account(client, parsed, request.connection)
-        return cls(request, [*classes, zone], group, key_text, account_notes=notes)
+        return cls(request, [*classes, zone], zone_class, key_text, account_notes=notes)
+
+    @property
+    def server_group(self) -> str:
+        return group_of_class(self.zone_class)
 
     @property
     def zone(self) -> StoredZone:
@@ -73,7 +86,7 @@ class CreateZone(Step):
         return f"Zone {name} with {'the new ' if self.creates_class else ''}ZoneClass {class_name}{sources}{sharing}"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect(self.zone, fate=Fate.CREATED, server_group=self.server_group)]
+        return [Effect(self.zone, fate=Fate.CREATED, server_group=self.server_group, zone_class=self.zone_class)]
 
     def manifests(self) -> Sequence[Manifest]:
         if isinstance(connection := self.request.connection, CloudConnection):

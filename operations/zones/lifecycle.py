@@ -9,9 +9,9 @@ from typing import Any, Final
 
 from controllers.api.group import GROUP, NAMESPACES, PROVIDERS, SECRETS, VERSION, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
-from controllers.api.server_group import SERVER_GROUP_FIELD, group_in, group_of_class
+from controllers.api.server_group import SERVER_GROUP_FIELD, group_of_class
 from controllers.api.traits import TRAITS, traits_of
-from controllers.api.zone import parse_zone
+from controllers.api.zone import ReachableFrom, parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.core.state.grant import evaluate_zone_grant
 from controllers.providers.hosted.config import BINDING
@@ -94,6 +94,7 @@ class ZoneRequest:
     connection: Connection | None = None
     derives_pointers: bool = False
     adopted_id: str | None = None
+    reachable_from: ReachableFrom | None = None
 
     @property
     def zone_name(self) -> str:
@@ -151,12 +152,12 @@ def _find_named_zone(zones: Sequence[StoredZone], name: str, domain: str) -> Sto
     return zone
 
 
-async def read_future_group(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> str:
-    """Return the server group of a Zone that does not exist yet. Its class may be among `new_classes`."""
+async def read_future_class(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> ZoneClass | None:
+    """Return the class of a Zone that does not exist yet, which may be among `new_classes`, or None if it is unreadable."""
     for each in new_classes:
         if ObjectKey.parse(each) == zone.class_key:
-            return group_in(each["spec"].get("parameters"))
-    return group_of_class(await read_zone_class(client, zone))
+            return parse_required(parse_zone_class, each)
+    return await read_zone_class(client, zone)
 
 
 def is_requested_zone(zone: StoredZone, request: ZoneRequest) -> bool:

@@ -2,108 +2,180 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
+from itertools import chain
 from typing import Final
 
 from controllers.api.condition import AdvisoryType, ConditionStatus, Reason
 from controllers.api.delegation import DELEGATION_FINALIZER, read_delegation_ttl_s
 from controllers.api.group import ZONES
-from controllers.api.server_group import is_private
+from controllers.api.server_group import group_of_class
 from controllers.api.traits import traits_of
-from controllers.api.zone import MAX_DELEGATION_TTL_S, skips_public_parents
-from controllers.api.zone_class import parse_zone_class
+from controllers.api.zone import MAX_DELEGATION_TTL_S, AutomaticDelegation, ReachableFrom
+from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_sources import is_private_address
-from controllers.api.zone_tree import Servers, nearest_above, select_delegating, view_of_delegation
+from controllers.api.zone_tree import (
+    Servers,
+    are_private_servers,
+    find_local_address,
+    nearest_above,
+    select_delegating,
+    view_of_delegation,
+)
 from kube.client import Client
 from kube.errors import Forbidden
-from kube.objects import Manifest, ObjectKey
+from kube.objects import Manifest
 from kube.text import format_list
 from operations.change.proposal import Proposal
 from operations.change.records import ADDRESSES
 from operations.change.steps import PatchZone
+from operations.output.errors import CommandError
 from operations.output.notices import warn
 from operations.read.apex import is_hosted
 from operations.read.conditions import WaitState
 from operations.read.connection import RFC2136
 from operations.read.glue import header_of, read_glue, read_zone_class, retains_records
-from operations.read.objects import StoredZone, may_be_public, parse_conditions, servers_of
+from operations.read.objects import StoredZone, parse_conditions, publishes_to_internet, servers_of
 from operations.read.published import is_secondary_or_catalog
+from operations.read.reach import format_reach, parse_reach, warn_of_exposed_zones
 from operations.read.reader import Reader
 from operations.read.setting import DEFAULT, parse_seconds
-from operations.read.store import describe_delegation, is_refused, list_records
+from operations.read.store import describe_delegation, is_refused, list_records, short_name
 from operations.read.values import InputError
+from operations.read.views import server_group_of
 from operations.read.waiting import wait_for
-from operations.zones.lifecycle import read_future_group
-from zonemodel.name import with_ancestors
+from zonemodel.name import is_at_or_below
 
 TTL_FIELD: Final = "delegation-ttl"
-_LOCAL_DOMAINS: Final = frozenset({"localhost", "local", "home.arpa", "internal", "lan", "home", "corp"})
-"""Domains that the Internet does not resolve: those of RFC 6761, 6762 and 8375, and the usual names of private networks."""
 
 
-async def with_delegation(client: Client, manifests: Sequence[Manifest], wanted: bool | None = None) -> list[Manifest]:
-    """Make the new Zone at the end of `manifests` ask for a delegation. None asks only if a parent Zone can give one."""
-    *classes, zone = manifests
-    delegation: Manifest | None = {} if wanted else None
-    if wanted is None:
-        delegation = await _choose_delegation(client, StoredZone.parse(zone), classes)
-    return [*classes, zone if delegation is None else zone | {"spec": zone["spec"] | {"delegation": delegation}}]
+@dataclass(frozen=True, slots=True)
+class _Child:
+    """What a command can find out about a Zone before it asks for a delegation.
+
+    Attributes:
+        servers: The Zone's name servers, as the manager will see them once the Zone has `spec.delegation`.
+        addresses: The known addresses of each hosted name server, or None if the user cannot see the name servers yet.
+        parents: The Zones that dns-api writes to, and that would delegate to the Zone if the Zone were not private.
+    """
+
+    zone: StoredZone
+    servers: Servers
+    addresses: Mapping[str, Sequence[str]] | None
+    parents: Sequence[StoredZone]
+
+    @classmethod
+    async def read(cls, client: Client, zone: StoredZone, zone_class: ZoneClass | None) -> _Child:
+        asking = replace(zone, spec=zone.spec.model_copy(update={"delegation": AutomaticDelegation()}))
+        servers = Servers.of_zone(asking, group_of_class(zone_class), zone_class)
+        parents = await _find_writable_parents(client, zone, servers)
+        return cls(zone, servers, await _read_addresses(client, zone, zone_class) if parents else {}, parents)
+
+    @property
+    def local_glue(self) -> str | None:
+        """A loopback or link-local address that a parent would get as glue."""
+        inside = (each for name, each in (self.addresses or {}).items() if is_at_or_below(name, self.zone.domain))
+        return find_local_address(chain.from_iterable(inside))
+
+    def stays_out_of(self, parent: StoredZone) -> bool:
+        """Return whether this zone is private, and the parent is public or is moving to a public cloud."""
+        is_shared = self.servers.are_shared_with(servers_of(parent))
+        return self.servers.is_private and publishes_to_internet(parent) and not is_shared
+
+    def explain_risk(self, parent: StoredZone) -> str:
+        """Return why a parent should get the delegation only if the user asks for it, or "" if there is no such risk."""
+        servers, is_public = servers_of(parent), publishes_to_internet(parent)
+        is_undeclared = servers.reachable_from is None and servers.provider != self.servers.provider
+        if self.local_glue and (is_public or is_undeclared):
+            return f"resolvers on other machines cannot reach its name server at {self.local_glue}"
+        if not is_public or self.servers.is_public or self.servers.are_shared_with(servers):
+            return ""
+        if self.addresses is None:
+            return "the addresses of its name servers may be private"
+        private = [name for name, addresses in self.addresses.items() if _has_private_address(name, addresses)]
+        return f"the Internet cannot reach {format_list(private, 3)}" if private else ""
 
 
-async def _choose_delegation(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> Manifest | None:
-    """Return the default `spec.delegation` of a new Zone, or None if no parent should delegate to the Zone."""
+def _has_private_address(name: str, addresses: Sequence[str]) -> bool:
+    return are_private_servers({name: addresses}) or any(map(is_private_address, addresses))
+
+
+async def choose_delegation(client: Client, zone: StoredZone, zone_class: ZoneClass | None) -> Manifest:
+    """Return the default `spec.delegation` and `spec.reachableFrom` of a new Zone. Raises KubeError.
+
+    The Zone asks for a delegation if some parent can give one, and no parent would get name servers that its clients
+    cannot reach. A Zone without a parent gets neither field, so that a trial on one machine can later move to a cloud.
+    """
     if is_secondary_or_catalog(zone):
-        return None
-    parents = await _find_writable_parents(client, zone, new_classes)
-    if not parents:
-        return None
-    cause = await _explain_unreachable(client, zone, new_classes)
-    if not cause:
         return {}
-    public = list(filter(may_be_public, parents))
-    if public:
-        problem = f"{zone.domain} is not delegated in the public zone {public[0].domain}"
-        warn(f"{problem}, because {cause}; to delegate anyway, run `dns-api zone set {zone.domain} --delegate`")
-    # The setting also applies to a public parent that is created or imported later.
-    return {"skipPublicParents": True} if len(public) < len(parents) else None
+    child, fields = await _Child.read(client, zone, zone_class), dict[str, object]()
+    # Behind NAT, a public zone has name servers with private addresses. A child on those servers is not private.
+    is_on_public_servers = any(each.is_public for each in map(servers_of, child.parents) if each == child.servers)
+    if child.servers.reachable_from is None and are_private_servers(child.addresses or {}) and not is_on_public_servers:
+        # The manager's default would end as soon as the Zone asks for a delegation. The field keeps the zone out of
+        # every public parent, including a parent that is created later.
+        fields["reachableFrom"] = ReachableFrom.PRIVATE_NETWORK.value
+        child = replace(child, servers=replace(child.servers, reachable_from=ReachableFrom.PRIVATE_NETWORK))
+
+    for parent in filter(child.stays_out_of, child.parents):
+        if zone.spec.reachable_from is None:
+            problem = f"{zone.domain} is not delegated in the public zone {parent.domain}"
+            cause = f"the Internet cannot reach {format_list(list(child.addresses or ()), 3)}"
+            warn(f"{problem}, because {cause}; let the resolvers of your network forward the domain instead")
+    candidates = [each for each in child.parents if not child.stays_out_of(each)]
+    for parent in candidates:
+        if risk := child.explain_risk(parent):
+            kind = "public zone" if publishes_to_internet(parent) else "zone"
+            warn(
+                f"{zone.domain} is not delegated in the {kind} {parent.domain}, because {risk}; {_advise(child, parent)}"
+            )
+            return fields
+    return fields | {"delegation": {}} if candidates else fields
 
 
-async def _find_writable_parents(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> list[StoredZone]:
-    """Return the parents that would delegate to the zone, and that dns-api writes to.
+def _advise(child: _Child, parent: StoredZone) -> str:
+    """Return the ways to end a risk that `_Child.explain_risk` has found."""
+    command = f"dns-api zone set {short_name(child.zone.key)}"
+    if not publishes_to_internet(parent):
+        declare = f"dns-api zone set {short_name(parent.key)} --reachable-from internet"
+        return f"if that zone is public, run `{declare}`; to delegate anyway, run `{command} --delegate`"
+    if child.local_glue:
+        return "give the zone name servers that the Internet can reach, and then turn delegation on"
+    return (
+        f"if only your network uses the zone, run `{command} --reachable-from private-network`; "
+        f"to delegate anyway, run `{command} --delegate`"
+    )
+
+
+async def _find_writable_parents(client: Client, zone: StoredZone, servers: Servers) -> list[StoredZone]:
+    """Return the parents that dns-api writes to, and that would delegate to the zone if the zone were not private.
 
     Their grants need no check. Without one, only a hand-written delegation gets the Zone accepted, and that stays.
     """
     zones: list[StoredZone] = []
     with suppress(Forbidden):
         zones = await Reader(client, zone.meta.namespace).list_zones_above([zone.domain])
-    if all(each.domain == zone.domain for each in zones):
-        return []
     writable = []
-    for parent in find_delegating_parents(zone, await read_future_group(client, zone, new_classes), zones):
+    for parent in find_delegating_parents(zone, replace(servers, reachable_from=None), zones):
         is_written = not is_secondary_or_catalog(parent) and not traits_of(parent.spec.provider.name).is_written_by_hand
         if is_written and not retains_records(await read_zone_class(client, parent)):
             writable.append(parent)
     return writable
 
 
-async def _explain_unreachable(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> str:
-    """Return why the Internet may not reach the name servers of a new zone, or empty text if nothing suggests that."""
-    new_class = next((each for each in new_classes if ObjectKey.parse(each) == zone.class_key), None)
-    zone_class = parse_zone_class(new_class) if new_class else await read_zone_class(client, zone)
+async def _read_addresses(
+    client: Client, zone: StoredZone, zone_class: ZoneClass | None
+) -> dict[str, Sequence[str]] | None:
+    """Return the addresses of each name server of a hosted zone, or None if a zone's name servers cannot be seen."""
     # An RFC 2136 server reports its addresses only once the Zone exists, and another team's class cannot be read.
     if zone.spec.provider.name == RFC2136.name or (is_hosted(zone) and zone_class is None):
-        return "the addresses of its name servers may be private"
+        return None
     header = header_of(zone_class, zone.domain)
-    unreachable = []
-    for server in header.name_servers if header else ():
-        addresses = server.addresses or await _look_up_addresses(client, zone, server.name)
-        is_local_name = not _LOCAL_DOMAINS.isdisjoint(with_ancestors([server.name]))
-        if is_local_name or any(map(is_private_address, addresses)):
-            unreachable.append(server.name)
-    return f"the Internet cannot reach {format_list(unreachable, 3)}" if unreachable else ""
+    servers = header.name_servers if header else ()
+    return {each.name: each.addresses or await _look_up_addresses(client, zone, each.name) for each in servers}
 
 
 async def _look_up_addresses(client: Client, zone: StoredZone, name: str) -> list[str]:
@@ -121,9 +193,9 @@ async def _look_up_addresses(client: Client, zone: StoredZone, name: str) -> lis
     return found
 
 
-def find_delegating_parents(new: StoredZone, group: str, zones: Sequence[StoredZone]) -> list[StoredZone]:
-    """Return those of `zones` in which the manager would delegate to a new Zone of a server group."""
-    servers = partial(servers_of, group_if_unreadable=group)  # Another team's Zone may be in the same view.
+def find_delegating_parents(new: StoredZone, own: Servers, zones: Sequence[StoredZone]) -> list[StoredZone]:
+    """Return those of `zones` in which the manager would delegate to a new Zone on the name servers `own`."""
+    servers = partial(servers_of, group_if_unreadable=own.group)  # Another team's Zone may be in the same view.
 
     def accepted_at(domain: str) -> list[StoredZone]:
         return [each for each in zones if each.domain == domain and not is_refused(each)]
@@ -131,36 +203,72 @@ def find_delegating_parents(new: StoredZone, group: str, zones: Sequence[StoredZ
     parents = list(nearest_above(new.domain, accepted_at, lambda each: servers(each).group))
     siblings = (each for each in accepted_at(new.domain) if each.meta.namespace == new.meta.namespace)
     views = {servers(each).view(view_of_delegation(each)) for each in siblings}
-    return select_delegating(parents, servers, Servers.of_zone(new, group), views)
+    return select_delegating(parents, servers, own, views)
 
 
 async def propose_delegation(
-    client: Client, zone: StoredZone, *, enabled: bool | None, ttl: str | None, force: bool
+    client: Client, zone: StoredZone, *, enabled: bool | None, ttl: str | None, reach: str | None = None, force: bool
 ) -> Proposal:
-    """Propose to turn the automatic delegation on or off, or to set its TTL. Raises CommandError or KubeError."""
-    step = await PatchZone.build(client, zone, build_delegation_patch(zone, enabled=enabled, ttl=ttl), force=force)
+    """Propose to change the automatic delegation, its TTL, or where the zone is reachable from.
+
+    None leaves a setting as it is. Raises CommandError or KubeError.
+    """
+    patch = build_delegation_patch(zone, enabled=enabled, ttl=ttl)
+    if reach is not None:
+        patch["reachableFrom"] = parse_reach(reach)
+    step = await PatchZone.build(client, zone, patch, force=force)
+    step = step.showing("Automatic delegation", lambda each: "off" if each.spec.delegation is None else "on")
+    step = step.showing("Delegation TTL", _format_ttl)
+    step = step.showing("Reachable from", lambda each: format_reach(each.spec.reachable_from))
+    zone_class, notes = await read_zone_class(client, zone), list[str]()
+    if enabled:
+        _require_delegable(await _Child.read(client, step.result, zone_class))
     if enabled is False:
-        removal = f"The generated NS and glue records of {zone.domain} will be removed from its parent zone."
-        return step.propose([removal, "Without NS records there, the zone may stop resolving."])
-    step = replace(step, until=wait_for_delegation)
-    return step.propose([f"The NS, glue and DS records of {zone.domain} will be maintained in its parent zone."])
+        notes.append(f"The generated NS and glue records of {zone.domain} will be removed from its parent zone.")
+        notes.append("Without NS records there, the zone may stop resolving.")
+    elif enabled or ttl is not None:
+        step = replace(step, until=wait_for_delegation)
+    changed = [(step.result, Servers.of_zone(step.result, server_group_of(zone), zone_class))] if reach else []
+    return replace(
+        step.propose(notes), warnings=await warn_of_exposed_zones(Reader(client, zone.key.namespace), changed)
+    )
+
+
+def _require_delegable(child: _Child) -> None:
+    """Raise CommandError if a zone has only public parents, and the manager would refuse the delegation in each.
+
+    Saving the request would do harm: a Zone that asks for a delegation is no longer private by default.
+    """
+    if not child.parents or not all(map(publishes_to_internet, child.parents)):
+        return
+    problem = f"the public zone {child.parents[0].domain} cannot delegate {child.zone.domain}"
+    if child.local_glue:
+        fix = "give the zone name servers that the Internet can reach, or let your resolvers forward the domain"
+        raise CommandError(f"{problem} to a name server at {child.local_glue}", fix)
+    if all(map(child.stays_out_of, child.parents)):
+        fix = "to publish its name servers anyway, also reset where the zone is reachable from"
+        cli_fix = "to publish its name servers anyway, add --reachable-from default"
+        raise CommandError(f"{problem}, which is on a private network", fix, cli_fix=cli_fix)
 
 
 def build_delegation_patch(zone: StoredZone, *, enabled: bool | None, ttl: str | None) -> Manifest:
     """Return the spec patch for a Zone. None leaves a setting as it is. Raises InputError."""
     domain = zone.domain
+    if enabled is None and ttl is None:
+        return {}
     if zone.spec.catalog:
         raise InputError("delegation", f"{domain} is a catalog zone, which is never delegated")
-    if enabled and is_private(zone.provider_data):
+    if enabled and servers_of(zone).is_private_cloud_zone:
         raise InputError("delegation", f"{domain} is a private zone, which its VPCs reach without a delegation")
     if not (enabled or (enabled is None and zone.spec.delegation is not None)):
         if ttl:
             raise InputError(TTL_FIELD, f"{domain} is not delegated automatically; turn that on to set its TTL")
         return {"delegation": None}
-    delegation: Manifest = {} if ttl is None else {"ttl": _parse_ttl(ttl)}
-    if enabled and skips_public_parents(zone):
-        delegation["skipPublicParents"] = None  # The user now asks for the delegation that the default left out.
-    return {"delegation": delegation}
+    return {"delegation": {} if ttl is None else {"ttl": _parse_ttl(ttl)}}
+
+
+def _format_ttl(zone: StoredZone) -> str:
+    return str((zone.spec.delegation and zone.spec.delegation.ttl) or DEFAULT)
 
 
 def _parse_ttl(text: str) -> int | None:

@@ -15,6 +15,7 @@ from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.server_group import group_in
 from controllers.api.translation import PORTABLE_TTLS_S
 from controllers.api.zone_sources import unsupported_defaults
+from controllers.api.zone_tree import Link, Servers, find_link, view_of_delegation
 from kube.client import Client
 from kube.errors import Forbidden
 from kube.objects import Manifest
@@ -27,7 +28,7 @@ from operations.change.records import Change, apply_changes, check_changes
 from operations.change.steps import AwaitZone, WriteRecords
 from operations.change.waiting import lacks_names, unless_blocked, wait_error, wait_unless_blocked
 from operations.read.apex import is_hosted
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, servers_of
 from operations.read.reader import Reader, fetch_zone
 from operations.read.store import Record, list_records, short_name
 from operations.zones.creation import CreateZone
@@ -71,7 +72,7 @@ class TakeRecords(Step):
         moved = {str(each.record) for each in (*self.copies, *self.deletions)}
         copies = [Change(None, each) for each in await _read(client, child) if str(each) in moved]
         await wait_unless_blocked(client, child, copies, timeout_s)
-        if child.spec.delegation is not None:
+        if _is_delegated(child, servers_of(child), self.parent):
             delegation = wait_for_delegation(client, child, timeout_s)
             if problems := await unless_blocked(client, child, delegation, timeout_s):
                 raise wait_error(problems)
@@ -131,15 +132,27 @@ async def _plan(reader: Reader, step: CreateZone | AwaitZone, parent: StoredZone
     # A record that has been hidden for long must not come back because a script repeats the command.
     may_copy = isinstance(step, CreateZone) or lacks_names(child)
     originals = find_answered_below(await _read(reader.client, parent), child.domain)
-    return _plan_changes(child, parent, originals, existing, may_copy=may_copy)
+    servers = step.effects()[0].servers if isinstance(step, CreateZone) else servers_of(child)
+    takes_over = _is_delegated(child, servers, parent) or (is_hosted(child) and is_hosted(parent))
+    return _plan_changes(child, parent, originals, existing, may_copy=may_copy, takes_over=takes_over)
+
+
+def _is_delegated(child: StoredZone, servers: Servers, parent: StoredZone) -> bool:
+    """Return whether `parent` gets NS records for the child. The child may ask for those only in its other parents."""
+    link = find_link(servers_of(parent, group_if_unreadable=servers.group), servers, view_of_delegation(child))
+    return child.spec.delegation is not None and link is not Link.NONE
 
 
 def _plan_changes(
-    child: StoredZone, parent: StoredZone, originals: Iterable[Record], existing: dict[str, Record], *, may_copy: bool
+    child: StoredZone,
+    parent: StoredZone,
+    originals: Iterable[Record],
+    existing: dict[str, Record],
+    *,
+    may_copy: bool,
+    takes_over: bool,
 ) -> TakeRecords | None:
-    """Copy the `originals` that the child lacks, and delete those that it then has with the same values."""
-    takes_over = child.spec.delegation is not None or (is_hosted(child) and is_hosted(parent))
-
+    """Copy the `originals` that the child lacks. If the child `takes_over`, delete those that it has with equal values."""
     copies, deletions = [], []
     for original in originals:
         copy = _build_copy(original, child)

@@ -16,7 +16,7 @@ from tools.chart_providers import VALUES, provider_facts, render_values
     ("fact", "holds_for", "does_not_hold_for"),
     [
         ("adoptsZonesByID", "route53", "rfc2136"),
-        ("isPublic", "cloudflare", "hosted"),
+        ("isCloud", "cloudflare", "hosted"),
         ("isWritable", "webhook", "external"),
         ("readsSecrets", "rfc2136", "route53"),
         ("secretRefPath", "cloudflare", "route53"),

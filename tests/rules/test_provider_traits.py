@@ -124,7 +124,7 @@ def test_controllers_rarely_name_a_provider() -> None:
         ("CLOUDS = frozenset({'route53.dns.appthrust.io'})", "return name in CLOUDS", 1),
         ("BY_FIELD = {'proxied': ('cloudflare',)}", "return name in BY_FIELD['proxied']", 1),
         ("from controllers.api.traits import TRAITS", "return name in TRAITS", 1),
-        ("from controllers.api.traits import traits_of", "return traits_of(name).is_public", 0),
+        ("from controllers.api.traits import traits_of", "return traits_of(name).is_cloud", 0),
         ("", "return {'name': 'webhook', 'help': 'such as hosted.dns.appthrust.io'}", 0),
     ],
 )

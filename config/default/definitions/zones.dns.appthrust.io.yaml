@@ -564,10 +564,12 @@ spec:
                     type: string
                     description: Server group of the parent, or an empty string for the default group and other providers.
                       Defaults to the zone's own group.
-                  skipPublicParents:
-                    type: boolean
-                    description: Whether to leave out the parents at public providers, such as Route 53 and Cloudflare. Set
-                      this if the Internet cannot reach the zone's name servers.
+              reachableFrom:
+                type: string
+                description: Where the zone's name servers can be queried from. This restricts no query. A public parent never
+                  delegates to a zone on a PrivateNetwork, and a zone on the Internet warns about private addresses. Defaults
+                  to PrivateNetwork if the Zone has no spec.delegation and its ZoneClass lists only private name servers.
+                  At Route 53 and Cloudflare, the ZoneClass decides.
               reverse:
                 type: object
                 description: Makes a reverse zone publish a PTR record for each address in the selected forward Zones.
@@ -716,6 +718,12 @@ spec:
                 x-kubernetes-list-type: set
                 items:
                   type: string
+              reachableFrom:
+                type: string
+                description: Value of spec.reachableFrom, or its default. Absent if it is unknown.
+                enum:
+                - Internet
+                - PrivateNetwork
               provider:
                 type: object
                 description: Provider-specific status of the zone.

@@ -26,7 +26,6 @@ from controllers.api.endpoint_group import (
 from controllers.api.meta import ProviderRef
 from controllers.api.provider import ProviderVersion
 from controllers.api.record_set import RecordSet, accepted_reason
-from controllers.api.server_group import group_of_class
 from controllers.api.source_history import current_settings
 from controllers.api.ttl import default_ttl_s
 from controllers.api.zone import Zone, find_zone_rejection, is_usable
@@ -143,7 +142,7 @@ class HostnameInputs:
     def servers_of(self, zone: Zone) -> Servers:
         """Return which name servers serve a Zone. The server group is unknown while the Zone's ZoneClass is missing."""
         zone_class = self.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
-        return Servers.of_zone(zone, group_of_class(zone_class) if zone_class is not None else None)
+        return Servers.of_zone_in(zone, zone_class)
 
     def parameters_of(self, zone: Zone) -> Mapping[str, Any]:
         """Return `spec.parameters` of a Zone's ZoneClass, or an empty mapping if the ZoneClass is missing."""

@@ -226,6 +226,7 @@ def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
         accepted,
         delegated.status if delegated is not None else None,
         zone.status.name_servers,
+        zone.status.reachable_from,
         zone.status.source_history,
         hosted_zone_id(zone),
         other_place(zone),

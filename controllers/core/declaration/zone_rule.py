@@ -23,9 +23,11 @@ from controllers.api.condition import (
     find_condition,
 )
 from controllers.api.group import CORE_FINALIZERS
+from controllers.api.server_group import group_of_class
 from controllers.api.switches import DISABLED_ANNOTATION
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_tree import explain_contradiction
 from controllers.api.zone_unit import find_missing_part, part_name
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_zone, evaluate_zone_payload
 from controllers.core.providercontract.contract import UnresolvedVersion
@@ -99,6 +101,14 @@ def _check_zone_transfers(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
         if not contract.version.zone_unit.zone_transfers:
             message = f"{contract.label} supports neither spec.secondary nor spec.catalog."
             return condition_false(Reason.INVALID_PROVIDER, message)
+    return ACCEPTED
+
+
+def _check_reachable_from(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
+    """Reject a Zone at a cloud whose `spec.reachableFrom` is not true there. No webhook runs on a first installation."""
+    group = group_of_class(inputs.zone_class)
+    if reason := explain_contradiction(zone.spec.provider.name, zone.spec.reachable_from, group):
+        return condition_false(Reason.INVALID_PROVIDER, f"Remove spec.reachableFrom: {reason}.")
     return ACCEPTED
 
 
@@ -298,6 +308,7 @@ RULES: Final[tuple[Rule, ...]] = (
     _check_provider_matches,
     _check_grant,
     _check_zone_transfers,
+    _check_reachable_from,
     _check_catalog_namespace,
     _check_identity_ref,
     _check_class_accepted,

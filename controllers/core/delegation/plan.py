@@ -44,9 +44,10 @@ _MAX_QUOTED_CHARS: Final = 512
 _NO_PARENT: Final = condition_false(
     Reason.NOT_DELEGATED, "No Zone in the same view is the parent of this one. Create it, or turn delegation off."
 )
-_SKIPPED: Final = condition_false(
+_PUBLIC_PARENT: Final = condition_false(
     Reason.NOT_DELEGATED,
-    "The parent is public, and spec.delegation.skipPublicParents is set. Turn delegation on again to clear that field.",
+    "A public parent does not delegate to a zone on a private network. Turn delegation off, and let your resolvers "
+    "forward the domain. If the Internet can reach the name servers, change spec.reachableFrom instead.",
 )
 _PRIVATE: Final = condition_false(
     Reason.DELEGATION_FAILED, "A private zone answers in its VPCs without a delegation. Remove spec.delegation."
@@ -111,9 +112,10 @@ def plan_delegations(
 
 
 def _explain_missing_parent(child: Child, family: Family) -> ConditionResult:
-    if child.servers.is_private:
+    if child.servers.is_private_cloud_zone:
         return _PRIVATE
-    return _SKIPPED if any(map(child.skips, family.parents)) else _NO_PARENT
+    has_public_parent = any(child.servers.stays_out_of(each.servers) for each in family.parents)
+    return _PUBLIC_PARENT if has_public_parent else _NO_PARENT
 
 
 def _add_changes(plan: DelegationPlan, desired: Sequence[DerivedRecord], existing: Sequence[RecordSet]) -> None:
@@ -323,7 +325,7 @@ class _ParentPlanner:
             return self._evaluate_unmet_request(child, target)
         if parent.is_read_only or parent.is_written_by_hand or not child.name_servers:
             return None  # Nothing is known, or there is nothing to delegate to.
-        return self._explain_not_delegated(target)
+        return self._explain_not_delegated(child, target)
 
     def _evaluate_manual(self, child: Child) -> ConditionResult:
         key, cut = self._parent.key, self._parent.manual_ns
@@ -353,9 +355,9 @@ class _ParentPlanner:
         if not Handover(self._family, child).may_delegate(self._parent):
             self._plan.awaited.add(child.key)
             return _WAITING_FOR_CHILD
-        return self._explain_not_delegated(target)
+        return self._explain_not_delegated(child, target)
 
-    def _explain_not_delegated(self, target: Child | None) -> ConditionResult:
+    def _explain_not_delegated(self, child: Child, target: Child | None) -> ConditionResult:
         parent = self._parent
         if target is not None:
             problem = f"Zone {parent.key} delegates the domain to Zone {target.key}."
@@ -363,6 +365,8 @@ class _ParentPlanner:
             problem = f"{parent.manual_ns.title} delegates the domain to other name servers. Change or delete it."
         else:
             problem = f"Zone {parent.key} has no NS records for the zone. Turn delegation on, or add them."
+            if parent.servers.is_public and child.servers.reachable_from is None:
+                problem += " If only a private network uses the zone, set spec.reachableFrom to PrivateNetwork instead."
         return condition_false(Reason.NOT_DELEGATED, problem)
 
     def _evaluate_generated(self, child: Child) -> ConditionResult:

@@ -16,17 +16,15 @@ from controllers.api.meta import ApiObject, NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec, RecordSetStatus
 from controllers.api.replacement import can_replace
 from controllers.api.routing import ROUTING
-from controllers.api.server_group import group_of_class
 from controllers.api.traits import Aliases, traits_of
 from controllers.api.translation import depends_on_provider
 from controllers.api.ttl import minimum_ttl_s
-from controllers.api.zone_tree import Servers
+from controllers.api.zone_tree import Servers, find_local_address
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, with_deletion_request, with_disabled
 from controllers.core.declaration.payload_rule import convert_record_set, resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_at_place, in_terms_of
 from controllers.core.declaration.zone_rule import evaluate_and_convert_payload, validate_references
 from controllers.core.move.progress import is_in_conflict
-from controllers.core.state.delegation_records import find_local_address
 from controllers.core.state.empty_part import build_empty_part
 from controllers.core.state.inputs import ZoneInputs, contracts_of, place_revision
 from controllers.core.state.parts import (
@@ -112,7 +110,7 @@ def _copy(claim: RecordSet, original: UnitRecordSet, place: ZoneInputs) -> Claim
     if not (result := evaluate_at_place(claim, original.tenant, place)).accepted:
         return _explain_rejection(result, claim, zone.spec.provider)
     body = original.a or original.aaaa
-    is_public = Servers.of_zone(zone, group_of_class(place.zone_class)).is_public
+    is_public = Servers.of_zone_in(zone, place.zone_class).is_public
     glue = body.addresses if body is not None and is_generated_delegation(original.record_set_name, None) else ()
     if is_public and (local := find_local_address(glue)):
         fix = "Change the child zone's name servers, or turn its delegation off."

@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator
 
 from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.delegation import read_dnskeys
-from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
 from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import items_of
@@ -46,7 +45,7 @@ def _servers_of(place: ZoneInputs) -> Servers:
     assert place.zone is not None, "only a Zone has places"
     if place.units:
         return Servers.of_unit(place.units[0].spec)
-    return Servers.of_zone(place.zone, group_of_class(place.zone_class) if place.zone_class is not None else None)
+    return Servers.of_zone_in(place.zone, place.zone_class)
 
 
 def _find_undelegated(lookups: Lookups, zones: Iterable[Zone]) -> Iterator[tuple[Parent, Child]]:

@@ -10,7 +10,7 @@ from controllers.api.condition import ConditionResult
 from controllers.api.group import GROUP
 from controllers.api.move import Move
 from controllers.api.server_group import PRIVATE_GROUP, group_of_class
-from controllers.api.zone import BlockCause, Zone, ZoneStatus, skips_public_parents
+from controllers.api.zone import BlockCause, Zone, ZoneStatus
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import ZoneUnit, find_missing_part
@@ -106,7 +106,7 @@ def find_content_obstacles(
         yield from find_occupants(destination, lookups.units_at(current.units[0].spec.zone.domain_name))
         yield from find_view_changes(current, destination, lookups, zones)
         yield from find_missing_cuts(current, destination, lookups, zones)
-        yield from find_skipped_children(current, destination, lookups, zones)
+        yield from find_private_children(current, destination, lookups, zones)
         yield from find_relatives_at_webhook(destination, lookups, zones)
         yield from find_conflicts(active)
 
@@ -171,22 +171,25 @@ def find_occupants(destination: ZoneInputs, same_domain: Iterable[ZoneUnit]) -> 
             yield f"Zone {other.ref.key} already serves the domain in that server group. Choose another group."
 
 
-def find_skipped_children(
+def find_private_children(
     current: ZoneInputs, destination: ZoneInputs, lookups: Lookups, zones: Iterable[Zone]
 ) -> Iterator[str]:
-    """Yield the children that the zone delegates now, and that do not want a delegation from a public destination.
+    """Yield the private children that the zone delegates now, and that a public destination must not delegate.
 
     The move would first publish their name servers there, and then remove the delegation at the switch.
     """
-    if destination.zone_class is None or not Servers.of_class(destination.zone_class).is_public:
-        return
-    for child in filter(skips_public_parents, zones):
-        parents = read_family(lookups, child.meta.namespace, child.spec.domain_name).parents
-        is_delegated = any(each.key == current.key and each.generated_ns is not None for each in parents)
-        if is_delegated and not is_revoked_tenant(child, current.key.namespace):
+    assert destination.zone is not None, "only a Zone can move"
+    servers, domain = Servers.of_zone_in(destination.zone, destination.zone_class), destination.zone.spec.domain_name
+    for zone in zones:
+        if domain not in ancestors(zone.spec.domain_name) or is_revoked_tenant(zone, current.key.namespace):
+            continue
+        family = read_family(lookups, zone.meta.namespace, zone.spec.domain_name)
+        is_private = any(each.key == zone.key and each.servers.stays_out_of(servers) for each in family.children)
+        is_delegated = any(each.key == current.key and each.generated_ns is not None for each in family.parents)
+        if is_private and is_delegated:
             yield (
-                f"Zone {child.key} is not to be delegated in a public zone. Give it name servers that the Internet can "
-                "reach, and turn its delegation on again, which clears spec.delegation.skipPublicParents."
+                f"Zone {zone.key} is on a private network, so a public zone does not delegate to it. Turn its delegation "
+                "off, or give it name servers that the Internet can reach and change its spec.reachableFrom."
             )
 
 

@@ -31,7 +31,6 @@ from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import MOVE_TO
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
-from controllers.api.server_group import group_of_class
 from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, covers_child, is_usable
 from controllers.api.zone_class import ZoneClass
@@ -235,10 +234,10 @@ class ZoneDirectory:
         return trusts(child.meta.namespace, recorded, parent.meta.namespace)
 
     def _servers_of(self, zone: Zone) -> Servers:
-        if (unit := self.unit_of(zone)) is not None and not unit.spec.has_unknown_group:
-            return Servers.of_unit(unit.spec)
         zone_class = self.zone_class(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
-        return Servers.of_zone(zone, group_of_class(zone_class) if zone_class is not None else None)
+        if (unit := self.unit_of(zone)) is not None and not unit.spec.has_unknown_group:
+            return Servers.of_unit(unit.spec).serving(zone, zone_class)
+        return Servers.of_zone_in(zone, zone_class)
 
     def included_zone(self, zone: Zone | None) -> Zone | None:
         """Return the Zone that a Zone includes, if it exists and has the same domain."""

@@ -19,6 +19,7 @@ from controllers.api.derived import CHILD_DS, DELEGATION, DELEGATION_PREFIX
 from controllers.api.group import ZONE_UNITS
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.zone import DEFAULT_DELEGATION_TTL_S
+from controllers.api.zone_tree import find_local_address
 from controllers.api.zone_unit import items_of
 from controllers.core.state.family import Child, Parent, current_data
 from controllers.generated.derived import DerivedRecord
@@ -87,18 +88,6 @@ def build_referral(child: Child, parent: Parent) -> list[RecordSetSpec]:
             )
         specs.append(_build_spec(parent, server.removesuffix(f".{origin}"), kind, ttl_s, decode_rrset(kind, addresses)))
     return specs
-
-
-def find_local_address(addresses: Iterable[str | bytes]) -> str | None:
-    """Return the first address that would send each resolver to its own machine or link instead of a name server.
-
-    Private addresses do not count, because companies delegate to their internal servers on purpose.
-    """
-    for address in map(ip_address, addresses):
-        host = getattr(address, "ipv4_mapped", None) or address
-        if host.is_loopback or host.is_unspecified or host.is_link_local:
-            return str(address)
-    return None
 
 
 def build_ds(parent: Parent, records: Iterable[str], ns_ttl_s: int | None) -> RecordSetSpec | None:

@@ -19,7 +19,7 @@ from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, MOVE_TO
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
 from controllers.api.traits import traits_of
-from controllers.api.zone import Zone, covers_child, skips_public_parents
+from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_tree import Servers, can_delegate, may_refer_to, nearest_above, trusts, view_of_delegation
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, items_of
@@ -88,7 +88,7 @@ class Parent:
 
     @property
     def servers(self) -> Servers:
-        return Servers.of_unit(self.unit.spec)
+        return Servers.of_unit(self.unit.spec).serving(self.zone, self.zone_class)
 
     @property
     def manual_servers(self) -> frozenset[str]:
@@ -136,7 +136,7 @@ class Child:
 
     @property
     def servers(self) -> Servers:
-        return Servers.of_unit(self.units[0].spec)
+        return Servers.of_unit(self.units[0].spec).serving(self.zone, self.zone_class)
 
     @property
     def view(self) -> str | None:
@@ -184,18 +184,12 @@ class Child:
     def trusts(self, parent: Parent) -> bool:
         return trusts(self.key.namespace, self.units[0].spec.zone.parent_refs, parent.key.namespace)
 
-    def skips(self, parent: Parent) -> bool:
-        return skips_public_parents(self.zone) and parent.servers.is_public
-
     def is_in_view_of(self, parent: Parent) -> bool:
         """Return whether `parent` may publish NS records for this child.
 
-        A public parent may not publish the name servers of an internal child. Nor does a parent delegate if its
-        `coverChildZones` setting makes the parent publish the child's hostnames itself, or if the parent is public
-        and the child sets `skipPublicParents`.
+        A public parent may not publish the name servers of an internal or private child. Nor does a parent delegate if
+        its `coverChildZones` setting makes the parent publish the child's hostnames itself.
         """
-        if self.skips(parent):
-            return False
         return can_delegate(parent.servers, self.servers, self.view) and not covers_child(parent.zone, self.zone)
 
 

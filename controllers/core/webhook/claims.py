@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from controllers.api.meta import ProviderRef, SelectorOperator
+from controllers.api.move import MoveStep
 from controllers.api.pattern import Pattern, PatternError
 from controllers.api.record_withdrawal import (
     ADDRESS_LABEL,
@@ -22,6 +23,7 @@ from controllers.api.record_withdrawal import (
 from controllers.api.server_group import PRIVATE_GROUP
 from controllers.api.zone import DELEGATING_TYPES, MAX_TAKEOVERS, GrantFrom, Zone
 from controllers.api.zone_class import MAX_CLASS_TTL_S, NamespacesFrom
+from controllers.api.zone_tree import explain_contradiction
 from controllers.api.zone_unit import PART_NAME
 from controllers.core.celruntime.expression import Bindings
 from controllers.core.providercontract.compiler import ClaimKind, claim_variables
@@ -511,10 +513,26 @@ def validate_zone(new: ReadOnlyManifest, old: ReadOnlyManifest | None, resolutio
     errors += validate_provider_defaults(spec)
     errors += validate_include(spec.child("include"), Field("", new).at("metadata.name").text)
     errors += validate_reverse(spec)
+    errors += _validate_reachable_from(spec)
     errors += _validate_evictions(spec.child("evictions"), Field("", new).at("metadata.namespace").text)
     errors += validate_takeovers(spec.child("takeovers"), spec.child("domainName").text)
     errors += validate_zone_kind(spec, None if old is None else Field("spec", old.get("spec")), contract)
     return errors or rules.failures
+
+
+def _validate_reachable_from(spec: Field) -> Iterator[FieldError]:
+    """Reject a Zone that calls itself private, and that is at a cloud or is moving to one."""
+    declared, places = spec.child("reachableFrom"), [spec]
+    for move in spec.child("moves").items():
+        step = move.child("step").text
+        if step == MoveStep.FINISH:
+            places = [move]
+        elif step != MoveStep.CANCEL:
+            places.append(move)
+    for place in places:
+        if reason := explain_contradiction(place.at("provider.name").text or "", declared.text):
+            yield declared.error(f"no value, because {reason}")
+            return
 
 
 def _validate_zone_name(name: Field) -> Iterator[FieldError]:

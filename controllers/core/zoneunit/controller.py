@@ -188,7 +188,10 @@ class OverlapTracker:
                 yield from (zone.key for zone in self.zones_at(f".{domain}"))
                 yield from (zone.key for zone in self.zones_at(domain))
             # The tenants of a terminating child Zone may now get their names in the parent Zones.
-            if change.new is not None and change.new.deleting:
+            is_terminating = change.new is not None and change.new.deleting
+            # The parent Zones freeze the hostnames of a private child, and record that in their status.
+            has_new_reach = len({zone.status.reachable_from for zone in (change.old, change.new) if zone}) > 1
+            if is_terminating or has_new_reach:
                 yield from (zone.key for zone in self.zones_at(*ancestors(domain)))
 
     def keys_for_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
@@ -567,6 +570,7 @@ class CoreReconciler:
                 inputs.units,
                 [claim.key for claim in inputs.record_sets if claim.key in composition.current.items],
                 now,
+                zone_class=inputs.zone_class,
                 withdrawals=[claim.key for claim in inputs.withdrawals.claims],
                 blocked_reason=_deletion_advice(zone, inputs, composition),
                 blocked_change=composition.blocked_change,
@@ -579,6 +583,7 @@ class CoreReconciler:
             inputs.units,
             (),
             now,
+            zone_class=inputs.zone_class,
             stuck=composition.stuck_result,
             blocked_change=composition.blocked_change,
             source_history=inputs.sources.history,

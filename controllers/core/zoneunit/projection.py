@@ -38,9 +38,12 @@ from controllers.api.ownership import OwnershipStatus
 from controllers.api.proxy import is_unproxied_tunnel
 from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus, is_active
 from controllers.api.record_withdrawal import RecordWithdrawalStatus
+from controllers.api.server_group import group_of_class, group_of_zone
 from controllers.api.ttl import read_ttl_adjustment
 from controllers.api.zone import BlockedChange, ProviderData, Removal, Zone, ZoneStatus
+from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_sources import SourceHistory
+from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import PrivateProviderData, UnitRecordSet, UnitRecordSetStatus, ZoneUnit
 from controllers.core.state.parts import item_matches_claim
 from controllers.core.state.places import find_failure, served_by
@@ -377,6 +380,7 @@ def project_zone(
     remaining: Iterable[ObjectKey],
     now: str,
     *,
+    zone_class: ZoneClass | None = None,
     stuck: ConditionResult | None = None,
     withdrawals: Iterable[ObjectKey] = (),
     blocked_reason: str = "",
@@ -424,9 +428,11 @@ def project_zone(
     if reported and (result := units[0].status.zone) is not None:
         name_servers, provider, ownership = result.name_servers, _public_data(result.provider), result.ownership
     conditions = _with_ownership_tracked(merged, ownership, generation, now)
+    group = group_of_class(zone_class) if zone_class is not None else group_of_zone(zone)
     status = ZoneStatus(
         observed_generation=generation,
         name_servers=name_servers,
+        reachable_from=Servers.of_zone(zone, group, zone_class).reachable_from,
         provider=provider,
         blocked_change=blocked_change,
         source_history=source_history,

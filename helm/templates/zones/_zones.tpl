@@ -84,10 +84,12 @@ annotations:
 {{- $address }}
 {{- end }}
 
-{{/* "true" if anyone can query the zones of an entry. Takes (list $ ENTRY). */}}
+{{/* "true" if the values say that anyone can query a domain. The manager can know more. Takes (list $ ENTRY DOMAIN). */}}
 {{- define "dns-api.is-public" -}}
-{{- $isCloud := include "dns-api.provider-fact" (list (first .) (include "dns-api.entry-provider" .) "isPublic") }}
-{{- if and $isCloud (ne (dig "parameters" "zoneType" "" (last .)) "Private") }}true{{ end }}
+{{- $entry := index . 1 }}
+{{- if include "dns-api.provider-fact" (list (first .) (include "dns-api.entry-provider" (list (first .) $entry)) "isCloud") }}
+{{- if ne (dig "parameters" "zoneType" "" $entry) "Private" }}true{{ end }}
+{{- else if eq ((last .).reachableFrom | default "") "Internet" }}true{{ end }}
 {{- end }}
 
 {{/* The nearest domain of `zones` that can delegate a domain, or nothing. Takes (list $ ENTRY DOMAIN). */}}
@@ -97,13 +99,13 @@ annotations:
 {{- $child := (last .).name }}
 {{- $parent := "" }}
 {{- $parentEntry := dict }}
-{{- range $other := $root.Values.zones }}
-{{- /* Another entry can be an internal view, whose name servers must not appear in a public zone. */}}
-{{- $areBothPublic := and (include "dns-api.is-public" (list $root $entry)) (include "dns-api.is-public" (list $root $other)) }}
+{{- $isPublic := include "dns-api.is-public" . }}
 {{- /* Zones that external-dns has filled keep the delegations that they have. */}}
-{{- if and (or (deepEqual $entry $other) $areBothPublic) (not ($entry.parameters).importRegistries) }}
+{{- range $other := ternary list $root.Values.zones (not (empty ($entry.parameters).importRegistries)) }}
 {{- range $other.domains }}
 {{- if and (hasSuffix (print "." .name) $child) (gt (len .name) (len $parent)) (not .catalog) }}
+{{- /* Another entry can be an internal view, whose name servers must not appear in a public zone. */}}
+{{- if or (deepEqual $entry $other) (and $isPublic (include "dns-api.is-public" (list $root $other .))) }}
 {{- $parent = .name }}
 {{- $parentEntry = $other }}
 {{- end }}
@@ -222,6 +224,10 @@ or misspelled, so such an edit would delete the NS records of a child that is in
 {{- fail (printf "%s.allowedRecordSets: must say who may publish in %s; use [{namespaces: {from: All}}] for every namespace, or [] for only %s" $path $domain.name $root.Release.Namespace) }}
 {{- end }}
 {{- include "dns-api.check-grants" (list (printf "%s.domains[%d]" $path $index) $domain) }}
+{{- /* The manager checks a zone that has moved, because its provider is no longer that of the entry. */}}
+{{- if and (eq ($domain.reachableFrom | default "") "PrivateNetwork") (not $domain.moves) (include "dns-api.provider-fact" (list $root $provider "isCloud")) }}
+{{- fail (printf "%s.domains[%d].reachableFrom: must not be PrivateNetwork, because %s answers queries from the whole Internet, unless the entry's parameters make the zone private" $path $index $provider) }}
+{{- end }}
 {{- if and (eq (dig "parameters" "zoneType" "" $entry) "Private") (not $domain.zoneID) }}
 {{- fail (printf "%s.domains[%d].zoneID: is required, because dns-api does not create private hosted zones" $path $index) }}
 {{- end }}

@@ -25,9 +25,11 @@ spec:
     expression: "[dyn(oldObject), dyn(object)]"
 
   # Each variable in this group has two lists of strings: one for the object before the update, and one for after it.
+  # Any change of reachableFrom can remove the delegation of the zone or of a child zone, so its absence is listed too.
   - name: ofZone
     expression: >-
-      variables.versions.map(zone, has(zone.spec.delegation) ? ['delegation'] : [])
+      variables.versions.map(zone, (has(zone.spec.delegation) ? ['delegation'] : [])
+      + ['reachableFrom=' + string(zone.spec.?reachableFrom.orValue('default'))])
   # An address is listed as NAME=ADDRESS. Kubernetes 1.30 has no function that flattens a list.
   - name: ofZoneClass
     expression: >-
@@ -91,7 +93,7 @@ spec:
       each.metadata.?annotations[?'dns.appthrust.io/confirmed-removal'].orValue('').split(' ')))
   - name: advice
     expression: >-
-      {'Zone': 'set delegate: true for this domain in zones',
+      {'Zone': ('delegation' in variables.removed ? 'set delegate: true' : 'restore reachableFrom') + ' for this domain in zones',
       'ZoneClass': 'list the old names and addresses in zones[].parameters.nameServers',
       'Service': 'restore zones[].address or the service settings under providers.hosted',
       'Deployment': 'restore serverGroups, hostPort, hostIP or hostNetwork under providers.hosted'}[request.kind.kind]

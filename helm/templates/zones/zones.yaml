@@ -65,7 +65,7 @@ spec:
   delegation: {}
   {{- end }}
   {{- /* An empty `reverse` selects the default forward zones. */}}
-  {{- range $field, $value := pick $domain "catalog" "include" "moves" "reverse" "takeovers" }}
+  {{- range $field, $value := pick $domain "catalog" "include" "moves" "reachableFrom" "reverse" "takeovers" }}
   {{ $field }}: {{ toJson $value }}
   {{- end }}
   {{- if not $domain.catalog }}

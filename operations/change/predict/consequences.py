@@ -16,22 +16,26 @@ from typing import TYPE_CHECKING, Any, Final
 
 from controllers.api.condition import AdvisoryType, Reason, find_condition
 from controllers.api.derived import derivation_of
+from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.core.preview.dry_run import ClusterState, DryRunPlan, make_plan
 from controllers.core.state.inputs import class_key_of, zone_key_of
 from kube.objects import ObjectKey
+from kube.text import format_list
 from operations.change.predict.derived import Followers, plan_derived_records
 from operations.change.predict.served import UNKNOWN_SERVER, assume_served, with_conditions
 from operations.read.store import Record
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn, with_ancestors
 from zonemodel.records import RecordType
 
 if TYPE_CHECKING:  # Slow to import, and many installations have no sources.
+    from controllers.apps.endpoint.freezing import FrozenRecordSet
     from operations.change.predict.source_changes import Sources
 
 MAX_ROUNDS: Final = 8
 """The longest chain takes six rounds: a child zone's names, its delegation, the parent's names, copies and PTR records."""
+_MAX_LISTED: Final = 10
 _UNKNOWN_NS: Final = re.compile(rf" NS {re.escape(UNKNOWN_SERVER)}\.?$")
 
 
@@ -69,12 +73,14 @@ class Settled:
         published: The RecordSets whose records the zones publish.
         sources: The source, such as `Ingress shop/web`, of each RecordSet that the endpoint controller has changed.
         guarded: The domains in which the change guard blocks writes of the controllers.
+        frozen: The RecordSets of sources that stay as they are until a user confirms their deletion.
     """
 
     state: ClusterState
     published: Mapping[ObjectKey, RecordSet]
     sources: Mapping[ObjectKey, str]
     guarded: Collection[str]
+    frozen: Collection[FrozenRecordSet]
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,11 +129,28 @@ class Consequences:
             return derivation.describe_origin(record_set.meta.namespace, record_set.meta.annotations)
         return self.new.sources.get(record_set.key, f"RecordSet {record_set.key}")
 
+    def _describe_cut_off_names(self) -> Iterator[str]:
+        """Yield a sentence for each Zone that freezes hostnames, because its clients no longer reach a child Zone."""
+        hostnames: dict[ObjectKey, set[str]] = defaultdict(set)
+        # The checks have their own warning for a child Zone that the change creates.
+        existing = {zone.spec.domain_name for zone in self.old.state.zones.values()}
+        for each in self.new.frozen:
+            children = with_ancestors([each.hostname]).intersection(each.settings.child_zones or ())
+            was_frozen = FROZEN_BY_ANNOTATION in each.record_set.meta.annotations
+            if not was_frozen and not existing.isdisjoint(children):
+                hostnames[each.zone.key].add(each.hostname)
+        for key, names in sorted(hostnames.items()):
+            yield (
+                f"Zone {key} will freeze {format_list(sorted(names), _MAX_LISTED)}, because its clients cannot reach the "
+                f"child zone. To delete those records, run `dns-api zone confirm {key}` afterwards."
+            )
+
     def describe_delegations(self) -> Iterator[str]:
-        """Yield a sentence for each delegation that will fail, and for each zone whose DS records come or go.
+        """Yield a sentence for each delegation that will fail or cut names off, and for DS records that come or go.
 
         The values of DS records depend on keys that are yet to be made.
         """
+        yield from self._describe_cut_off_names()
         for key, zone in sorted(self.new.state.zones.items()):
             failure = _find_delegation_failure(zone)
             if failure and failure != _find_delegation_failure(self.old.state.zones.get(key)):
@@ -189,6 +212,7 @@ async def _settle(state: ClusterState, followers: Followers, sources: Sources | 
     origins: dict[ObjectKey, str] = {}
     writes: dict[ObjectKey, RecordSet] = {}
     guarded: set[str] = set()
+    frozen: dict[ObjectKey, FrozenRecordSet] = {}
     for number in range(1, max_rounds + 1):
         derived = plan_derived_records(state, followers)
         writes, zones = derived.record_sets, dict(state.zones)
@@ -199,6 +223,7 @@ async def _settle(state: ClusterState, followers: Followers, sources: Sources | 
             generated = await sources.plan_next_writes(state)
             writes |= generated.record_sets
             origins |= generated.sources
+            frozen |= generated.frozen
         if not writes:
             break
         previous, state = state, replace(state, record_sets={**state.record_sets, **writes})
@@ -206,7 +231,7 @@ async def _settle(state: ClusterState, followers: Followers, sources: Sources | 
             plan = make_plan(previous, state, skips_live=True)
             guarded.update(each.domain_name for each in plan.zones if each.guard_result)
             state = assume_served(state, plan)
-    return Settled(state, _select_published(state, uncomposed=writes), origins, guarded)
+    return Settled(state, _select_published(state, uncomposed=writes), origins, guarded, frozen.values())
 
 
 def _select_published(state: ClusterState, uncomposed: Collection[ObjectKey]) -> dict[ObjectKey, RecordSet]:

@@ -12,18 +12,16 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
 from controllers.api.addresses import list_addresses
-from controllers.api.move import MoveStep
 from controllers.api.record_set import RecordSet
-from controllers.api.server_group import group_of_class
-from controllers.api.zone import Zone, pending_move
+from controllers.api.server_group import group_of_class, group_of_zone
+from controllers.api.zone import Zone
 from controllers.api.zone_sources import is_private_address
-from controllers.api.zone_tree import Servers
+from controllers.api.zone_tree import Servers, is_or_becomes_public, may_widen_audience
 from controllers.core.preview.dry_run import ClusterState
 from controllers.core.state.inputs import class_key_of, zone_key_of
 from kube.objects import ObjectKey
 from kube.text import format_list
 from operations.change.predict.consequences import Consequences, Settled
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 
 _MAX_LISTED: Final = 10
@@ -66,10 +64,7 @@ def _find_private_addresses(settled: Settled, record_sets: Iterable[RecordSet]) 
 
 
 def _find_private_includes(state: ClusterState) -> set[tuple[ObjectKey, ObjectKey]]:
-    """Return each Zone that includes a Zone with a narrower audience, together with the included Zone.
-
-    If both views are hosted, the default server group is the public one by convention.
-    """
+    """Return each Zone that includes a Zone with a narrower audience, together with the included Zone."""
     found = set()
     for zone in state.zones.values():
         included = (
@@ -77,22 +72,16 @@ def _find_private_includes(state: ClusterState) -> set[tuple[ObjectKey, ObjectKe
         )
         if included is None or _is_public(included, state):
             continue
-        own_group, other_group = (
-            group_of_class(state.zone_classes.get(class_key_of(each))) for each in (zone, included)
-        )
-        is_default_over_internal = own_group == DEFAULT_SERVER_GROUP and other_group != DEFAULT_SERVER_GROUP
-        if _is_public(zone, state) or is_default_over_internal:
+        if _is_public(zone, state) or may_widen_audience(_servers_of(zone, state), _servers_of(included, state)):
             found.add((zone.key, included.key))
     return found
 
 
 def _is_public(zone: Zone, state: ClusterState) -> bool:
-    """Return whether a Zone is at a public provider, or is moving to one. A move publishes at its destination at once."""
-    places = [zone.spec]
-    if (move := pending_move(zone)) is not None and move.step is not MoveStep.CANCEL:
-        places.append(zone.spec.at(move))
-    for place in places:
-        key = place.zone_class_ref.resolve_key(zone.meta.namespace)
-        if Servers.build(place.provider.name, group_of_class(state.zone_classes.get(key)), key).is_public:
-            return True
-    return False
+    return is_or_becomes_public(zone, _servers_of(zone, state))
+
+
+def _servers_of(zone: Zone, state: ClusterState) -> Servers:
+    zone_class = state.zone_classes.get(class_key_of(zone))
+    group = group_of_class(zone_class) if zone_class is not None else group_of_zone(zone)
+    return Servers.of_zone(zone, group, zone_class)

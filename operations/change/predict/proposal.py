@@ -11,7 +11,7 @@ from kube.errors import Forbidden
 from operations.change.prediction import Prediction, predict_changes, with_creation
 from operations.change.proposal import Effect, Fate, Proposal
 from operations.change.records import Change
-from operations.read.objects import may_be_public
+from operations.read.objects import StoredZone, publishes_to_internet
 from operations.read.reader import Reader
 from operations.read.search import networks_of
 from operations.read.store import Record
@@ -35,12 +35,24 @@ async def predict_proposal(
 
     zones, record_sets = [each.zone for each in proposal.effects], [each.record.manifest for each in proposal.changes]
     scope = await read_zone_scope(reader, zones, list(map(with_creation, written)), record_sets)
-    if not scope.has_consequences and not any(each.changes and may_be_public(each.zone) for each in proposal.effects):
+    if not scope.has_consequences and not _gives_records_to_public_zone(proposal, scope.written_zones):
         return replace(records, is_partial=scope.is_partial)
     from operations.change.predict.zones import predict_zone_changes  # Slower still.
 
     found = await predict_zone_changes(reader, proposal, scope)
     return replace(found, rejections=records.rejections, is_denied=records.is_denied)
+
+
+def _gives_records_to_public_zone(proposal: Proposal, written: Sequence[StoredZone]) -> bool:
+    """Return whether a proposal edits the records of a public Zone, or declares an existing Zone to be public."""
+    public = {each.key for each in written if publishes_to_internet(each)}
+    for effect in proposal.effects:
+        if publishes_to_internet(effect.zone):
+            if effect.changes:
+                return True
+        elif effect.zone.key in public:
+            return True
+    return False
 
 
 async def _may_reach_public_zone(reader: Reader, effects: Sequence[Effect]) -> bool:
@@ -51,10 +63,10 @@ async def _may_reach_public_zone(reader: Reader, effects: Sequence[Effect]) -> b
     for effect in (each for each in effects if each.zone.is_readable):
         zone = effect.zone
         removed = {each.record.name for each in effect.changes if each.removes_records}
-        if removed and may_be_public(zone) and await _may_have_private_successor(reader, effect, removed):
+        if removed and publishes_to_internet(zone) and await _may_have_private_successor(reader, effect, removed):
             return True
         writes_private = any(each.new and _has_private_address(each.new) for each in effect.changes)
-        if writes_private and not effect.is_chosen and may_be_public(zone):
+        if writes_private and not effect.is_chosen and publishes_to_internet(zone):
             return True
         if await _may_be_copied_to_public_zone(reader, effect, writes_private=writes_private):
             return True
@@ -73,7 +85,7 @@ async def _may_be_copied_to_public_zone(reader: Reader, effect: Effect, *, write
         related = await reader.list_zones_above([zone.domain])
     except Forbidden:
         return True  # The related Zones are unknown. The prediction then tells the user that the preview is incomplete.
-    public = [each for each in related if may_be_public(each)]
+    public = [each for each in related if publishes_to_internet(each)]
     if changes_glue and any(each.domain != zone.domain for each in public):
         return True
     views = (each for each in public if each.domain == zone.domain and each.is_readable)

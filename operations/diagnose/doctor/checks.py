@@ -26,7 +26,13 @@ from operations.diagnose.doctor.report import failed, from_api_error, skipped
 from operations.diagnose.doctor.services import check_services
 from operations.diagnose.doctor.storage import check_storage
 from operations.diagnose.doctor.takeovers import check_takeovers
-from operations.diagnose.doctor.zones import check_dnssec, check_moves, check_objects, check_servers
+from operations.diagnose.doctor.zones import (
+    check_dnssec,
+    check_moves,
+    check_objects,
+    check_private_zones,
+    check_servers,
+)
 from operations.diagnose.finding import Finding
 from operations.read.identity import has_role
 from operations.read.reader import Reader
@@ -86,6 +92,7 @@ def _build_all_checks(reader: Reader, system: str) -> dict[str, Check]:
         "features": lambda: check_features(reader, system),
         "objects": lambda: check_objects(reader),
         "moves": lambda: check_moves(reader),
+        "privacy": lambda: check_private_zones(reader),
         "ownership": lambda: check_ownership(reader),
         "takeovers": lambda: check_takeovers(reader),
         "rebuild": lambda: check_rebuild(reader),

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import chain
 from typing import Final
 
-from controllers.api.zone_tree import is_visible
+from controllers.api.condition import AdvisoryType
+from controllers.api.zone_tree import Servers, are_private_servers, find_local_address, is_visible
 from controllers.probe.address import DNS_PORT, Address
 from controllers.probe.answer import is_within
 from kube.text import format_list
@@ -14,7 +16,7 @@ from operations.diagnose.finding import Finding, Origin, Status
 from operations.diagnose.observation import Authority, Referral, ZoneObservation
 from operations.diagnose.zone_servers import is_example_name, published_names
 from operations.read.conditions import pending_reasons
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, parse_conditions, servers_of
 from operations.read.store import ObjectStatus, describe_delegation, short_name
 from operations.read.views import server_group_of
 
@@ -124,12 +126,27 @@ def _is_separate_view(seen: ZoneObservation, parent: Authority) -> bool:
         return False
     group = server_group_of(seen.zone)
     parent_group = server_group_of(parent.records.zone) if parent.records else ""
+    if _is_kept_private(seen.zone, seen, parent):
+        return True
     if seen.zone.spec.delegation is not None and parent.records is not None and group == parent_group:
         return False
     is_in_own_group = not is_visible(group, parent_group)
     leads_to_view = any(seen.delegated_names.intersection(published_names(each)) for each in seen.views)
-    has_private_servers = parent.is_public and not seen.own.is_public
-    return is_in_own_group or leads_to_view or has_private_servers or _cannot_be_registered(seen, parent)
+    return is_in_own_group or leads_to_view or _cannot_be_registered(seen, parent)
+
+
+def _is_kept_private(zone: StoredZone, seen: ZoneObservation, parent: Authority) -> bool:
+    """Return whether a Zone is private and its parent is public, so that the parent has no delegation on purpose."""
+    own = servers_of(zone)
+    if parent.records is not None:
+        # If the Zone asks for a delegation, another parent must give one.
+        is_unmet = zone.spec.delegation is not None and not parse_conditions(zone.manifest).is_true(
+            AdvisoryType.DELEGATED
+        )
+        return own.stays_out_of(servers_of(parent.records.zone)) and not is_unmet
+    # The parent is not a Zone, so only the addresses that the diagnosis has found can show who reaches the two zones.
+    is_private = own.is_private or (own.reachable_from is None and are_private_servers(seen.own.hosts))
+    return is_private and not are_private_servers({"": [each.address.host for each in parent.targets]})
 
 
 def _cannot_be_registered(seen: ZoneObservation, parent: Authority) -> bool:
@@ -157,9 +174,19 @@ def advise_delegation(seen: ZoneObservation, parent: Authority, culprit: str = "
     # Hand-written glue would conflict with the generated records, and another namespace would need a grant.
     has_glue = any(map(records.published, _needed_glue(seen)))
     if record is None and zone.key.namespace == records.key.namespace and not has_glue:
-        return f"run `dns-api zone set {short_name(zone.key)} --delegate`"
+        return _advise_first_delegation(seen, zone, servers_of(records.zone))
     commands = " and ".join(_correct_delegation(seen, records))
     return advise(record, f"run {commands}" if commands else f"correct the address of {culprit}")
+
+
+def _advise_first_delegation(seen: ZoneObservation, zone: StoredZone, parent: Servers) -> str:
+    command = f"dns-api zone set {short_name(zone.key)}"
+    if not parent.is_public:
+        return f"run `{command} --delegate`"
+    keep_private = f"if only your network uses the zone, run `{command} --reachable-from private-network`"
+    if find_local_address(chain.from_iterable(_needed_glue(seen).values())):
+        return f"{keep_private}; otherwise, give it name servers that the Internet can reach"
+    return f"run `{command} --delegate`" + (f"; {keep_private} instead" if are_private_servers(seen.own.hosts) else "")
 
 
 def _needed_glue(seen: ZoneObservation) -> dict[str, list[str]]:

@@ -14,7 +14,15 @@ from controllers.api.group import GROUP
 from controllers.api.meta import FullRef
 from controllers.api.server_group import PRIVATE_GROUP
 from controllers.api.zone_class import ZoneClass, parse_zone_class
-from controllers.api.zone_tree import Link, Servers, find_link, is_in_other_view, nearest_above, trusts
+from controllers.api.zone_tree import (
+    Link,
+    Servers,
+    find_link,
+    find_local_address,
+    is_in_other_view,
+    nearest_above,
+    trusts,
+)
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
 from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.status import reach
@@ -148,7 +156,7 @@ def ask_dnssec(tree: Sequence[Node], child: Node) -> str | None:
 def ask_zone_create(tree: Sequence[Node], child: Node) -> tuple[set[str], set[str]]:
     """Return the parents that would delegate to a new Zone, and the parents whose records it would take over."""
     others = [each.zone for each in tree if each is not child]
-    delegating = zone_create.find_delegating_parents(child.zone, child.group, others)
+    delegating = zone_create.find_delegating_parents(child.zone, child.servers, others)
     answering = checks.find_parents(Effect(child.zone, server_group=child.group), others)
     return {each.meta.name for each in delegating}, {each.meta.name for each in answering}
 
@@ -269,3 +277,16 @@ def test_child_is_in_another_view_only_if_certainly_unreachable(parent: str, chi
 )
 def test_only_cloud_zones_that_are_not_private_are_public(provider: str, group: str | None, is_public: bool) -> None:
     assert Servers.build(f"{provider}.{GROUP}", group, ObjectKey(NAMESPACE, "class")).is_public is is_public
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1", "127.9.9.9", "::1", "0.0.0.0", "::", "169.254.1.1", "fe80::1"])
+def test_address_of_the_resolvers_own_machine_or_link_is_local(address: str) -> None:
+    assert find_local_address(["192.0.2.53", address]) == address
+
+
+def test_local_address_is_found_in_its_ipv6_form() -> None:
+    assert find_local_address(["::ffff:127.0.0.1"]) is not None
+
+
+def test_private_and_public_addresses_are_not_local() -> None:
+    assert find_local_address(["10.0.0.53", "192.168.1.53", "fd00::53", "192.0.2.53", "::ffff:192.0.2.53"]) is None

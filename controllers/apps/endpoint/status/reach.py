@@ -23,7 +23,7 @@ def find_undelegated(zone: Zone, inputs: HostnameInputs) -> Zone | None:
     delegated = find_condition(zone.status.conditions, AdvisoryType.DELEGATED)
     if delegated is None:
         return None  # The Zone has no known parent, or the parent's records are unknown.
-    if inputs.servers_of(zone).is_private:
+    if inputs.servers_of(zone).is_private_cloud_zone:
         return None  # The VPCs of a private zone resolve it without a delegation.
     parents = find_parents(zone, inputs)
     if not parents:
@@ -72,6 +72,6 @@ def _may_share_servers(child: Zone, parent: Zone, inputs: HostnameInputs) -> boo
     own, other = inputs.servers_of(child), inputs.servers_of(parent)
     if own.is_hosted:
         return own.are_shared_with(other)
-    if own.provider != other.provider or traits_of(own.provider).is_public:
+    if own.provider != other.provider or traits_of(own.provider).is_cloud:
         return False
     return own == other or not set(child.status.name_servers).isdisjoint(parent.status.name_servers)
