@@ -113,6 +113,7 @@ nav:
     - reference/update-gateway.md
     - reference/routing.md
     - reference/derived-records.md
+    - reference/public-and-private.md
     - reference/safeguards.md
     - reference/diagnostics.md
     - reference/import.md

@@ -206,7 +206,7 @@ NotAllowedByZoneClass:
   action: Ask the ZoneClass's owner for a grant in `spec.allowedZones`, or label the namespace to match an existing grant.
 NotDelegated:
   meaning: The parent Zone has no NS records that point to the zone, so resolvers may not find it.
-  action: Run `dns-api zone set DOMAIN --delegate`, or correct the NS records that the message names.
+  action: Follow the message of the Zone's Delegated condition. For a public zone, run `dns-api zone set ZONE --delegate`, or correct the NS records that the message names. For a zone that only your network uses, run `dns-api zone set ZONE --reachable-from private-network`.
 NotStored:
   meaning: The DNS service accepts the TXT records that track ownership, but does not store them.
   action: Enable TXT records at the service, or turn ownership tracking off.

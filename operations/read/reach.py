@@ -60,7 +60,7 @@ async def warn_of_exposed_zones(reader: Reader, changed: Sequence[tuple[StoredZo
     has_public = any(servers.is_public for _, servers in changed)
     stored: list[StoredZone] = []
     with suppress(Forbidden):
-        stored = await reader.list_zones(EVERYTHING if has_public else mentioning([ReachableFrom.INTERNET]))
+        stored = await reader.list_zones(EVERYTHING if has_public else mentioning([ReachableFrom.INTERNET.lower()]))
     keys = {zone.key for zone, _ in changed}
     # The changed Zones come last, so that `find_exposed_zones` names them in preference to another public Zone.
     zones = [*((each, servers_of(each)) for each in stored if each.key not in keys), *changed]

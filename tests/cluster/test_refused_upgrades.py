@@ -166,6 +166,23 @@ def test_rollback_asks_only_if_it_removes_a_delegation(release: Release) -> None
 
 
 @both_apply_methods
+def test_any_change_of_reachable_from_needs_a_confirmation(release: Release) -> None:
+    def upgrade(**fields: str) -> Result:
+        return release.upgrade(domains=[COM | fields, ORG])
+
+    confirm(
+        release.kubectl, refused(upgrade(reachableFrom="Internet"), "reachableFrom=default", "restore reachableFrom")
+    )
+    succeeds(upgrade(reachableFrom="Internet"))
+    refused(upgrade(reachableFrom="PrivateNetwork"), "reachableFrom=Internet")
+    refusal = refused(release.helm("rollback", "1"), "reachableFrom=Internet")
+    succeeds(upgrade(reachableFrom="Internet"))
+    confirm(release.kubectl, refusal)
+    succeeds(release.helm("rollback", "1"))
+    assert "reachableFrom" not in release.kubectl.json("get", "zone/example.com")["spec"]
+
+
+@both_apply_methods
 def test_confirmation_covers_one_change_once(release: Release) -> None:
     confirm(release.kubectl, refused(release.upgrade(address=OTHER), ADDRESS))
     assert len(find_confirmations(release.upgrade(address="192.0.2.55"))) == 2, "the Service and the ZoneClass"

@@ -144,9 +144,11 @@ def test_lan_child_is_delegated_in_a_public_parent_only_on_request(provider: str
         cli.ok(*create, "ns.home.shop.test=192.168.1.2")
         assert in_public(cluster) == set()
 
-        refused = cli.fails("zone", "set", "home.shop.test", "--delegate")
+        assert "add --reachable-from default" in cli.fails("zone", "set", "home.shop.test", "--delegate", "--yes")
+        delegate = ("zone", "set", "home.shop.test", "--delegate", "--reachable-from=default")
+        refused = cli.fails(*delegate)
         assert ("ns.home.shop.test A 192.168.1.2" in refused, "makes private data public" in refused) == (True, True)
-        cli.ok("zone", "set", "home.shop.test", "--delegate", "--yes")
+        cli.ok(*delegate, "--yes")
         assert in_public(cluster) == {("home.shop.test", "ns.home.shop.test"), ("ns.home.shop.test", "192.168.1.2")}
 
         # A record at the name server's name replaces the glue.
@@ -167,6 +169,8 @@ def test_public_parent_that_comes_later_does_not_delegate_a_lan_child(provider: 
         cli.ok("zone", "set", "home.shop.test", "--delegation-ttl", "60", "--yes")
         assert in_public(cluster) == set()
         cli.ok("zone", "set", "home.shop.test", "--delegate", "--yes")
+        assert in_public(cluster) == set()
+        cli.ok("zone", "set", "home.shop.test", "--reachable-from=default", "--yes")
         assert in_public(cluster) == {("home.shop.test", "ns.shop.test")}
 
 
@@ -245,7 +249,7 @@ def test_deleting_a_record_asks_before_its_private_successor_becomes_public() ->
 
         cli.ok("zone", "create", "lab.shop.test", "--provider=hosted", "--name-server=ns.lab.shop.test=192.168.1.2")
         cli.ok("record", "set", "ns.lab.shop.test", "A", "192.0.2.9")
-        cli.ok("zone", "set", "lab.shop.test", "--delegate", "--yes")
+        cli.ok("zone", "set", "lab.shop.test", "--delegate", "--reachable-from=default", "--yes")
         assert "ns.lab.shop.test A 192.168.1.2" in cli.fails("record", "delete", "ns.lab.shop.test", "A")
         assert not any(is_private_address(value) for _, value in in_public(cluster) if value[0].isdigit())
 
@@ -255,9 +259,9 @@ def test_parent_does_not_take_the_delegation_of_a_lan_child_to_a_cloud() -> None
         cli.ok("zone", "create", "shop.test", "--provider=hosted", "--name-server=ns.example.net")
         cli.ok("zone", "create", "iot.shop.test", "--provider=hosted", "--name-server=router.lan")
         move = ("zone", "move", "shop.test", "--zone-class=public", "--yes")
-        assert "iot.shop.test is not to be delegated in a public zone" in cli.fails(*move)
+        assert "iot.shop.test is on a private network" in cli.fails(*move)
         cli.ok("zone", "set", "iot.shop.test", "--name-server=ns.example.net", "--yes")
-        cli.ok("zone", "set", "iot.shop.test", "--delegate", "--yes")
+        cli.ok("zone", "set", "iot.shop.test", "--reachable-from=default", "--yes")
         settle(cluster)
         cli.ok(*move)
         cli.ok("zone", "create", "lab.shop.test", "--provider=hosted", "--name-server=router.lan")
@@ -268,8 +272,8 @@ def test_parent_does_not_take_the_delegation_of_a_lan_child_to_a_cloud() -> None
 
 def test_preview_says_that_a_delegation_will_fail_or_that_the_guard_will_block() -> None:
     with run_with_public_zone("cloudflare") as (_, cli):
-        cli.ok("zone", "create", "home.shop.test", "--provider=hosted", "--name-server=ns.home.shop.test=127.0.0.1")
-        assert "will not follow" in cli.ok("zone", "set", "home.shop.test", "--delegate", "--dry-run")
+        create = ("zone", "create", "home.shop.test", "--provider=hosted", "--name-server=ns.home.shop.test=127.0.0.1")
+        assert "will not follow" in cli.ok(*create, "--delegate", "--dry-run")
 
         cli.ok(*SET_UP[2].split())
         for number in range(4):

@@ -13,13 +13,16 @@ import pytest
 from controllers.api.group import GROUP
 from controllers.api.meta import FullRef
 from controllers.api.server_group import PRIVATE_GROUP
+from controllers.api.zone import ReachableFrom
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.api.zone_tree import (
     Link,
     Servers,
+    explain_contradiction,
     find_link,
     find_local_address,
     is_in_other_view,
+    may_widen_audience,
     nearest_above,
     trusts,
 )
@@ -290,3 +293,92 @@ def test_local_address_is_found_in_its_ipv6_form() -> None:
 
 def test_private_and_public_addresses_are_not_local() -> None:
     assert find_local_address(["10.0.0.53", "192.168.1.53", "fd00::53", "192.0.2.53", "::ffff:192.0.2.53"]) is None
+
+
+LAN, WAN = (
+    {"name": "ns1.example.com", "addresses": ["10.0.0.53"]},
+    {"name": "ns2.example.com", "addresses": ["203.0.113.7"]},
+)
+INTERNET, PRIVATE_NETWORK = ReachableFrom.INTERNET, ReachableFrom.PRIVATE_NETWORK
+
+
+def find_reach(provider: str, parameters: Any, spec: dict[str, Any], status: str | None = None) -> ReachableFrom | None:
+    """Return the answer for a Zone. If `parameters` is None, its ZoneClass is missing."""
+    shared = {"provider": {"name": f"{provider}.{GROUP}", "version": "v1alpha1"}}
+    metadata = {"namespace": NAMESPACE, "name": "zone"}
+    fields = {"domainName": "example.com", "zoneClassRef": {"name": "zone"}, **shared, **spec}
+    zone = StoredZone.parse({"metadata": metadata, "spec": fields, "status": {"reachableFrom": status}})
+    class_spec = {"controllerName": "any", "parameters": parameters, **shared}
+    zone_class = parse_zone_class({"metadata": metadata, "spec": class_spec}) if parameters is not None else None
+    return Servers.of_zone_in(zone, zone_class).reachable_from
+
+
+@pytest.mark.parametrize(
+    ("provider", "parameters", "spec", "expected"),
+    [
+        ("cloudflare", {}, {"reachableFrom": "PrivateNetwork"}, INTERNET),
+        ("route53", {"zoneType": "Private"}, {"reachableFrom": "Internet"}, PRIVATE_NETWORK),
+        ("hosted", {"nameServers": [LAN]}, {"reachableFrom": "Internet"}, INTERNET),
+        ("hosted", {"nameServers": [WAN]}, {"reachableFrom": "PrivateNetwork", "delegation": {}}, PRIVATE_NETWORK),
+        ("webhook", {}, {"reachableFrom": "Internet"}, INTERNET),
+        ("hosted", {"nameServers": [LAN]}, {}, PRIVATE_NETWORK),
+        ("hosted", {"nameServers": [LAN | {"addresses": ["127.0.0.1", "fd00::53"]}]}, {}, PRIVATE_NETWORK),
+        ("hosted", {"nameServers": [LAN, {"name": "router.home.arpa"}]}, {}, PRIVATE_NETWORK),
+        ("hosted", {"nameServers": [LAN]}, {"delegation": {}}, None),
+        ("hosted", {"nameServers": [LAN]}, {"secondary": {"primaries": ["203.0.113.1"]}}, None),
+        ("hosted", {"nameServers": [WAN]}, {}, None),
+        ("hosted", {"nameServers": [LAN, WAN]}, {}, None),
+        ("hosted", {"nameServers": [LAN | {"addresses": ["10.0.0.53", "203.0.113.7"]}]}, {}, None),
+        ("hosted", {"nameServers": [LAN, {"name": "ns.example.net"}]}, {}, None),
+        ("hosted", {"nameServers": []}, {}, None),
+        ("hosted", {"nameServers": [LAN | {"addresses": ["nonsense", 7]}]}, {}, None),
+        ("rfc2136", {"nameServers": ["10.0.0.53"]}, {}, None),
+        ("hosted", None, {}, None),
+    ],
+)
+def test_first_rule_that_fits_says_whether_a_zone_is_public(
+    provider: str, parameters: Any, spec: dict[str, Any], expected: ReachableFrom | None
+) -> None:
+    assert find_reach(provider, parameters, spec) is expected
+
+
+def test_status_counts_only_without_the_class_and_only_for_the_default() -> None:
+    assert find_reach("hosted", None, {}, "PrivateNetwork") is PRIVATE_NETWORK
+    assert find_reach("hosted", {"nameServers": [WAN]}, {}, "PrivateNetwork") is None
+    assert find_reach("hosted", None, {"delegation": {}}, "PrivateNetwork") is None
+    assert find_reach("hosted", None, {}, "Internet") is None
+
+
+@pytest.mark.parametrize(
+    ("provider", "declared", "group", "is_refused"),
+    [
+        ("cloudflare", "PrivateNetwork", "", True),
+        ("route53", "PrivateNetwork", PRIVATE_GROUP, True),
+        ("route53", "Internet", PRIVATE_GROUP, True),
+        ("route53", "Internet", "", False),
+        ("route53", None, PRIVATE_GROUP, False),
+        ("webhook", "PrivateNetwork", "", False),
+    ],
+)
+def test_only_the_class_makes_a_cloud_zone_private(
+    provider: str, declared: str | None, group: str, is_refused: bool
+) -> None:
+    assert bool(explain_contradiction(f"{provider}.{GROUP}", declared, group)) is is_refused
+
+
+@pytest.mark.parametrize(
+    ("target", "source", "widens"),
+    [
+        (("", INTERNET), ("", None), True),
+        (("", INTERNET), ("", INTERNET), False),
+        (("", None), ("", PRIVATE_NETWORK), True),
+        (("", None), ("", None), False),
+        (("", PRIVATE_NETWORK), ("", PRIVATE_NETWORK), False),
+        (("", PRIVATE_NETWORK), ("lan", PRIVATE_NETWORK), True),
+        (("", None), ("lan", INTERNET), False),
+        (("lan", None), ("", PRIVATE_NETWORK), False),
+    ],
+)
+def test_copy_widens_the_audience(target: Any, source: Any, widens: bool) -> None:
+    target, source = (Servers("any", group, None, reach) for group, reach in (target, source))
+    assert may_widen_audience(target, source) is widens

@@ -228,7 +228,9 @@ def test_pointer_goes_while_its_name_is_taken_or_delegated(zones: Zones, spec: A
         ({}, True, "1=app", "1=app"),
         ({"serverGroup": "internal"}, False, "", "warn"),
         ({"provider": ROUTE53.provider.dump()}, False, "", "1=app"),
-        ({"provider": ROUTE53.provider.dump()}, True, "", "warn"),
+        ({"provider": ROUTE53.provider.dump()}, True, "", "1=app"),
+        ({"provider": {"name": "rfc2136.dns.appthrust.io", "version": "v1alpha1"}}, False, "", "1=app"),
+        ({"provider": {"name": "rfc2136.dns.appthrust.io", "version": "v1alpha1"}}, True, "", "warn"),
         ({"controllerName": None}, False, "", "warn"),
     ],
 )
