@@ -206,14 +206,11 @@ def find_local_address(addresses: Iterable[str | bytes]) -> str | None:
     return None
 
 
-def is_or_becomes_public(zone: Zone, servers: Servers) -> bool:
-    """Return whether a Zone on `servers` is public, or is moving to a cloud. A move publishes there from its start."""
-    move = pending_move(zone)
+def is_moving_to_cloud(zone: Zone | None) -> bool:
+    """Return whether a Zone is moving to a public cloud. A move publishes the records there from its start."""
+    move = pending_move(zone) if zone is not None else None
     # No move ends at a private cloud zone, so the provider of the destination is enough to decide.
-    is_moving_to_cloud = (
-        move is not None and move.step is not MoveStep.CANCEL and traits_of(move.provider.name).is_cloud
-    )
-    return is_moving_to_cloud or servers.is_public
+    return move is not None and move.step is not MoveStep.CANCEL and traits_of(move.provider.name).is_cloud
 
 
 def explain_contradiction(provider: str, declared: str | None, group: str | None = None) -> str:

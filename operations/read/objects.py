@@ -13,7 +13,7 @@ from controllers.api.condition import Condition, ConditionStatus, ConditionType,
 from controllers.api.meta import ApiObject, NamespacedRef
 from controllers.api.server_group import group_in
 from controllers.api.zone import ZoneSpec, ZoneStatus, active_spec, place_key_of
-from controllers.api.zone_tree import Servers, is_or_becomes_public
+from controllers.api.zone_tree import Servers, is_moving_to_cloud
 from kube.objects import Manifest, ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
@@ -130,7 +130,7 @@ def servers_of(zone: StoredZone, *, group_if_unreadable: str | None = None) -> S
 
 def publishes_to_internet(zone: StoredZone) -> bool:
     """Return whether a Zone is public, or is moving to a public cloud."""
-    return is_or_becomes_public(zone, servers_of(zone))
+    return servers_of(zone).is_public or is_moving_to_cloud(zone)
 
 
 def at_active_place(zone: Mapping[str, Any]) -> Manifest:

@@ -21,6 +21,7 @@ from controllers.api.zone_tree import (
     Servers,
     are_private_servers,
     find_local_address,
+    is_moving_to_cloud,
     nearest_above,
     select_delegating,
     view_of_delegation,
@@ -82,8 +83,7 @@ class _Child:
 
     def stays_out_of(self, parent: StoredZone) -> bool:
         """Return whether this zone is private, and the parent is public or is moving to a public cloud."""
-        is_shared = self.servers.are_shared_with(servers_of(parent))
-        return self.servers.is_private and publishes_to_internet(parent) and not is_shared
+        return self.servers.stays_out_of(servers_of(parent)) or (self.servers.is_private and is_moving_to_cloud(parent))
 
     def explain_risk(self, parent: StoredZone) -> str:
         """Return why a parent should get the delegation only if the user asks for it, or "" if there is no such risk."""

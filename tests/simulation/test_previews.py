@@ -265,6 +265,9 @@ def test_parent_does_not_take_the_delegation_of_a_lan_child_to_a_cloud() -> None
         settle(cluster)
         cli.ok(*move)
         cli.ok("zone", "create", "lab.shop.test", "--provider=hosted", "--name-server=router.lan")
+        asking = View(cluster, "lab.shop.test", "cam.shop.test").zone(delegation={}, reachableFrom="PrivateNetwork")
+        asking["metadata"]["name"], asking["spec"]["zoneClassRef"]["name"] = "cam", "iot.shop.test"
+        cluster.apply(asking)
         settle(cluster)
         at_cloud = {name for _, records in cluster.backends["cloudflare"].zones() for name, _, _, _ in records}
         assert at_cloud == {"iot.shop.test"}

@@ -201,8 +201,9 @@ def create_lan_child(cli: Cli, address: str = LAN_SERVER, *flags: str) -> str:
 
 
 def complaints(cli: Cli) -> list[Object]:
+    """Return doctor's problems, except that nothing in the simulated network listens at the name servers' addresses."""
     findings = json.loads(cli.run("doctor", "-o", "json").stdout)["findings"]
-    return [each for each in findings if each["result"] in ("failed", "warning") and each["check"] != "zones"]
+    return [each for each in findings if each["result"] in ("failed", "warning") and each["check"] != "servers"]
 
 
 @pytest.mark.parametrize("provider", ["cloudflare", "route53", "rfc2136", "webhook"])
@@ -407,7 +408,7 @@ def test_private_zone_at_a_cloud_publishes_nothing_without_admission() -> None:
         cluster.apply(cloud.zone_class(), cloud.zone(reachableFrom=PRIVATE_NETWORK))
         expose(cluster, "tv.shop.test", NEW)
         cluster.world.sleep(SETTLE_S)
-        assert "Remove spec.reachableFrom" in json.dumps(cluster.get(cloud.zone()))
+        assert "answers queries from the whole Internet" in json.dumps(cluster.get(cloud.zone()))
         assert list(cluster.backends["cloudflare"].zones()) == []
 
 

@@ -114,8 +114,7 @@ def plan_delegations(
 def _explain_missing_parent(child: Child, family: Family) -> ConditionResult:
     if child.servers.is_private_cloud_zone:
         return _PRIVATE
-    has_public_parent = any(child.servers.stays_out_of(each.servers) for each in family.parents)
-    return _PUBLIC_PARENT if has_public_parent else _NO_PARENT
+    return _PUBLIC_PARENT if any(map(child.stays_out_of, family.parents)) else _NO_PARENT
 
 
 def _add_changes(plan: DelegationPlan, desired: Sequence[DerivedRecord], existing: Sequence[RecordSet]) -> None:

@@ -21,7 +21,15 @@ from controllers.api.record_set import RecordSet
 from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_class import ZoneClass
-from controllers.api.zone_tree import Servers, can_delegate, may_refer_to, nearest_above, trusts, view_of_delegation
+from controllers.api.zone_tree import (
+    Servers,
+    can_delegate,
+    is_moving_to_cloud,
+    may_refer_to,
+    nearest_above,
+    trusts,
+    view_of_delegation,
+)
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, items_of
 from controllers.core.state.inputs import DOMAIN_INDEX, ZONE_INDEX, CoreInformers
 from kube.objects import ObjectKey
@@ -184,13 +192,22 @@ class Child:
     def trusts(self, parent: Parent) -> bool:
         return trusts(self.key.namespace, self.units[0].spec.zone.parent_refs, parent.key.namespace)
 
+    def stays_out_of(self, parent: Parent) -> bool:
+        """Return whether this child is private, and `parent` would publish the child's name servers on the Internet."""
+        # A move to a cloud does not start while the parent delegates a private child. So only a new delegation must be
+        # kept from the parent's copy at the cloud, and a refused move does not end an existing delegation.
+        would_be_copied = parent.generated_ns is None and is_moving_to_cloud(parent.zone)
+        return self.servers.stays_out_of(parent.servers) or (self.servers.is_private and would_be_copied)
+
     def is_in_view_of(self, parent: Parent) -> bool:
         """Return whether `parent` may publish NS records for this child.
 
         A public parent may not publish the name servers of an internal or private child. Nor does a parent delegate if
         its `coverChildZones` setting makes the parent publish the child's hostnames itself.
         """
-        return can_delegate(parent.servers, self.servers, self.view) and not covers_child(parent.zone, self.zone)
+        if self.stays_out_of(parent) or covers_child(parent.zone, self.zone):
+            return False
+        return can_delegate(parent.servers, self.servers, self.view)
 
 
 @dataclass(frozen=True, slots=True)

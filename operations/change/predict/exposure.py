@@ -16,7 +16,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.server_group import group_of_class, group_of_zone
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import is_private_address
-from controllers.api.zone_tree import Servers, is_or_becomes_public, may_widen_audience
+from controllers.api.zone_tree import Servers, is_moving_to_cloud, may_widen_audience
 from controllers.core.preview.dry_run import ClusterState
 from controllers.core.state.inputs import class_key_of, zone_key_of
 from kube.objects import ObjectKey
@@ -78,7 +78,7 @@ def _find_private_includes(state: ClusterState) -> set[tuple[ObjectKey, ObjectKe
 
 
 def _is_public(zone: Zone, state: ClusterState) -> bool:
-    return is_or_becomes_public(zone, _servers_of(zone, state))
+    return _servers_of(zone, state).is_public or is_moving_to_cloud(zone)
 
 
 def _servers_of(zone: Zone, state: ClusterState) -> Servers:

@@ -252,6 +252,13 @@ SITUATIONS = [
         parameters={"serverGroup": "inner"},
     ),
     Situation(
+        "create",
+        checks.private_zones_on_public_servers,
+        "also answer for the private Zone",
+        others=[zone("y", domainName="y.test", zoneClassRef={"name": "y"}, reachableFrom="Internet"), zone_class("y")],
+        parameters={"nameServers": [{"name": "router.lan"}]},
+    ),
+    Situation(
         "add",
         checks.rejected_records,
         "ZoneNotAccepted",
