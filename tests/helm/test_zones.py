@@ -22,6 +22,7 @@ from tools.chart_files import NO_PRUNE_ANNOTATIONS
 DERIVED_DOMAINS = (
     "{name: catalog.a.test, catalog: true}, {name: 10.in-addr.arpa, reverse: {}}, {name: b.test, include: {name: b}}"
 )
+WEBHOOK_ENTRY = "name: b, provider: webhook, identity: {}, parameters: {endpoint: pdns}"
 NESTED_DOMAINS = "domains: [{name: dev.a.test}, {name: a.test}]"
 
 
@@ -163,6 +164,8 @@ def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
         ("hosted", "domains: [{name: a.test}, {name: b.test, catalog: true, sources: {}}]", "[1].sources: must not"),
         ("route53", NESTED_DOMAINS, "domains[0].delegate: is required, because dev.a.test is below a.test"),
         ("hosted", "domains: [{name: a.test}, {name: b.test, catalog: true, delegate: true}]", "never delegated"),
+        ("route53", "domains: [{name: a.test, reachableFrom: PrivateNetwork}]", "from the whole Internet"),
+        ("hosted", "domains: [{name: a.test, reachableFrom: internet}]", "/zones/0/domains/0/reachableFrom"),
         ("hosted", "domains: [{name: a.test, reverse: {}}]", "domains[0].reverse: must not be set"),
         ("hosted", "domains: [{name: a.test, include: {name: a.test}}]", "is the name of this Zone"),
         ("route53", "domains: [{name: a.test, takeovers: [{name: www.a.test, namespace: b}]}]", "must be relative"),
@@ -366,6 +369,11 @@ def test_internal_child_is_not_delegated_in_a_public_parent(tmp_path: Path) -> N
         (SELECTOR, VIEW, "zones[1] does not say what it publishes"),
         ("", f"name: b, domains: [{{name: example.com, {SELECTOR}}}]", "zones[0] does not say"),
         ("", "name: b, domains: [{name: dev.example.com}]", "zones[1].domains[0].delegate: is required"),
+        (
+            "provider: route53",
+            f"{WEBHOOK_ENTRY}, domains: [{{name: com, reachableFrom: Internet}}]",
+            "zones[0].domains[0].delegate: is",
+        ),
         ("", "name: b, parameters: {zoneType: Private}, domains: [{name: a.test}]", "zoneID: is required"),
     ],
 )

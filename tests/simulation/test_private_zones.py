@@ -141,3 +141,10 @@ def test_private_class_only_adopts_private_zones(site: Site) -> None:
 @pytest.mark.parametrize("policy", [{"zoneCreationPolicy": "Create"}, {"zoneDeletionPolicy": "Delete"}])
 def test_controller_rejects_a_private_class_that_bypassed_admission(policy: Object) -> None:
     assert isinstance(evaluate_parameters(PRIVATE | policy), ConditionResult)
+
+
+def test_private_zone_cannot_call_itself_public(site: Site) -> None:
+    remote = foreign_zone(aws_of(site), site.domain, private=True)
+    zone = private_view(site).zone(adoption={"hostedZoneId": remote.id}, reachableFrom="Internet")
+    site.cluster.apply(zone)
+    assert "Remove spec.reachableFrom" in condition(site, zone, "Accepted")["message"]

@@ -74,8 +74,8 @@ ROWS: Final = (
 
 
 @contextmanager
-def run(*providers: str, admission: bool = True) -> Iterator[tuple[Cluster, Cli]]:
-    features = Features(providers=set(providers) - {HOSTED}, sources=frozenset({"ingress"}), admission=admission)
+def run(*providers: str) -> Iterator[tuple[Cluster, Cli]]:
+    features = Features(providers=set(providers) - {HOSTED}, sources=frozenset({"ingress"}))
     with run_cluster(features) as cluster:
         create_namespaces(cluster)
         yield cluster, cluster.cli.in_namespace(PLATFORM)
@@ -403,7 +403,8 @@ def test_private_zone_is_refused_at_a_cloud_and_moves_there_only_without_the_fie
 
 
 def test_private_zone_at_a_cloud_publishes_nothing_without_admission() -> None:
-    with run("cloudflare", admission=False) as (cluster, cli):
+    with run_cluster(Features(providers={"cloudflare"}, sources=frozenset({"ingress"}), admission=False)) as cluster:
+        create_namespaces(cluster)
         cloud = View(cluster, "cloud", "shop.test", "cloudflare")
         cluster.apply(cloud.zone_class(), cloud.zone(reachableFrom=PRIVATE_NETWORK))
         expose(cluster, "tv.shop.test", NEW)

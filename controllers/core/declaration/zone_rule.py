@@ -105,7 +105,7 @@ def _check_zone_transfers(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
 
 
 def _check_reachable_from(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
-    """Reject a Zone at a cloud whose `spec.reachableFrom` is not true there. No webhook runs on a first installation."""
+    """Reject a Zone at a cloud whose `spec.reachableFrom` is not true there. Admission does not see the ZoneClass."""
     group = group_of_class(inputs.zone_class)
     if reason := explain_contradiction(zone.spec.provider.name, zone.spec.reachable_from, group):
         return condition_false(Reason.INVALID_PROVIDER, f"Remove spec.reachableFrom: {reason}.")

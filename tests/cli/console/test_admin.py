@@ -52,6 +52,20 @@ async def test_child_zone_is_delegated_when_that_is_turned_on(url: str, up: Up, 
         )
 
 
+async def test_reach_is_changed_after_a_review(url: str, up: Up, cli: Cli, served_zone: str) -> None:
+    path, form = f"/zones/{cli.namespace}/zone/delegation", {"delegation": "off", "reachable-from": "private-network"}
+
+    async def declared() -> object:
+        return (await asyncio.to_thread(cli.object, "zone/zone"))["spec"].get("reachableFrom")
+
+    async with sign_in(url) as session:
+        assert (await session.send(path, form | {"reachable-from": "lan"}))[0] == 422
+        assert "private-network" in (await session.send(path, form))[1]
+        assert await declared() is None
+        await confirm(session, path, form)
+        assert await declared() == "PrivateNetwork"
+
+
 async def test_zone_is_opened_to_all_namespaces_and_closed(url: str, up: Up, cli: Cli, served_zone: str) -> None:
     path = f"/zones/{cli.namespace}/zone/sharing"
 
