@@ -222,7 +222,7 @@ def explain_contradiction(provider: str, declared: str | None, group: str | None
         return ""
     cloud = provider.partition(".")[0]
     if declared == ReachableFrom.PRIVATE_NETWORK:
-        return f"{cloud} answers queries from the whole Internet, unless the ZoneClass makes the zone private"
+        return f"only the ZoneClass can make a zone at {cloud} private, and any other zone there answers the whole Internet"
     if declared == ReachableFrom.INTERNET and group == PRIVATE_GROUP:
         return f"{cloud} answers only in the zone's VPCs, because the ZoneClass has zoneType Private"
     return ""
@@ -237,7 +237,8 @@ def may_widen_audience(target: Servers, source: Servers) -> bool:
     # If neither view of a domain is known to be public, the default server group is the public one by convention.
     if target.group == DEFAULT_SERVER_GROUP and source.group != DEFAULT_SERVER_GROUP:
         return True
-    return source.is_private and target.may_be_public
+    # A provider such as a webhook can be a public service.
+    return target.may_be_public and (source.is_private or not target.is_hosted)
 
 
 class Link(Enum):
@@ -317,12 +318,17 @@ def is_in_other_view(parent: Servers, child: Servers, child_view: str | None = N
     return find_link(parent, child, child_view) is Link.NONE
 
 
-def is_cut_off(parent: Servers, children: Iterable[tuple[Zone, Servers]]) -> bool:
+def is_cut_off(parent: Servers, children: Iterable[tuple[Zone, Servers]], *, is_below_private: bool = False) -> bool:
     """Return whether the clients of a parent can reach none of the Zones of one child domain.
 
     If lab.example.com has only an internal Zone, the clients of the public example.com are cut off from that domain.
     A second, public Zone for lab.example.com connects them again. `children` pairs each Zone with its servers.
+
+    `is_below_private` says that a private zone lies between the parent and the children. The private zone would
+    delegate to the children, so only a child on the parent's own name servers can still be reached.
     """
+    if is_below_private:
+        return not any(parent.are_shared_with(servers) for _, servers in children)
     return all(is_in_other_view(parent, servers, view_of_delegation(zone)) for zone, servers in children)
 
 

@@ -85,7 +85,9 @@ class Evidence:
         return []
 
     async def read_parents(self, child: Effect) -> list[StoredZone]:
-        return find_parents(child, await self.read_zones(with_domain(with_ancestors([child.zone.domain]))))
+        """Return the parents whose names a new child takes over. A public parent keeps those below a private child."""
+        parents = find_parents(child, await self.read_zones(with_domain(with_ancestors([child.zone.domain]))))
+        return [each for each in parents if not child.servers.stays_out_of(servers_of(each))]
 
     async def read_answers(self, parent: StoredZone, child: Effect) -> list[Record]:
         """Return the records of a parent that a new child can hide. A secondary parent has them in its copy."""

@@ -66,7 +66,7 @@ async def propose_start(
     await require_provider(client, new.zone.spec.provider.name)
     if reason := explain_contradiction(new.zone.spec.provider.name, zone.spec.reachable_from):
         fix = f"to make it public, first run `dns-api zone set {short_name(zone.key)} --reachable-from default`"
-        raise CommandError(f"zone {zone.domain} is on a private network, but {reason}; {fix}")
+        raise CommandError(f"zone {zone.domain} is declared to be on a private network, but {reason}; {fix}")
     _require_own_name_servers(new, outside.records)
     await _require_valid_signatures(outside, old, new)
     move = _choose_entry(zone, destination).model_copy(update={"delete_records": erase or None})

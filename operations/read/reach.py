@@ -39,8 +39,8 @@ def find_exposed_zones(zones: Sequence[tuple[StoredZone, Servers]]) -> Iterator[
     """Yield each private Zone whose name servers also serve a public Zone, together with one such public Zone."""
     public = {servers: zone for zone, servers in zones if servers.is_public}
     for zone, servers in zones:
-        if servers.is_private:
-            yield from ((zone, other) for shared, other in public.items() if servers.are_shared_with(shared))
+        if servers.is_private and servers.group is not None and servers in public:
+            yield zone, public[servers]
 
 
 def describe_exposed_zone(private: StoredZone, public: StoredZone) -> tuple[str, str]:
@@ -53,7 +53,10 @@ def describe_exposed_zone(private: StoredZone, public: StoredZone) -> tuple[str,
 
 async def warn_of_exposed_zones(reader: Reader, changed: Sequence[tuple[StoredZone, Servers]]) -> list[str]:
     """Return warnings if the `changed` Zones put private and public Zones on the same name servers. Raises KubeError."""
-    changed = [(zone, servers) for zone, servers in changed if servers.is_hosted and servers.reachable_from]
+    # A Zone at another provider counts only with the field, because all zones of one cloud class are of one kind.
+    changed = [
+        (zone, each) for zone, each in changed if zone.spec.reachable_from or (each.is_hosted and each.is_private)
+    ]
     if not changed:
         return []
     # Most self-hosted zones are private, so search for the few public ones if that is enough.

@@ -60,10 +60,7 @@ class CreateZone(Step):
             zone["spec"]["reachableFrom"] = request.reachable_from.value
         parsed = parse_required(StoredZone.parse, zone)
         zone_class = await read_future_class(client, parsed, classes)
-        if delegate is None:
-            zone["spec"] |= await choose_delegation(client, parsed, zone_class)
-        elif delegate:
-            zone["spec"]["delegation"] = {}
+        zone["spec"] |= await choose_delegation(client, parsed, zone_class, delegate)
         notes = await describe_account(client, parsed, request.connection)
         return cls(request, [*classes, zone], zone_class, key_text, account_notes=notes)
 

@@ -91,7 +91,9 @@ class _Child:
         is_undeclared = servers.reachable_from is None and servers.provider != self.servers.provider
         if self.local_glue and (is_public or is_undeclared):
             return f"resolvers on other machines cannot reach its name server at {self.local_glue}"
-        if not is_public or self.servers.is_public or self.servers.are_shared_with(servers):
+        # Another team's Zone can be declared public without the user seeing that.
+        may_be_public = is_public or (is_undeclared and not parent.is_readable)
+        if not may_be_public or self.servers.reachable_from is not None or self.servers == servers:
             return ""
         if self.addresses is None:
             return "the addresses of its name servers may be private"
@@ -103,17 +105,24 @@ def _has_private_address(name: str, addresses: Sequence[str]) -> bool:
     return are_private_servers({name: addresses}) or any(map(is_private_address, addresses))
 
 
-async def choose_delegation(client: Client, zone: StoredZone, zone_class: ZoneClass | None) -> Manifest:
-    """Return the default `spec.delegation` and `spec.reachableFrom` of a new Zone. Raises KubeError.
+async def choose_delegation(
+    client: Client, zone: StoredZone, zone_class: ZoneClass | None, wanted: bool | None
+) -> Manifest:
+    """Return `spec.delegation` and the default `spec.reachableFrom` of a new Zone. Raises CommandError or KubeError.
 
-    The Zone asks for a delegation if some parent can give one, and no parent would get name servers that its clients
+    If `wanted` is None, the Zone asks for a delegation if some parent can give one, and no parent would get name servers that its clients
     cannot reach. A Zone without a parent gets neither field, so that a trial on one machine can later move to a cloud.
     """
-    if is_secondary_or_catalog(zone):
+    if wanted is False or (wanted is None and is_secondary_or_catalog(zone)):
         return {}
     child, fields = await _Child.read(client, zone, zone_class), dict[str, object]()
-    # Behind NAT, a public zone has name servers with private addresses. A child on those servers is not private.
-    is_on_public_servers = any(each.is_public for each in map(servers_of, child.parents) if each == child.servers)
+    if wanted:
+        if not child.servers.is_private:  # A private Zone leaks nothing while it waits for a parent that may delegate.
+            _require_delegable(child)
+        return {"delegation": {}}
+    # Behind NAT, a public zone has name servers with private addresses. A child that lists the same servers is not private.
+    public = (each for each in child.parents if servers_of(each).is_public and servers_of(each) == child.servers)
+    is_on_public_servers = any(set(each.status.name_servers).issuperset(child.addresses or ()) for each in public)
     if child.servers.reachable_from is None and are_private_servers(child.addresses or {}) and not is_on_public_servers:
         # The manager's default would end as soon as the Zone asks for a delegation. The field keeps the zone out of
         # every public parent, including a parent that is created later.
@@ -139,10 +148,10 @@ async def choose_delegation(client: Client, zone: StoredZone, zone_class: ZoneCl
 def _advise(child: _Child, parent: StoredZone) -> str:
     """Return the ways to end a risk that `_Child.explain_risk` has found."""
     command = f"dns-api zone set {short_name(child.zone.key)}"
-    if not publishes_to_internet(parent):
+    if parent.is_readable and not publishes_to_internet(parent):
         declare = f"dns-api zone set {short_name(parent.key)} --reachable-from internet"
         return f"if that zone is public, run `{declare}`; to delegate anyway, run `{command} --delegate`"
-    if child.local_glue:
+    if child.local_glue and publishes_to_internet(parent):
         return "give the zone name servers that the Internet can reach, and then turn delegation on"
     return (
         f"if only your network uses the zone, run `{command} --reachable-from private-network`; "

@@ -12,6 +12,7 @@ from functools import partial
 from typing import Final
 
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
+from controllers.api.zone_tree import are_private_servers
 from controllers.providers.hosted.parameters import ZoneHeader, add_transfer_rules
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, NotFound
@@ -28,7 +29,7 @@ from operations.read.apex import build_apex_records, published_by_key, read_snap
 from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.glue import build_glue
 from operations.read.moves import is_moving
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, servers_of
 from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import fetch_zones
 from operations.read.selection import Selection
@@ -45,7 +46,7 @@ from operations.read.setting import (
     normalize,
     validate_hosted,
 )
-from operations.read.store import Owner, Record, dnssec_status, find_owner, list_records
+from operations.read.store import Owner, Record, dnssec_status, find_owner, list_records, short_name
 from operations.read.values import InputError
 from operations.read.views import server_group_of
 from operations.read.waiting import wait_for
@@ -78,6 +79,14 @@ class HeaderChange:
     @property
     def domain(self) -> str:
         return self.zone.domain
+
+    @property
+    def is_left_private(self) -> bool:
+        """Whether the zone gets name servers that may be public, although `zone create` or a user declared it private."""
+        is_declared = self.zone.spec.reachable_from is not None and servers_of(self.zone).is_private
+        if self.header is None or not is_declared or not any(each.type in ("NS", "A", "AAAA") for each in self.rows):
+            return False
+        return not are_private_servers({each.name: each.addresses for each in self.header.name_servers})
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,6 +141,9 @@ class EditClass(Step):
 
     def warnings(self) -> Iterator[str]:
         yield from (note for each in self.zones for note in each.notes)
+        for each in (each for each in self.zones if each.is_left_private):
+            reset = f"dns-api zone set {short_name(each.zone.key)} --reachable-from default"
+            yield f"{each.domain} stays private; if the Internet can reach its new name servers, run `{reset}`"
         if self.others:
             yield f"this also changes {self.others}, because ZoneClass {self.key} holds the settings of all of them"
         if self.owner:

@@ -164,7 +164,7 @@ def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
         ("hosted", "domains: [{name: a.test}, {name: b.test, catalog: true, sources: {}}]", "[1].sources: must not"),
         ("route53", NESTED_DOMAINS, "domains[0].delegate: is required, because dev.a.test is below a.test"),
         ("hosted", "domains: [{name: a.test}, {name: b.test, catalog: true, delegate: true}]", "never delegated"),
-        ("route53", "domains: [{name: a.test, reachableFrom: PrivateNetwork}]", "from the whole Internet"),
+        ("route53", "domains: [{name: a.test, reachableFrom: PrivateNetwork}]", "answers the whole Internet"),
         ("hosted", "domains: [{name: a.test, reachableFrom: internet}]", "/zones/0/domains/0/reachableFrom"),
         ("hosted", "domains: [{name: a.test, reverse: {}}]", "domains[0].reverse: must not be set"),
         ("hosted", "domains: [{name: a.test, include: {name: a.test}}]", "is the name of this Zone"),

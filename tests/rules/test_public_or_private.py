@@ -20,7 +20,9 @@ INGREDIENTS: Final = {
         "cli.console.settings",
         "cli.zone.lifecycle_command",
         "cli.zone.settings_command",
+        "operations.read.reach",
         "operations.zones.creation",
+        "operations.zones.settings",
         "operations.zones.parent",
     },
     # These only notice that the status has changed.

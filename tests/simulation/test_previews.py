@@ -276,7 +276,10 @@ def test_parent_does_not_take_the_delegation_of_a_lan_child_to_a_cloud() -> None
 def test_preview_says_that_a_delegation_will_fail_or_that_the_guard_will_block() -> None:
     with run_with_public_zone("cloudflare") as (_, cli):
         create = ("zone", "create", "home.shop.test", "--provider=hosted", "--name-server=ns.home.shop.test=127.0.0.1")
-        assert "will not follow" in cli.ok(*create, "--delegate", "--dry-run")
+        assert "cannot delegate" in cli.fails(*create, "--delegate", "--yes")
+        cli.ok("zone", "create", "lab.shop.test", "--provider=hosted", "--name-server=ns.lab.shop.test=192.0.2.53")
+        loopback = ("zone", "set", "lab.shop.test", "--name-server=ns.lab.shop.test=127.0.0.1", "--dry-run")
+        assert "will not follow" in cli.ok(*loopback)
 
         cli.ok(*SET_UP[2].split())
         for number in range(4):

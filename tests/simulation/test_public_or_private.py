@@ -10,14 +10,17 @@ from pathlib import Path
 from typing import Final
 
 import pytest
+import yaml
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.errors import KubeError
+from server.credential import digest_entry
+from standalone.tokens import Binding, Role, Token
 from tests.cli.command import Cli
 from tests.helm.chart import parse_manifests, template_values
 from tests.simulator.cluster import INTERNAL_GROUP, Cluster, Features, Object, run_cluster
-from tests.simulator.site import HOSTED, PLATFORM, View, create_namespaces, only
+from tests.simulator.site import HOSTED, PLATFORM, SHOP, View, create_namespaces, only
 from tests.support.advice import find_commands
 from tests.support.gateway_move import ingress, without
 from tests.support.objects import to_yaml
@@ -124,7 +127,13 @@ def create_by_command(cluster: Cluster, row: Row, home: Path) -> None:
     flags = ["--delegate" if row.asks else "--no-delegate", *(["--server-group", row.group] if row.group else [])]
     flags += ["--reachable-from", FLAG_VALUES[row.child_reach]] if row.child_reach else []
     server = f"--name-server=ns1.{row.domain}={row.address}"
-    cluster.cli.in_namespace(PLATFORM).ok("zone", "create", row.domain, "--provider=hosted", server, "--yes", *flags)
+    result = cluster.cli.in_namespace(PLATFORM).run(
+        "zone", "create", row.domain, "--provider=hosted", server, "--yes", *flags
+    )
+    if row.label == "loopback" and "cannot delegate" in result.stderr:
+        create_by_manifest(cluster, row, home)  # The command saves nothing if it sees that the delegation would fail.
+    else:
+        assert result.code == 0, result.output
 
 
 def create_by_manifest(cluster: Cluster, row: Row, home: Path) -> None:
@@ -259,6 +268,7 @@ def test_changing_the_field_shows_its_effect_and_can_be_undone() -> None:
 
         preview = cli.run("zone", "set", "shop", "--reachable-from=internet")
         assert (preview.code, "- home.shop.test 300 NS ns1.home.shop.test." in preview.stdout) == (1, True)
+        assert "will not follow Zone platform/home.shop.test. A public parent" in preview.stdout
         assert "gets private addresses, which anyone can then look up: nas.shop.test" in preview.stderr
         cli.ok("zone", "set", "shop", "--reachable-from=internet", "--yes")
         cluster.world.sleep(SETTLE_S)
@@ -343,11 +353,12 @@ def test_self_hosted_public_zone_is_protected_like_a_cloud_zone() -> None:
         assert "gets private addresses" in cli.fails(*arguments, stdin="nas 300 A 10.0.0.5\n")
 
 
-def test_zone_of_unknown_reach_asks_before_it_includes_a_private_zone() -> None:
+@pytest.mark.parametrize("address", [LAN_SERVER, PUBLIC_SERVER])
+def test_webhook_zone_of_unknown_reach_asks_before_it_includes_a_hosted_zone(address: str) -> None:
     with run("webhook") as (cluster, cli):
         add_parent(cluster, "webhook")
         cli.ok(
-            "zone", "create", "shop.test", "--name=lan", "--provider=hosted", f"--name-server=ns.shop.test={LAN_SERVER}"
+            "zone", "create", "shop.test", "--name=lan", "--provider=hosted", f"--name-server=ns.shop.test={address}"
         )
         assert "wider audience" in cli.fails("zone", "include", "shop", "lan")
         cli.ok("zone", "set", "shop", "--reachable-from=private-network", "--yes")
@@ -384,7 +395,7 @@ def test_private_zone_is_refused_at_a_cloud_and_moves_there_only_without_the_fie
     with run("cloudflare") as (cluster, cli):
         cloud = View(cluster, "cloud", "shop.test", "cloudflare")
         cluster.apply(cloud.zone_class())
-        with pytest.raises(KubeError, match="answers queries from the whole Internet"):
+        with pytest.raises(KubeError, match="answers the whole Internet"):
             cluster.apply(cloud.zone(reachableFrom=PRIVATE_NETWORK))
 
         cli.ok(
@@ -409,7 +420,7 @@ def test_private_zone_at_a_cloud_publishes_nothing_without_admission() -> None:
         cluster.apply(cloud.zone_class(), cloud.zone(reachableFrom=PRIVATE_NETWORK))
         expose(cluster, "tv.shop.test", NEW)
         cluster.world.sleep(SETTLE_S)
-        assert "answers queries from the whole Internet" in json.dumps(cluster.get(cloud.zone()))
+        assert "answers the whole Internet" in json.dumps(cluster.get(cloud.zone()))
         assert list(cluster.backends["cloudflare"].zones()) == []
 
 
@@ -432,3 +443,87 @@ def test_public_reverse_zone_gets_no_names_from_a_private_zone() -> None:
         assert "names may be private" in cli.fails(*select)
         cli.ok("zone", "set", "lan.test", "--reachable-from=internet", "--yes")
         cli.ok(*select)
+
+
+@pytest.mark.parametrize(("provider", "spec"), [("webhook", {}), (HOSTED, {"delegation": {}})])
+def test_names_below_a_private_child_stay_frozen_when_it_is_split(provider: str, spec: Object) -> None:
+    with run("cloudflare", provider) as (cluster, cli):
+        parent = add_parent(cluster, "cloudflare")
+        expose(cluster, "tv.lab.home.shop.test", OLD)
+        cluster.world.sleep(SETTLE_S)
+        create_lan_child(cli)
+        expose(cluster, "tv.lab.home.shop.test", NEW)
+        grandchild = View(cluster, "lab", "lab.home.shop.test", provider)
+        if provider != HOSTED:
+            cluster.backends[provider].prepare_zone(grandchild.domain)
+        cluster.apply(grandchild.zone_class(), grandchild.zone(**spec))
+        cluster.world.sleep(SETTLE_S)
+        assert (published(parent, "tv.lab.home"), grandchild.answers("tv")) == (FROZEN, only(NEW))
+
+
+def test_plan_is_true_about_a_private_child_and_its_later_delegation(tmp_path: Path) -> None:
+    with run("cloudflare") as (cluster, cli):
+        add_parent(cluster, "cloudflare")
+        cluster.world.sleep(SETTLE_S)
+        cli.ok("record", "add", "app.home.shop.test", "A", OLD)
+        child, path = View(cluster, "home", "home.shop.test"), tmp_path / "zone.yaml"
+        zone_class = child.zone_class()
+        zone_class["spec"]["parameters"]["nameServers"][0]["addresses"] = [LAN_SERVER]
+        cluster.apply(zone_class)
+        path.write_text(to_yaml(child.zone()))
+        assert "hides" not in cli.run("plan", "-f", str(path)).output
+
+        cli.ok("record", "delete", "app.home.shop.test", "A")
+        cluster.apply(child.zone())
+        cluster.world.sleep(SETTLE_S)
+        path.write_text(to_yaml(child.zone(delegation={})))
+        assert "gets private addresses" in cli.run("plan", "-f", str(path)).output
+
+
+def test_lan_child_on_the_servers_of_its_public_parent_gets_a_warning() -> None:
+    with run() as (cluster, cli):
+        add_parent(cluster, HOSTED, reach=INTERNET)
+        cluster.world.sleep(SETTLE_S)
+        assert "--server-group" in create_lan_child(cli)
+        # Behind NAT, the parent's own name servers have private addresses too.
+        cli.ok("zone", "set", "shop", f"--name-server=ns.shop.test={LAN_SERVER}", "--yes")
+        assert "private" not in cli.run("zone", "create", "eu.shop.test", "--zone-class=shop").stderr
+        assert "reachableFrom" not in stored_spec(cluster, "eu.shop.test")
+
+
+def test_child_on_the_rfc2136_server_of_its_public_parent_is_delegated() -> None:
+    with run("rfc2136") as (cluster, cli):
+        add_parent(cluster, "rfc2136", reach=INTERNET)
+        cluster.world.sleep(SETTLE_S)
+        create = ("zone", "create", "eu.shop.test", "--zone-class=shop", "--dry-run")
+        assert "+ eu.shop.test 300 NS" in cli.ok(*create)
+        assert "also answer for the private Zone" in cli.run(*create, "--reachable-from=private-network").stderr
+
+
+def test_private_child_that_gets_public_name_servers_is_told_about_the_field() -> None:
+    with run("cloudflare") as (cluster, cli):
+        parent = add_parent(cluster, "cloudflare")
+        cluster.world.sleep(SETTLE_S)
+        create_lan_child(cli, LOOPBACK)
+        result = cli.run("zone", "set", "home.shop.test", f"--name-server=ns1.home.shop.test={PUBLIC_SERVER}", "--yes")
+        (reset,) = find_commands(result.stderr)
+        cli.ok(*reset, "--delegate", "--yes")
+        assert published(parent, "ns1.home") == (PUBLIC_SERVER,)
+
+
+def test_tenant_does_not_give_hidden_name_servers_to_a_parent_that_may_be_public() -> None:
+    with run("rfc2136") as (cluster, _):
+        parent = add_parent(cluster, "rfc2136", reach=INTERNET)
+        grant = {"namespaces": {"from": "All"}, "records": [{"name": {"pattern": ".*"}, "types": ["A", "NS"]}]}
+        cluster.apply(parent.zone(reachableFrom=INTERNET, allowedRecordSets=[grant]))
+        cluster.apply(View(cluster, "shared", "home.shop.test").zone_class())
+        token = f"dns-api.{SHOP}.secret"
+        cluster.apply(Token(SHOP, Binding(Role.ADMIN, SHOP), digest_entry(token)).to_secret())
+        kubeconfig = yaml.safe_load(Path(cluster.cli.environment["KUBECONFIG"]).read_text())
+        kubeconfig["users"][0]["user"] = {"token": token}
+        (path := cluster.folder / "tenant").write_text(json.dumps(kubeconfig))
+        cluster.world.sleep(SETTLE_S)
+        tenant = Cli({**cluster.cli.environment, "KUBECONFIG": str(path)}, SHOP)
+        result = tenant.run("zone", "create", "home.shop.test", f"--zone-class={PLATFORM}/shared", "--provider=hosted")
+        assert (result.code, "may be private" in result.stderr) == (0, True), result.output
+        assert published(parent, "home", "NS") == ()

@@ -44,7 +44,7 @@ _MAX_QUOTED_CHARS: Final = 512
 _NO_PARENT: Final = condition_false(
     Reason.NOT_DELEGATED, "No Zone in the same view is the parent of this one. Create it, or turn delegation off."
 )
-_PUBLIC_PARENT: Final = condition_false(
+PUBLIC_PARENT: Final = condition_false(
     Reason.NOT_DELEGATED,
     "A public parent does not delegate to a zone on a private network. Turn delegation off, and let your resolvers "
     "forward the domain. If the Internet can reach the name servers, change spec.reachableFrom instead.",
@@ -114,7 +114,7 @@ def plan_delegations(
 def _explain_missing_parent(child: Child, family: Family) -> ConditionResult:
     if child.servers.is_private_cloud_zone:
         return _PRIVATE
-    return _PUBLIC_PARENT if any(map(child.stays_out_of, family.parents)) else _NO_PARENT
+    return PUBLIC_PARENT if any(map(child.stays_out_of, family.parents)) else _NO_PARENT
 
 
 def _add_changes(plan: DelegationPlan, desired: Sequence[DerivedRecord], existing: Sequence[RecordSet]) -> None:

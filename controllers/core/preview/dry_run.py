@@ -381,11 +381,16 @@ def _names_of(claim: RecordSet) -> set[str]:
     return {claim.spec.name, *hostnames_of(claim.spec.name, claim.spec.type)}
 
 
+_SWITCHES: Final = frozenset({"delegation", "reverse", "changeGuard"})
+"""The fields of Zones and ZoneClasses in which an empty object turns a feature on."""
+
+
 def diff_fields(before: Any, after: Any, path: str = "") -> Iterator[FieldChange]:
-    """Yield the leaf differences between two JSON values. An empty object equals a missing one."""
+    """Yield the leaf differences between two JSON values. An empty object equals a missing one, unless it is a switch."""
+    is_switched = path.rpartition(".")[2] in _SWITCHES and (before, after) in ((None, {}), ({}, None))
     old: object = {} if before is None else before
     new: object = {} if after is None else after
-    if isinstance(old, Mapping) and isinstance(new, Mapping):
+    if isinstance(old, Mapping) and isinstance(new, Mapping) and not is_switched:
         for name in dict.fromkeys((*old, *new)):
             yield from diff_fields(old.get(name), new.get(name), f"{path}.{name}" if path else name)
     elif before != after:

@@ -206,15 +206,24 @@ class ZoneDirectory:
             by_domain.setdefault(child.spec.domain_name, []).append(child)
 
         found: list[Zone] = []
-        for candidates in by_domain.values():
+        private_domains: set[str] = set()
+        for domain, candidates in sorted(by_domain.items(), key=lambda each: len(each[0])):
+            # If home.example.com is private, the public example.com does not lead to lab.home.example.com either.
+            is_below_private = not private_domains.isdisjoint(ancestors(domain))
             pairs = [(each, self._servers_of(each)) for each in candidates]
             # Most children are in the parent's view. Skip them here, because `is_denied` can be expensive.
-            if not any(is_cut_off(servers, [pair]) for pair in pairs):
+            if not any(is_cut_off(servers, [pair], is_below_private=is_below_private) for pair in pairs):
                 continue
             pairs = [(child, child_servers) for child, child_servers in pairs if not self.is_denied(child)]
             children = [child for child, _ in pairs]
-            if is_cut_off(servers, pairs) and not all(covers_child(zone, each) for each in children):
-                found += (each for each in children if self._is_admitted_below(each, zone))
+            if not is_cut_off(servers, pairs, is_below_private=is_below_private):
+                continue
+            if not all(covers_child(zone, each) for each in children):
+                admitted = [pair for pair in pairs if self._is_admitted_below(pair[0], zone)]
+                found += (child for child, _ in admitted)
+                # A Zone in another server group is not the nearest parent of the Zones in this zone's group.
+                if any(each.group == servers.group for _, each in admitted):
+                    private_domains.add(domain)
         return sorted(found, key=lambda each: each.key)
 
     def _takes_hostnames(self, child: Zone) -> bool:

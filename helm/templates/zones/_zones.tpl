@@ -226,7 +226,7 @@ or misspelled, so such an edit would delete the NS records of a child that is in
 {{- include "dns-api.check-grants" (list (printf "%s.domains[%d]" $path $index) $domain) }}
 {{- /* The manager checks a zone that has moved, because its provider is no longer that of the entry. */}}
 {{- if and (eq ($domain.reachableFrom | default "") "PrivateNetwork") (not $domain.moves) (include "dns-api.provider-fact" (list $root $provider "isCloud")) }}
-{{- fail (printf "%s.domains[%d].reachableFrom: must not be PrivateNetwork, because %s answers queries from the whole Internet, unless the entry's parameters make the zone private" $path $index $provider) }}
+{{- fail (printf "%s.domains[%d].reachableFrom: must not be PrivateNetwork, because only the entry's parameters can make a zone at %s private, and any other zone there answers the whole Internet" $path $index $provider) }}
 {{- end }}
 {{- if and (eq (dig "parameters" "zoneType" "" $entry) "Private") (not $domain.zoneID) }}
 {{- fail (printf "%s.domains[%d].zoneID: is required, because dns-api does not create private hosted zones" $path $index) }}

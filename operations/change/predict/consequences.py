@@ -19,6 +19,7 @@ from controllers.api.derived import derivation_of
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
+from controllers.core.delegation.plan import PUBLIC_PARENT
 from controllers.core.preview.dry_run import ClusterState, DryRunPlan, make_plan
 from controllers.core.state.inputs import class_key_of, zone_key_of
 from kube.objects import ObjectKey
@@ -171,7 +172,9 @@ def _format_lines(record_sets: Sequence[RecordSet], zone: Zone) -> list[str]:
 
 def _find_delegation_failure(zone: Zone | None) -> str:
     found = find_condition(zone.status.conditions, AdvisoryType.DELEGATED) if zone is not None else None
-    return found.message if found is not None and found.reason == Reason.DELEGATION_FAILED else ""
+    if found is None:
+        return ""
+    return found.message if found.reason == Reason.DELEGATION_FAILED or found.message == PUBLIC_PARENT.message else ""
 
 
 def _find_signed_children(settled: Settled) -> set[str]:
