@@ -47,6 +47,12 @@ class Authority:
     def owner(self) -> str:
         return f"Zone {self.records.key}" if self.records else f"the operator of {self}"
 
+    @property
+    def forwarding_address(self) -> Address:
+        """The address for a resolver's settings. One that no NS record leads to can be a pod's, or 127.0.0.1."""
+        published = [each for each in self.targets if each.is_published]
+        return (published or self.targets)[0].address
+
     def find(self, name: str, record_type: str) -> Record | None:
         return self.records.find(name, record_type) if self.records else None
 
@@ -308,6 +314,7 @@ class ClientAnswers:
     Attributes:
         resolved: The first resolver that replied, and its answer.
         forwarded: What the zone's servers answer to a forwarder.
+        chosen_resolvers: The resolvers that the user named. Empty if this machine's resolvers were asked, or none.
     """
 
     chain: Chain
@@ -316,6 +323,7 @@ class ClientAnswers:
     has_views: bool
     resolved: tuple[Address, Answer] | None
     forwarded: Sequence[Answer]
+    chosen_resolvers: Sequence[Address]
 
 
 Observation = ZoneObservation | Lookup | Chain | EndlessChain | ClientAnswers

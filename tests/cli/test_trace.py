@@ -114,6 +114,8 @@ def test_names_for_documentation_need_not_exist(cli: Cli, served_zone: str, monk
     async def deny(client: DiagnosticClient, server: Address, question: Question, *args: Any, **kwargs: Any) -> Any:
         if not kwargs.get("recursion"):
             return await query(client, server, question, *args, **kwargs)
+        if question.name.partition(".")[0] in ("good", "bad"):  # The resolver forwards the names that are traced.
+            return await query(client, next(iter(client.own)), question, *args, **kwargs)
         reply = dns.message.make_response(dns.message.make_query(question.name, "A"), recursion_available=True)
         reply.set_rcode(dns.rcode.NXDOMAIN)
         return reply
@@ -137,6 +139,13 @@ def test_address_lists_the_records_that_use_it(cli: Cli, served_zone: str) -> No
 @pytest.mark.parametrize("text", ["a..b", ".", "https://", "x" * 64])
 def test_invalid_name_is_rejected(cli: Cli, text: str) -> None:
     assert "is not a" in cli.fails("trace", text)
+
+
+def test_named_resolver_must_reply(cli: Cli, served_zone: str) -> None:
+    cli.ok("record", "add", f"www.{served_zone}", "A", "192.0.2.1")
+    assert "get A 192.0.2.1" in conclusion(cli, f"www.{served_zone}")
+    advice = conclusion(cli, f"www.{served_zone}", "--resolver=127.0.9.99", code=1)
+    assert "the resolver 127.0.9.99 does not reply" in advice
 
 
 def test_dead_servers_and_resolvers_take_bounded_time(cli: Cli, domain: str) -> None:

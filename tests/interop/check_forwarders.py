@@ -1,4 +1,4 @@
-"""The documented setups of dnsmasq and CoreDNS, with glibc as the client, in a network namespace of their own."""
+"""The documented setups of dnsmasq, Unbound and CoreDNS, with glibc as the client, in a network namespace of their own."""
 
 from __future__ import annotations
 
@@ -21,6 +21,16 @@ from tools.polling import poll_until
 COREDNS = "coredns==1.8.4"
 HOME_SERVER, INTERNAL_SERVER, ROUTER = "192.0.2.53", "192.0.2.54", "192.0.2.1"
 BALANCER, BALANCER_ADDRESS = "lb.example.org", "10.20.0.7"
+LAN_SERVER = "10.0.0.53"
+LAN_RECORDS = {
+    "nas.home.arpa": "A 10.0.0.5",
+    "nas.home.example": "A 10.0.0.5",
+    "5.0.0.10.in-addr.arpa": "PTR nas.home.arpa.",
+}
+ALLOW_CLIENTS = "access-control: 192.0.2.0/24 allow\n"
+REMOVE_PRIVATE = "private-address: 10.0.0.0/8\n"
+VALIDATE = f'trust-anchor: ". DS 1 13 2 {"0" * 64}"\n'
+"""No chain of trust leads from this anchor to a private zone, so Unbound rejects the zone's unsigned answers."""
 
 
 @dataclass(frozen=True)
@@ -66,6 +76,12 @@ class Network:
         isolated = f"--no-daemon --no-resolv --no-hosts --bind-interfaces --listen-address={address}"
         return self.serve(f"dnsmasq {isolated} --conf-file={file}", address)
 
+    def unbound(self, address: str, settings: str) -> AbstractContextManager[None]:
+        """Run Unbound. `settings` continue its `server` section."""
+        isolated = f'interface: {address}\nusername: ""\nchroot: ""\npidfile: ""\nuse-syslog: no\ndo-ip6: no\n'
+        (file := self.folder / f"unbound-{address}").write_text(f"server:\n{isolated}{settings}\n")
+        return self.serve(f"unbound -d -c {file}", address)
+
     def coredns(self, block: str) -> AbstractContextManager[None]:
         prefix = PREFIX / "coredns"
         download_or_exit([COREDNS], prefix, "This test needs CoreDNS.")
@@ -77,7 +93,7 @@ class Network:
 @pytest.fixture
 def network(tmp_path: Path) -> Iterator[Network]:
     with two_machines(tmp_path) as (machine, _):
-        for address in (HOME_SERVER, INTERNAL_SERVER, ROUTER, CLUSTER_SERVER, CLUSTER_DNS, UPSTREAM):
+        for address in (HOME_SERVER, INTERNAL_SERVER, ROUTER, CLUSTER_SERVER, CLUSTER_DNS, UPSTREAM, LAN_SERVER):
             machine.run(f"ip address add {address}/32 dev lo")
         yield Network(machine, tmp_path)
 
@@ -171,3 +187,86 @@ def test_pods_resolve_child_zones_and_load_balancers_through_coredns(network: Ne
             for name in ("lb.apps.example.com", "own.apps.example.com"):
                 assert network.getent(CLUSTER_DNS, name) == [BALANCER_ADDRESS]
             poll_until(lambda: network.trace("lb.apps.example.com", CLUSTER_DNS)[0] == 0, "a good trace", TIMEOUT_S)
+
+
+@pytest.fixture
+def lan(network: Network) -> Iterator[Network]:
+    """The network with private zones at LAN_SERVER."""
+    with network.up(f"--dns {LAN_SERVER}:53", ROUTER):
+        for name, record in LAN_RECORDS.items():
+            zone = "0.10.in-addr.arpa" if "PTR" in record else name.removeprefix("nas.")
+            address = f"={LAN_SERVER}" if zone == "home.arpa" else ""
+            network.cli(f"zone create {zone} --name-server ns1.home.arpa{address}")
+            network.cli(f"record add {name} {record}")
+        network.cli("record add www.home.example CNAME nas.home.example.")
+        yield network
+
+
+def find_setting(conclusion: str, option: str) -> str:
+    """Return the setting that a trace advises for an option, with its placeholders filled in."""
+    found: list[str] = re.findall(rf"`({option}[:=][^`]+)`", conclusion)
+    assert len(found) == 1, conclusion
+    return found[0].replace("ADDRESS", LAN_SERVER).replace("NETWORK", "192.0.2.0/24")
+
+
+def check_advice(lan: Network, program: str, settings: str, name: str, option: str) -> None:
+    """Check that neither a client nor the trace gets an answer, and that both do with the advised setting."""
+    start = lan.unbound if program == "unbound" else lan.dnsmasq
+    query = "10.0.0.5" if name.endswith(".in-addr.arpa") else name
+    with start(ROUTER, settings):
+        assert lan.getent(ROUTER, query) == []
+        code, conclusion = lan.trace(name, ROUTER)
+        assert (code, f"the resolver {ROUTER}" in conclusion) == (1, True), conclusion
+    with start(ROUTER, f"{find_setting(conclusion, option)}\n{settings}"):
+        assert lan.getent(ROUTER, query) == ["10.0.0.5"], conclusion
+        code, conclusion = lan.trace(name, ROUTER)
+        assert (code, "resolver" in conclusion) == (0, False), conclusion
+
+
+def test_trace_names_the_setting_that_unbound_needs(lan: Network) -> None:
+    zones = ("home.arpa", "home.example", "0.10.in-addr.arpa")
+    stubs = "".join(f"stub-zone:\nname: {each}\nstub-addr: {LAN_SERVER}\n" for each in zones)
+    for settings, name, option in (
+        (ALLOW_CLIENTS + REMOVE_PRIVATE, "nas.home.example", "private-domain"),
+        (ALLOW_CLIENTS + REMOVE_PRIVATE, "www.home.example", "private-domain"),
+        (ALLOW_CLIENTS, "nas.home.arpa", "local-zone"),
+        (ALLOW_CLIENTS, "5.0.0.10.in-addr.arpa", "local-zone"),
+        (ALLOW_CLIENTS + VALIDATE, "nas.home.example", "domain-insecure"),
+        ("", "nas.home.example", "access-control"),
+    ):
+        check_advice(lan, "unbound", settings + stubs, name, option)
+
+
+def test_trace_names_the_setting_that_dnsmasq_needs(lan: Network) -> None:
+    against_rebinding = f"stop-dns-rebind\nserver=/home.example/{LAN_SERVER}\n"
+    for settings, name, option in (
+        (against_rebinding, "nas.home.example", "rebind-domain-ok"),
+        (against_rebinding, "www.home.example", "rebind-domain-ok"),
+        (f"bogus-priv\nserver={LAN_SERVER}\n", "5.0.0.10.in-addr.arpa", "server"),
+    ):
+        check_advice(lan, "dnsmasq", settings, name, option)
+
+
+def test_trace_fails_where_no_resolver_listens(lan: Network) -> None:
+    code, conclusion = lan.trace("nas.home.example", ROUTER)
+    assert (code, f"the resolver {ROUTER} does not reply" in conclusion) == (1, True), conclusion
+
+
+def test_guide_has_the_settings_for_strict_resolvers(lan: Network) -> None:
+    for_unbound = documented("guides/cluster-dns.md", "server:\n")
+    for_dnsmasq = documented("guides/cluster-dns.md", "server=/home.arpa/")
+    for start, settings in (
+        (lan.unbound, ALLOW_CLIENTS + REMOVE_PRIVATE + VALIDATE + for_unbound),
+        (lan.dnsmasq, f"stop-dns-rebind\nbogus-priv\n{for_dnsmasq}"),
+    ):
+        with start(ROUTER, settings):
+            for query in ("nas.home.arpa", "10.0.0.5"):
+                assert lan.getent(ROUTER, query) == ["10.0.0.5"]
+                assert lan.trace(query, ROUTER)[0] == 0
+
+
+def test_trace_advises_the_published_address_of_a_server_that_listens_on_all(network: Network) -> None:
+    with network.up("--dns :53", ROUTER):
+        network.cli(f"zone create home.example --name-server ns1.home.example={LAN_SERVER}")
+        network.cli("record add nas.home.example A 10.0.0.5")
+        assert f"forwards home.example to {LAN_SERVER}" in network.cli("trace nas.home.example")

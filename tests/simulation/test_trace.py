@@ -95,6 +95,7 @@ def publish(site: Site, network: FakeNetwork) -> None:
     network.names |= {("test", "NS"): ("ns.nic.test.",), ("ns.nic.test", "A"): (REGISTRY,)}
     network.names |= {(each, "A"): (PROVIDER,) for each in names}
     network.names[f"{ANCHOR}.{site.domain}", "A"] = (ANCHOR_ADDRESS,)
+    network.names[f"{FOREIGN}.{site.domain}", "A"] = (FOREIGN_ADDRESS,)
 
 
 @pytest.mark.parametrize("provider", ["route53", "cloudflare", "webhook", "external"])

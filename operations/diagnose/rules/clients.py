@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
+from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import Servers
 from controllers.probe.address import Address
 from controllers.probe.answer import Answer, AnswerKind
@@ -21,13 +22,19 @@ from zonemodel.name import is_at_or_below
 
 def resolver_agrees_with_servers(seen: ClientAnswers) -> Iterator[Finding]:
     if seen.resolved is None:
+        for resolver in seen.chosen_resolvers:
+            fix = "check that it runs and listens there (`interface` in Unbound, `listen-address` in dnsmasq)"
+            yield Finding(Status.PROBLEM, f"the resolver {resolver} does not reply", fix=fix)
         return
     resolver, answer = seen.resolved
     message = f"the resolver {resolver} answers {format_values(answer.values) or summarize({seen.kind: answer})}"
     if _is_expected(seen, answer):
         yield Finding(Status.OK, f"the resolver {resolver} answers {seen.kind} {format_values(answer.values)}")
     elif _stops_early(answer, seen.chain.lookups[0]):
-        yield from _report_unfinished_chain(resolver, answer, seen.chain.lookups, seen.kind)
+        yield from _report_unfinished_chain(resolver, answer, seen)
+    elif seen.chosen_resolvers and not answer.values:
+        # The user says that clients use this resolver. This machine's own resolver need not know the zone.
+        yield Finding(Status.PROBLEM, f"{message}, so its clients get no answer", fix=_advise_resolver(seen, answer))
     elif seen.authority.is_delegated and not seen.has_views:
         fix = "wait for its cache to expire or flush it, and check its forwarding and DNSSEC settings"
         yield Finding(Status.WARNING, message, fix=fix)
@@ -58,18 +65,45 @@ def _is_expected(seen: ClientAnswers, answer: Answer) -> bool:
     return answer.values == seen.chain.end.data[seen.kind] if is_fixed else bool(answer.values)
 
 
-def _report_unfinished_chain(
-    resolver: Address, answer: Answer, chain: Sequence[Lookup], kind: str
-) -> Iterator[Finding]:
+def _advise_resolver(seen: ClientAnswers, answer: Answer) -> str:
+    """Name the settings that make a resolver pass on the zone's answer. The kind of its reply suggests the cause."""
+    zone = seen.authority
+    servers = "the view that its clients should get" if seen.has_views else zone.forwarding_address
+    forward = f"flush its cache, and check that it forwards {zone} to {servers}"
+    if answer.rcode == "REFUSED":
+        return f"allow its clients (`access-control: NETWORK allow` in Unbound), {forward}"
+    if answer.outcome is AnswerKind.FAILED:
+        return f"if it validates DNSSEC, set `domain-insecure: {zone}` in Unbound; otherwise {forward}"
+    if answer.outcome is AnswerKind.NO_DATA and seen.kind in ADDRESS_TYPES:
+        return f"{_advise_private_addresses(seen)}; otherwise {forward}"
+    # Resolvers deny the names in home.arpa and in private reverse zones without asking any server (RFC 6303).
+    settings = f"`local-zone: {zone} transparent` in Unbound, or `server=/{zone}/ADDRESS` in dnsmasq"
+    return f"{forward}; if it answers for that zone itself, set {settings}"
+
+
+def _advise_private_addresses(seen: ClientAnswers) -> str:
+    # After a CNAME, Unbound checks the name that has the address, and dnsmasq checks the name in the question.
+    end = seen.chain.end.authority or seen.chain.end.name
+    settings = f"`private-domain: {end}` in Unbound, or `rebind-domain-ok=/{seen.authority}/` in dnsmasq"
+    return f"if it removes private addresses, set {settings}"
+
+
+def _report_unfinished_chain(resolver: Address, answer: Answer, seen: ClientAnswers) -> Iterator[Finding]:
     """Report a resolver whose clients get the CNAME, but not the records at its end."""
-    last = answer.chain[-1]
+    chain, kind, last = seen.chain.lookups, seen.kind, answer.chain[-1]
     message = f"the resolver {resolver} answers {chain[0].name} with a CNAME to {last} but no {kind} record"
     if answer.rcode == "NXDOMAIN":
         fix = f"have it forward the zone of {last} too, or flush its cache"
         yield Finding(Status.PROBLEM, f"{message}, because it does not find that name", fix=fix)
         return
+    if all(each.authority == seen.authority for each in chain):  # The zone's servers have sent the whole chain.
+        yield Finding(Status.PROBLEM, message, fix=f"{_advise_private_addresses(seen)}; otherwise flush its cache")
+        return
     message += ", as a forwarder such as dnsmasq or CoreDNS does, which does not follow CNAMEs"
-    yield Finding(Status.PROBLEM, message, fix=_advise_forwarder(chain))
+    fix = _advise_forwarder(chain)
+    if kind in ADDRESS_TYPES and any(map(is_private_address, seen.chain.end.data[kind])):
+        fix += f"; {_advise_private_addresses(seen)}"
+    yield Finding(Status.PROBLEM, message, fix=fix)
 
 
 def _stops_early(answer: Answer, start: Lookup) -> bool:

@@ -161,7 +161,9 @@ class NameWalker:
                     reply if isinstance(reply, Answer) else parse_answer(reply, question, authority.domain)
                 )
         has_views = len(self._observer.directory.views_of(authority.domain)) > 1
-        self.observations.append(ClientAnswers(chain, authority, kind, has_views, resolved, tuple(forwarded)))
+        has_asked_chosen = self._observer.has_chosen_resolver and not self._client.is_confined
+        chosen = self._observer.finder.resolvers if has_asked_chosen else ()
+        self.observations.append(ClientAnswers(chain, authority, kind, has_views, resolved, tuple(forwarded), chosen))
 
 
 def _is_resolver_credible(lookup: Lookup) -> bool:

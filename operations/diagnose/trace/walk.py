@@ -75,5 +75,5 @@ def _describe_data(chain: Chain) -> str:
 def _describe_forwarding(observations: Sequence[Observation]) -> str:
     for seen in observations:
         if isinstance(seen, ClientAnswers) and needs_forwarding(seen):
-            return f"{seen.authority} to {seen.authority.targets[0].address}"
+            return f"{seen.authority} to {seen.authority.forwarding_address}"
     return ""
