@@ -28,7 +28,8 @@ MAX_ATTEMPTS: Final = 20
 """How many edits are drawn to find one that the chart accepts."""
 FOLLOW_S: Final = 700.0
 """It exceeds the backoff after the errors that wrong values have caused."""
-_WAITS_S: Final = {0.5: 1.0, 45.0: 4.0, 400.0: 1.0}
+_BRIEF_WAIT_S: Final = 0.5
+_WAITS_S: Final = {_BRIEF_WAIT_S: 1.0, 45.0: 4.0, 400.0: 1.0}
 """The times until the next upgrade, with their weights. The longest exceeds the expiry of an address."""
 _PROVIDER: Final = "the provider"
 _ADDRESS_TYPES: Final = ("A", "AAAA")
@@ -117,6 +118,9 @@ class Release:
         self._resolved: set[tuple[str, str]] = set()
         self.confirmed: set[str] = set()
         """The hostnames whose removal a user has seen and confirmed."""
+        self.is_taking_effect = False
+        """Whether the last upgrade is so recent that the names which it adds may not be published yet."""
+        self._has_overtaken_upgrade = False
 
     def note(self, text: str) -> None:
         self.transcript.append(f"{self.cluster.world.now:.3f} {text}")
@@ -169,6 +173,9 @@ class Release:
         The simulated API server runs no admission policies. This method stands in for the chart's policy, and removes
         a delegation only if the user `confirms` that. tests/cluster/test_refused_upgrades.py tests the real policy.
         """
+        self._has_overtaken_upgrade = False
+        self.check_names()  # The names that resolve at the time of an edit are protected from it.
+        self._has_overtaken_upgrade, self.is_taking_effect = self.is_taking_effect, False
         for each in objects:
             if self._removes_delegation(each):
                 domain = each["spec"]["domainName"]
@@ -229,11 +236,17 @@ class Release:
         return {text for each in _ADDRESS_TYPES for _, text in self._backend.lookup(zone, hostname, each)}
 
     def check_names(self, *_cause: object) -> None:
-        """Report a name that has resolved at a server and no longer does, unless its removal was confirmed."""
+        """Report a name that has resolved at a server and no longer does, unless its removal was confirmed.
+
+        Only published records are frozen. Suppose that one upgrade adds a name, and the next leaves it out before it is
+        published. A write that is already on its way can then serve the name for a moment. So after such an upgrade,
+        a name that starts to resolve is protected only from the following upgrade on.
+        """
         for server in self.servers():
             for hostname in (each.hostname for each in SOURCES if each.hostname not in self.confirmed):
                 if self.resolve(server, hostname):
-                    self._resolved.add((server, hostname))
+                    if not self._has_overtaken_upgrade:
+                        self._resolved.add((server, hostname))
                 elif (server, hostname) in self._resolved:
                     self._resolved.remove((server, hostname))
                     self.report("edit_keeps_names", f"{hostname} has stopped resolving at {server}")
@@ -314,7 +327,9 @@ def _upgrade_with_restart(release: Release, objects: list[Object], dice: Dice, *
             release.note(f"  kill the leader at write {writes}")
             stack.enter_context(faults.kill_at_write(cluster, cluster.leader, writes))
         release.upgrade(objects, confirms=confirms)
-        cluster.world.sleep(dice.pick_weighted("wait", _WAITS_S))
+        wait_s = dice.pick_weighted("wait", _WAITS_S)
+        release.is_taking_effect = wait_s == _BRIEF_WAIT_S
+        cluster.world.sleep(wait_s)
     if restart == "everything":
         release.note("  kill everything")
         faults.kill_everything(cluster)
