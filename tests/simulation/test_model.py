@@ -8,6 +8,7 @@ import pytest
 
 from tests.rules.source import ROOT
 from tests.simulator.generated.model import ABSENT, Answer, Model, Place, Probe, Record, Switch, Zone
+from tests.simulator.generated.reachability import INTERNET, PRIVATE_NETWORK
 
 PUBLIC, INTERNAL = Place("hosted", ""), Place("hosted", "internal")
 OLD, NEW, OTHER = (frozenset({f"198.18.0.{number}"}) for number in (1, 2, 3))
@@ -76,7 +77,30 @@ def test_wrong_answers_are_traced_to_their_origin() -> None:
     assert model.broken_promise(example.probe(PUBLIC), ABSENT) == "name_has_old_or_new_value"
 
 
-MODELS = ("generated.model", "resolver", "exact.content", "exact.tenancy", "exact.model")
+@pytest.mark.parametrize(
+    ("parent_place", "parent_field", "child_field", "address", "asks", "stays_out"),
+    [
+        (Place("cloudflare"), None, PRIVATE_NETWORK, "203.0.113.53", True, True),
+        (Place("cloudflare"), None, None, "10.0.0.53", False, True),
+        (Place("cloudflare"), None, None, "10.0.0.53", True, False),
+        (Place("cloudflare"), None, None, "203.0.113.53", False, False),
+        (Place("cloudflare"), None, INTERNET, "10.0.0.53", False, False),
+        (Place("rfc2136"), INTERNET, PRIVATE_NETWORK, "10.0.0.53", True, True),
+        (Place("rfc2136"), None, PRIVATE_NETWORK, "10.0.0.53", True, False),
+        (PUBLIC, INTERNET, PRIVATE_NETWORK, "10.0.0.53", True, False),
+    ],
+)
+def test_private_child_stays_out_of_a_public_parent_on_other_servers(
+    parent_place: Place, parent_field: str | None, child_field: str | None, address: str, asks: bool, stays_out: bool
+) -> None:
+    parent = Zone("parent", "example.test", "platform", parent_place, reachable_from=parent_field)
+    child = Zone("child", "lab.example.test", "platform", PUBLIC, parent=parent, reachable_from=child_field)
+    child.server_addresses = (address,)
+    child.is_delegated = Switch(asks)
+    assert child.stays_out_of(parent) == stays_out
+
+
+MODELS = ("generated.model", "generated.reachability", "resolver", "exact.content", "exact.tenancy", "exact.model")
 
 
 @pytest.mark.parametrize("module", MODELS)

@@ -20,6 +20,7 @@ from tests.simulator.cluster import (
 )
 from tests.simulator.generated.dice import Dice
 from tests.simulator.generated.model import Model, Place, Record, Switch, Zone
+from tests.simulator.generated.reachability import CLOUDS, INTERNET, PRIVATE_NETWORK
 from tests.simulator.paths import PATHS, SOURCES
 from tests.simulator.site import (
     ANCHOR,
@@ -46,6 +47,8 @@ BULK_RECORDS: Final = 7
 """More than the change guard lets through at once, in any zone that is drawn."""
 CHANGE_GUARD: Final = {"maxPercent": 20, "minRecords": 5}
 WILDCARD_NAME: Final = "nas.wild"
+PUBLIC_SERVER_ADDRESSES: Final = ("203.0.113.51", "203.0.113.52")
+"""What a class lists for name servers behind NAT. The servers' own addresses are private."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +64,8 @@ class Installation:
         lines = []
         for zone in self.model.zones:
             features = ", ".join(sorted(zone.features | ({"created later"} if zone in self.later else set())))
-            lines.append(f"zone {zone.namespace}/{zone} for {zone.domain} at {zone.place}: {features}")
+            reach = f"reachableFrom {zone.reachable_from}, name server {' '.join(zone.server_addresses)}"
+            lines.append(f"zone {zone.namespace}/{zone} for {zone.domain} at {zone.place}: {features}; {reach}")
         return lines
 
 
@@ -90,6 +94,9 @@ class _Drawing:
             self._add_secondary()
         if dice.chance("reverse", 0.6):
             self._add_reverse()
+        for zone in self._model.zones:
+            self._draw_reachability(zone)
+        self._model.expect_reachability()
         sources = frozenset({"service", "ingress"}).union(*(PATHS[each].features.sources for each in self._sources))
         # A gateway on standby polls its Lease often, and only the records of keys can show that it takes over.
         has_keys = any("keys" in each.features for each in self._model.zones)
@@ -97,6 +104,23 @@ class _Drawing:
         providers = sorted({*self._providers, destination})
         features = Features(providers, sources, second_manager=True, gateway=True, second_gateway=has_keys)
         return Installation(features, self._model, tuple(self._later), dice)
+
+    def _draw_reachability(self, zone: Zone) -> None:
+        dice = self._dice.about(zone).about("reachability")
+        zone.server_addresses = tuple(addresses_of(INTERNAL if zone.included is not None else PUBLIC))
+        if not can_declare_reachability(self._model, zone):
+            return
+        is_at_home = "home" in zone.features
+        if not is_at_home and dice.chance("behind NAT", 0.3):
+            zone.server_addresses = PUBLIC_SERVER_ADDRESSES
+        weights: dict[str | None, float] = {None: 3, INTERNET: 3, PRIVATE_NETWORK: 1}
+        if zone.parent is not None:
+            weights = {None: 4, INTERNET: 0.1 if is_at_home else 1, PRIVATE_NETWORK: 2}
+        if zone.place.provider in CLOUDS:
+            del weights[PRIVATE_NETWORK]
+        zone.reachable_from = dice.pick_weighted("field", weights)
+        if zone.reachable_from == PRIVATE_NETWORK and breaks_chain_of_trust(zone):
+            zone.reachable_from = None
 
     def _writable_places(self) -> list[Place]:
         return [PUBLIC, *(Place(each) for each in sorted(self._providers - {"external"}))]
@@ -110,6 +134,8 @@ class _Drawing:
             self._add_view(zone)
         if dice.chance("child", 0.55):
             self._add_child(zone)
+        if place != PUBLIC and dice.chance("home", 0.7):
+            self._add_home(zone)
 
     def _add_zone(self, key: str, domain: str, place: Place, owner: str = PLATFORM, parent: Zone | None = None) -> Zone:
         dice = self._dice.about(key)
@@ -196,6 +222,18 @@ class _Drawing:
             if not is_tenants and dice.chance("covers a name", 0.4):
                 parent.add(Record(parent, "db.lab", PLATFORM, "manifest", is_pinned=True))
 
+    def _add_home(self, parent: Zone) -> None:
+        """Add a child on private name servers, which a step creates below a domain at another provider."""
+        home = Zone(f"{parent}-home", f"home.{parent.domain}", PLATFORM, PUBLIC, parent=parent)
+        home.features = {HOSTED, "child", "home", "sources"}
+        if self._dice.about(home).chance("undelegated", 0.3):
+            home.features.add("undelegated")
+        home.add(Record(home, ANCHOR, PLATFORM, "manifest", is_pinned=True))
+        home.add(Record(home, "nas", PLATFORM, "ingress"))
+        parent.features.add("parent")
+        self._model.zones.append(home)
+        self._later.append(home)
+
     def _add_secondary(self) -> None:
         zone = Zone("copy", "copy.test", PLATFORM, PUBLIC, features={HOSTED, "secondary"})
         self._model.zones.append(zone)
@@ -216,12 +254,27 @@ def can_be_signed(zone: Zone) -> bool:
     return zone.place == PUBLIC and has_queryable_parent and is_forward_primary
 
 
+def can_declare_reachability(model: Model, zone: Zone) -> bool:
+    """Return whether a run sets `spec.reachableFrom` of a zone. It leaves out views, reverse zones and copies."""
+    is_copy = bool(zone.features & {"secondary", "converted"})
+    return zone.included is None and zone is not model.reverse and not is_copy
+
+
+def breaks_chain_of_trust(child: Zone) -> bool:
+    """Return whether a zone stays out of its parent although one of them is signed, and so needs the delegation."""
+    if child.parent is None or not child.stays_out_of(child.parent):
+        return False
+    return "signed" in child.features | child.parent.features
+
+
 def can_have_pointers(model: Model, zone: Zone, *, is_named: bool) -> bool:
     """Return whether the reverse zone can select a zone, by its name or with `all`."""
     if zone.namespace != PLATFORM or zone is model.reverse or "secondary" in zone.features:
         return False
     if zone.included is None and (zone.place == PUBLIC or "was hosted" in zone.events):
         return True
+    if zone.reachable_from == PRIVATE_NETWORK:  # The reverse zone may move to a cloud, which would then refuse it.
+        return False
     return is_named and zone.place.group is None and len(model.views_of(zone)) == 1
 
 
@@ -263,7 +316,7 @@ def zone_class(cluster: Cluster, zone: Zone, dice: Dice, name: str, place: Place
     if "guard" in zone.features:
         spec["changeGuard"] = CHANGE_GUARD
     if place.provider == HOSTED:
-        spec["parameters"]["nameServers"][0]["addresses"] = addresses_of(place)  # Commands query them.
+        spec["parameters"]["nameServers"][0]["addresses"] = list(zone.server_addresses)
         spec["parameters"] |= _signing_parameters(zone, dice.about(zone))
     elif "ownership" in zone.features:
         spec["parameters"]["ownership"] = {"mode": "Snapshot", "ownerID": "simulated"}
@@ -295,14 +348,20 @@ def _signing_parameters(zone: Zone, dice: Dice) -> Object:
     return {"dnssec": dnssec, "soa": {"ttl": soa_ttl_s}, "negativeTTL": 10}
 
 
+def asks_for_delegation_at_first(zone: Zone) -> bool:
+    return zone.parent is not None and "undelegated" not in zone.features
+
+
 def zone_manifest(cluster: Cluster, zone: Zone) -> Object:
     spec: Object = {}
     if "tenants" in zone.features:
         spec["allowedRecordSets"] = grants(SHOP, OTHER_TEAM, CAPPED)
     if zone.domain.endswith(".in-addr.arpa"):
         spec["allowedRecordSets"] = [POINTER_GRANT]
-    if zone.parent is not None:
+    if asks_for_delegation_at_first(zone):
         spec["delegation"] = {"ttl": TTL}
+    if zone.reachable_from is not None:
+        spec["reachableFrom"] = zone.reachable_from
     if zone.included is not None:
         spec["include"] = {"name": zone.included.name}
         spec["sources"] = {"select": [{"ingressClasses": ["internal"]}]}

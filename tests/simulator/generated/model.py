@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Final
 
+from tests.simulator.generated.reachability import INTERNET, PRIVATE_NETWORK, PROMISE, find_reachability
+
 Answer = frozenset[str]
 ABSENT: Final[Answer] = frozenset()
 DELEGATED: Final[Answer] = frozenset({"delegated"})
@@ -149,6 +151,10 @@ class Zone:
         refused: Labels and types that someone has asked for without the right to them.
         shows_hidden: Whether it serves the included AAAA records at the names of its own A records.
         has_pointers: Whether the reverse zone selects it.
+        is_delegated: Whether it asks for a delegation.
+        reachable_from: Its `spec.reachableFrom`.
+        server_addresses: The addresses that its class lists for the name server while it is hosted.
+        is_let_in: For each view of its parent, off while it is private and that view is public.
     """
 
     name: str
@@ -169,9 +175,28 @@ class Zone:
     parent: Zone | None = None
     is_delegated: Switch = field(default_factory=lambda: Switch(False))
     has_pointers: Switch = field(default_factory=lambda: Switch(False))
+    reachable_from: str | None = None
+    server_addresses: tuple[str, ...] = ()
+    is_let_in: dict[Zone, Switch] = field(default_factory=dict)
 
     def __str__(self) -> str:
         return self.name
+
+    @property
+    def reachability(self) -> str | None:
+        """Who can reach it, by its own declaration or by default."""
+        addresses = self.server_addresses if self.place.group is not None else ()
+        asks = bool(self.is_delegated.target)
+        return find_reachability(self.place.provider, self.reachable_from, addresses, asks_for_delegation=asks)
+
+    def stays_out_of(self, parent: Zone) -> bool:
+        """Return whether this zone is private and the parent is public. Shared name servers answer for both anyway."""
+        if self.place.group is not None and self.place == parent.place:
+            return False
+        return self.reachability == PRIVATE_NETWORK and parent.reachability == INTERNET
+
+    def is_delegated_in(self, parent: Zone) -> bool:
+        return bool(self.is_delegated.target) and not self.stays_out_of(parent)
 
     @property
     def places(self) -> list[Place]:
@@ -254,7 +279,8 @@ class Probe:
     """A question to the servers of one place. The first layer that has an answer decides.
 
     Attributes:
-        kind: `record`, `included`, `pointer`, `delegation`, or `private` for a name that must not be public.
+        kind: `record`, `included`, `pointer`, `delegation`, `private` for a name that must not be public, or
+            `kept out` for a name of a private child at its public parent.
         domain: The zone that answers.
         zones: The zones that the answer depends on.
     """
@@ -312,11 +338,27 @@ class Model:
     def children_of(self, zone: Zone) -> list[Zone]:
         return [each for each in self.zones if each.parent is zone]
 
+    def parents_of(self, zone: Zone) -> list[Zone]:
+        return self.views_of(zone.parent) if zone.parent is not None else []
+
+    def expect_reachability(self) -> None:
+        """Note which parents keep which children out, after a change of a declaration, a delegation or a place."""
+        for child in self.zones:
+            for parent in self.parents_of(child):
+                is_let_in = not child.stays_out_of(parent)
+                switch = child.is_let_in.setdefault(parent, Switch(is_let_in))
+                if not child.exists.target and not child.exists.is_changing:
+                    child.is_let_in[parent] = Switch(is_let_in)  # No server can have an earlier state.
+                elif switch.target != is_let_in:
+                    switch.turn(is_let_in)
+
     def settle(self) -> None:
         """Forget all earlier states, because every server has the final one."""
         self._oldest.clear()
         for zone in self.zones:
             for switch in (zone.exists, zone.is_including, zone.shows_hidden, zone.is_delegated, zone.has_pointers):
+                switch.settle()
+            for switch in zone.is_let_in.values():
                 switch.settle()
         for record in self.records:
             record.history.settle()
@@ -347,6 +389,8 @@ class Model:
         if answer & self.refused_values.keys():
             return "name_keeps_its_tenant"
         origins = [self.origins[each].zone for each in answer if each in self.origins]
+        if answer and _discloses_private_child(probe, origins):
+            return PROMISE
         is_from_elsewhere = any(each not in probe.zones for each in origins)
         if is_from_elsewhere or probe.kind == "private":
             return "name_stays_in_its_views"
@@ -403,16 +447,33 @@ class Model:
                         yield Probe("pointer", place, reverse.domain, name, "PTR", (layer,), (zone, reverse), record)
 
     def _of_delegations(self, child: Zone) -> Iterator[Probe]:
-        if child.parent is None:
-            return
-        for parent in self.views_of(child.parent):
-            layer = Layer(_ALWAYS_DELEGATED, (parent.exists, child.exists, child.is_delegated))
+        for parent in self.parents_of(child):
+            switches = (parent.exists, child.exists, child.is_delegated, child.is_let_in[parent])
+            layer = Layer(_ALWAYS_DELEGATED, switches)
             for place in parent.places:
                 # A name server that has both zones answers from the child, so its delegation cannot be seen.
                 # A webhook lists all zones as one, so the child's own NS records would pass for a delegation.
                 keeps_zones_apart = place.group is None and place.provider != "webhook"
                 if keeps_zones_apart or not child.may_be_at(place):
                     yield Probe("delegation", place, parent.domain, child.domain, "NS", (layer,), (child, parent))
+                    if child.stays_out_of(parent):
+                        yield from _of_private_child(child, parent, place, switches)
+
+
+def _of_private_child(child: Zone, parent: Zone, place: Place, delegation: tuple[Switch, ...]) -> Iterator[Probe]:
+    """Ask a public parent for the names of a private child. It may have glue only while a delegation is being removed."""
+    for record in child.records.values():
+        layers = (Layer(record.history, delegation),) if record.writer == "class" else ()
+        yield Probe("kept out", place, parent.domain, record.name, record.type, layers, (child, parent), record)
+
+
+def _discloses_private_child(probe: Probe, origins: list[Zone]) -> bool:
+    """Return whether an answer, whose values were declared for `origins`, shows a private child in its public parent."""
+    if probe.kind in ("delegation", "kept out"):
+        child, parent = probe.zones
+        return child.stays_out_of(parent)
+    zone = probe.zones[0]
+    return any(each.parent is zone and each.stays_out_of(zone) for each in origins)
 
 
 _ALWAYS_DELEGATED: Final = History([Version(DELEGATED, is_acknowledged=True)])

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 import yaml
@@ -19,9 +20,12 @@ from tests.simulator.backends import CloudflareBackend, Route53Backend
 from tests.simulator.cluster import INTERNAL_GROUP, NAME_SERVERS, Cluster, Features, Object
 from tests.simulator.generated import values
 from tests.simulator.generated.dice import Dice, NoCandidateError
+from tests.simulator.generated.private_child import PrivateChildMonitor
+from tests.simulator.generated.reachability import PRIVATE_NETWORK, PROMISE
 from tests.simulator.generated.values import CHILD, DOMAIN, INTERNAL_CLASS, LABEL, PUBLIC_CLASS
 from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, create_namespaces, manifest
 from tools.chart import CHART, helm
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 PROVIDERS: Final = ("route53", HOSTED, "cloudflare", HOSTED)
 MAX_ATTEMPTS: Final = 20
@@ -121,6 +125,7 @@ class Release:
         self.is_taking_effect = False
         """Whether the last upgrade is so recent that the names which it adds may not be published yet."""
         self._has_overtaken_upgrade = False
+        self.private_child = PrivateChildMonitor(cluster, installation.provider, partial(self.report, PROMISE))
 
     def note(self, text: str) -> None:
         self.transcript.append(f"{self.cluster.world.now:.3f} {text}")
@@ -171,29 +176,44 @@ class Release:
         """Apply what the API server accepts. Like Helm, keep the objects that are no longer declared.
 
         The simulated API server runs no admission policies. This method stands in for the chart's policy, and removes
-        a delegation only if the user `confirms` that. tests/cluster/test_refused_upgrades.py tests the real policy.
+        a delegation or changes `reachableFrom` only if the user `confirms` that.
+        tests/cluster/test_refused_upgrades.py tests the real policy.
         """
         self._has_overtaken_upgrade = False
         self.check_names()  # The names that resolve at the time of an edit are protected from it.
         self._has_overtaken_upgrade, self.is_taking_effect = self.is_taking_effect, False
         for each in objects:
-            if self._removes_delegation(each):
+            if self._removes_delegation(each) or self._changes_reachability(each):
                 domain = each["spec"]["domainName"]
-                self.note(f"  the removal of the delegation of {domain} is {'confirmed' if confirms else 'refused'}")
+                self.note(f"  the change of the delegation of {domain} is {'confirmed' if confirms else 'refused'}")
                 if not confirms:
                     continue
-                if domain == CHILD:  # No other domain has a parent that leads to the names of sources.
+                loses_delegation = self._removes_delegation(each) or self._makes_delegated_zone_private(each)
+                if domain == CHILD and loses_delegation:  # No other domain has a parent that leads to sources' names.
                     self.confirmed.update(source.hostname for source in SOURCES if source.hostname.endswith(CHILD))
             try:
                 self._apply(each)
             except (Invalid, Forbidden) as error:
                 self.note(f"  {each['kind']} {each['metadata']['name']} is rejected: {str(error)[-200:]}")
+        self.private_child.read_declarations()
+
+    def _stored_spec(self, obj: Object) -> Object | None:
+        """Return the spec that a rendered Zone replaces, or None for a new Zone or another kind."""
+        if obj["kind"] != ZONES.kind:
+            return None
+        stored = self.cluster.find(ZONES, name=obj["metadata"]["name"], namespace=PLATFORM)
+        return None if stored is None else dict(stored["spec"])
 
     def _removes_delegation(self, obj: Object) -> bool:
-        if obj["kind"] != ZONES.kind or "delegation" in obj["spec"]:
-            return False
-        stored = self.cluster.find(ZONES, name=obj["metadata"]["name"], namespace=PLATFORM)
-        return stored is not None and "delegation" in stored["spec"]
+        stored = self._stored_spec(obj)
+        return stored is not None and "delegation" in stored and "delegation" not in obj["spec"]
+
+    def _changes_reachability(self, obj: Object) -> bool:
+        stored = self._stored_spec(obj)
+        return stored is not None and stored.get("reachableFrom") != obj["spec"].get("reachableFrom")
+
+    def _makes_delegated_zone_private(self, obj: Object) -> bool:
+        return "delegation" in obj["spec"] and obj["spec"].get("reachableFrom") == PRIVATE_NETWORK
 
     def _apply(self, obj: Object) -> None:
         try:
@@ -231,9 +251,18 @@ class Release:
             replies = (self.cluster.query(server, hostname, each) for each in _ADDRESS_TYPES)
             return {str(rdata) for reply in replies for rrset in reply.answer for rdata in rrset}
         assert self._backend is not None
+        if self._is_delegated_to_home(hostname):
+            servers = self.cluster.ready_servers(DEFAULT_SERVER_GROUP)
+            return {address for each in servers for address in self.resolve(each, hostname)}
         is_delegated = hostname.endswith(f".{CHILD}") and self._backend.lookup(DOMAIN, CHILD, "NS")
         zone = CHILD if is_delegated else DOMAIN
         return {text for each in _ADDRESS_TYPES for _, text in self._backend.lookup(zone, hostname, each)}
+
+    def _is_delegated_to_home(self, hostname: str) -> bool:
+        """Return whether the provider refers a name to the built-in name servers. An edit can misspell their name."""
+        if self._backend is None or not hostname.endswith(f".{CHILD}"):
+            return False
+        return any(text.removesuffix(".").endswith(CHILD) for _, text in self._backend.lookup(DOMAIN, CHILD, "NS"))
 
     def check_names(self, *_cause: object) -> None:
         """Report a name that has resolved at a server and no longer does, unless its removal was confirmed.
@@ -244,6 +273,9 @@ class Release:
         """
         for server in self.servers():
             for hostname in (each.hostname for each in SOURCES if each.hostname not in self.confirmed):
+                is_home_down = not self.cluster.ready_servers(DEFAULT_SERVER_GROUP)
+                if is_home_down and server == _PROVIDER and self._is_delegated_to_home(hostname):
+                    continue  # A restart of all name servers is the cause, and not an edit.
                 if self.resolve(server, hostname):
                     if not self._has_overtaken_upgrade:
                         self._resolved.add((server, hostname))
@@ -287,6 +319,7 @@ def edit_and_revert(release: Release, dice: Dice) -> None:
         cluster.zone_listeners.append(release.check_names)
         for provider in cluster.backends:
             stack.enter_context(faults.after_provider_write(cluster, provider, release.check_names))
+            stack.enter_context(faults.after_provider_write(cluster, provider, release.private_child.check))
         release.after_install(zones, dice.about("install"))
         for number in range(dice.pick("upgrades", (1, 2, 3))):
             zones, objects = _draw_upgrade(release, zones, dice.about(number))
@@ -353,6 +386,7 @@ def _check_following(release: Release, declared: list[Object]) -> None:
     _confirm_guarded_changes(release)
     release.note(f"  change all addresses; Helm has kept {kept}")
     for source in SOURCES:
+        release.private_child.note_new_addresses(source.hostname, source.addresses(2))
         source.apply(cluster, 2)
         cluster.world.sleep(15.0)  # The change guard would block them together.
     deadline = cluster.world.now + FOLLOW_S
@@ -361,6 +395,7 @@ def _check_following(release: Release, declared: list[Object]) -> None:
     for source in find_unexplained():
         message = f"{source.hostname} lacks its new addresses: {release.publication_of(source)}"
         release.report("revert_restores_names", message)
+    release.private_child.finish()
     release.check_names()
 
 

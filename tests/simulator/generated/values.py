@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from tests.simulator.cluster import INTERNAL_GROUP, Object
 from tests.simulator.generated.dice import Dice
+from tests.simulator.generated.reachability import INTERNET, PRIVATE_NETWORK
 from tests.simulator.site import HOSTED, OTHER_TEAM, SHOP
 from tools.chart import CHART
 
@@ -77,6 +78,8 @@ def edit(zones: list[Object], dice: Dice) -> list[Object]:
         "drop": (3.0, _drop),
         "add an entry": (2.0, _add_entry),
         "add an internal child": (1.5, _add_internal_child),
+        "add a child at home": (4.0, _add_child_at_home),
+        "change reachableFrom": (12.0 if _list_children(edited) else 1.0, _change_reachability),
         "rename an entry": (1.5, _rename_entry),
         "rename a field": (1.0, _rename_field),
         "add a domain": (1.0, _add_domain),
@@ -150,6 +153,28 @@ def _add_entry(zones: list[Object], dice: Dice) -> None:
 def _add_internal_child(zones: list[Object], dice: Dice) -> None:
     classes = dice.pick("classes", ((INTERNAL_CLASS,), (INTERNAL_CLASS, PUBLIC_CLASS)))
     zones.append(lan_entry("added-child", {"ingressClasses": list(classes)}) | {"domains": [{"name": CHILD}]})
+
+
+def _add_child_at_home(zones: list[Object], dice: Dice) -> None:
+    address = dice.pick_weighted("address", {"192.168.1.53": 3.0, "192.0.2.53": 1.0})
+    domain: Object = {"name": CHILD, "delegate": dice.chance("delegate", 0.5)}
+    if declared := dice.pick_weighted("reachableFrom", {None: 3.0, PRIVATE_NETWORK: 2.0, INTERNET: 1.0}):
+        domain["reachableFrom"] = declared
+    entry = lan_entry("home", {"ingressClasses": [PUBLIC_CLASS]})
+    parameters = {"nameServers": [{"name": f"ns1.{CHILD}", "addresses": [address]}]}
+    zones.append(entry | {"parameters": parameters, "domains": [domain]})
+
+
+def _list_children(zones: list[Object]) -> list[Object]:
+    return [domain for entry in zones for domain in entry.get("domains", ()) if domain.get("name") == CHILD]
+
+
+def _change_reachability(zones: list[Object], dice: Dice) -> None:
+    domains = _list_children(zones) or _pick_entry(zones, dice).get("domains", [])
+    domain = domains[dice.pick("domain", range(len(domains)))]
+    previous = domain.pop("reachableFrom", None)
+    if declared := dice.pick("value", (each for each in (None, INTERNET, PRIVATE_NETWORK) if each != previous)):
+        domain["reachableFrom"] = declared
 
 
 def _add_domain(zones: list[Object], dice: Dice) -> None:

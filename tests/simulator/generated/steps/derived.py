@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from tests.simulator.generated.dice import Dice
-from tests.simulator.generated.installation import PUBLIC, addresses_of
+from tests.simulator.generated.installation import PUBLIC
 from tests.simulator.generated.model import ABSENT, Record, Zone
 from tests.simulator.generated.run import Run, step
 from tests.simulator.generated.steps import edits
@@ -25,7 +25,7 @@ def renumber_name_server(run: Run, dice: Dice) -> None:
     """A RecordSet replaces the addresses of a child's name server, and the glue in the parent follows."""
     servers = [each for each in run.open_records if each.writer == "class" and each.zone.parent is not None]
     record = dice.pick("server", (each for each in servers if _is_plain(run, each.zone) and each.zone.move is None))
-    address = dice.pick("address", (each for each in addresses_of(PUBLIC) if {each} != record.history.latest))
+    address = dice.pick("address", (each for each in record.zone.server_addresses if {each} != record.history.latest))
     record.history.declare(frozenset({address}))
     record.zone.events.add("renumbered")
     run.note(f"  {record.author} sets {record} to {address}")

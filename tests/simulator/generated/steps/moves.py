@@ -9,8 +9,9 @@ from typing import Final
 
 from tests.simulator.cluster import Object
 from tests.simulator.generated.dice import Dice
-from tests.simulator.generated.installation import INTERNAL, PUBLIC, addresses_of, zone_class
+from tests.simulator.generated.installation import INTERNAL, PUBLIC, zone_class
 from tests.simulator.generated.model import Move, Place, Record, Zone
+from tests.simulator.generated.reachability import CLOUDS, PRIVATE_NETWORK
 from tests.simulator.generated.run import CONVERGENCE_S, Run, step
 from tests.simulator.generated.steps import disruptions, edits, tenants, zones
 from tests.simulator.site import PLATFORM, TTL, provider_ref
@@ -33,8 +34,28 @@ def _destinations(run: Run, zone: Zone) -> Iterator[Place]:
         return
     hosted = PUBLIC if zone.included is None else INTERNAL
     for place in (hosted, *map(Place, run.cluster.backends)):
-        if place != zone.place and (place == hosted or _can_use_provider(run, zone, place)):
+        if place == zone.place or not _keeps_delegations(run, zone, place):
+            continue
+        if place == hosted or _can_use_provider(run, zone, place):
             yield place
+
+
+def _keeps_delegations(run: Run, zone: Zone, place: Place) -> bool:
+    """Return whether the same parents delegate to the same children after a move. Otherwise the field must change first."""
+    if zone.reachable_from == PRIVATE_NETWORK and place.provider in CLOUDS:
+        return False
+    children = [each for each in run.model.children_of(zone.included or zone) if each.exists.target]
+    pairs = [(zone, parent) for parent in run.model.parents_of(zone)] + [(child, zone) for child in children]
+    for child, parent in pairs:
+        if child.reachable_from != PRIVATE_NETWORK:
+            continue
+        if child.move is not None or parent.move is not None:  # The result would depend on which move ends first.
+            return False
+        moved = replace(zone, place=place)
+        stays_out_afterwards = moved.stays_out_of(parent) if child is zone else child.stays_out_of(moved)
+        if stays_out_afterwards != child.stays_out_of(parent):
+            return False
+    return True
 
 
 def _lacks_delegation(run: Run, zone: Zone) -> bool:
@@ -131,7 +152,7 @@ def end(run: Run, dice: Dice, zone: Zone) -> None:
         return
     if finishes and zone.place == PUBLIC:
         server = zone.add(Record(zone, f"ns-{move.class_name}", zone.namespace, "class"))
-        server.history.declare(frozenset(addresses_of(PUBLIC)))
+        server.history.declare(frozenset(zone.server_addresses))
     run.settle()
     zone.move = None
     run.checker.forget_place(zone, given_up)
@@ -144,10 +165,13 @@ def _expect_switch(run: Run, zone: Zone, move: Move) -> None:
         if record.writer == "class" or is_left_behind:
             del zone.records[key]
             zone.refused.discard(key)
-    if zone.is_delegated.target and not zone.is_delegated.is_changing:
+    is_delegated = any(each.exists.target and zone.is_delegated_in(each) for each in run.model.parents_of(zone))
+    is_changing = any(each.is_changing for each in (zone.is_delegated, *zone.is_let_in.values()))
+    if is_delegated and not is_changing:
         move.second = move.origin
         run.cluster.user.loop.call_later(TTL, setattr, move, "second", None)
     zone.place = move.destination
+    run.model.expect_reachability()
     if PUBLIC in (move.origin, move.destination):
         zone.events.add("was hosted")
     if zone.place == PUBLIC and not zone.has_pointers.target:

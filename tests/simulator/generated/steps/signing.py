@@ -120,8 +120,8 @@ def _unsigned_zones(run: Run) -> list[Zone]:
 
 
 def _has_all_delegations(run: Run, zone: Zone) -> bool:
-    children = [each for each in (zone, *run.model.children_of(zone)) if each.parent is not None and each.exists.target]
-    return all(each.is_delegated.target for each in children)
+    existing = [each for each in (zone, *run.model.children_of(zone)) if each.exists.target]
+    return all(each.is_delegated_in(each.parent) for each in existing if each.parent is not None)
 
 
 @step(2.5, "dnssec enable", "dnssec generate")

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import Final
 
 from controllers.api.group import ZONE_CLASSES
 from operations.backup.zone_backup import backup_name
@@ -12,21 +14,30 @@ from operations.read.objects import StoredZone
 from tests.simulator.cluster import Object
 from tests.simulator.generated.checks import REGISTRY
 from tests.simulator.generated.dice import Dice
+from tests.simulator.generated.findings import Finding
 from tests.simulator.generated.installation import (
     INTERNAL,
     PUBLIC,
-    addresses_of,
+    asks_for_delegation_at_first,
+    breaks_chain_of_trust,
+    can_declare_reachability,
     can_have_pointers,
     zone_class,
     zone_manifest,
 )
-from tests.simulator.generated.model import ABSENT, Record, Zone
+from tests.simulator.generated.model import ABSENT, Record, Switch, Zone
+from tests.simulator.generated.reachability import CLOUDS, INTERNET, PRIVATE_NETWORK
 from tests.simulator.generated.run import Run, step
 from tests.simulator.generated.steps import edits
 from tests.simulator.generated.steps.operations import restore
 from tests.simulator.generated.steps.tenants import attack_zone, withdraw_attacks
 from tests.simulator.paths import SecondaryPath
 from tests.simulator.site import FOREIGN, FOREIGN_ADDRESS, PLATFORM, TTL, Site, active_class_name
+
+_REACHABLE_FROM: Final = {INTERNET: "internet", PRIVATE_NETWORK: "private-network", None: "default"}
+"""The argument of `--reachable-from` for each value of the field."""
+_FOLLOW_S: Final = 45.0
+"""The time in which a parent that still follows a source would get its new address."""
 
 # Creation
 
@@ -40,12 +51,13 @@ def prepare(run: Run, zone: Zone) -> None:
         cluster.primary.add_zone(zone.domain, SecondaryPath.ZONE_TEXT)
     elif zone.place == PUBLIC:
         server = zone.add(Record(zone, run.view(zone).name_server, zone.namespace, "class"))
-        server.history.declare(frozenset(addresses_of(PUBLIC)))
+        server.history.declare(frozenset(zone.server_addresses))
         if zone.parent is None and zone.domain.endswith(REGISTRY):
             cluster.primary.set_records(REGISTRY, zone.domain, "NS", TTL, f"{server.name}.")
     run.retry(partial(cluster.apply, zone_class(cluster, zone, run.installation.dice, zone.name, zone.place)))
+    zone.is_delegated.turn(asks_for_delegation_at_first(zone))
+    run.model.expect_reachability()
     zone.exists.turn(True)
-    zone.is_delegated.turn(zone.parent is not None)
     zone.is_including.turn(zone.included is not None)
     expect_pointers(run, zone)
 
@@ -88,9 +100,12 @@ def create_zone(run: Run, dice: Dice) -> None:
     covered = zone.parent.records.get(("db.lab", "A")) if zone.parent is not None else None
     if covered is not None:
         run.settle()
+    # With a command, the manifest that follows could not take back a delegation that the command has asked for.
+    uses_command = dice.chance("command", 0.7) and "undelegated" not in zone.features
+    options = _choose_reachability(dice, zone) if uses_command else []
+    source = _publish_in_parent(run, dice, zone)
     prepare(run, zone)
     manifest = zone_manifest(run.cluster, zone)
-    uses_command = dice.chance("command", 0.7)
     if covered is not None:
         if not uses_command:  # The parent must go on answering for as long as the child lacks the name.
             run.cluster.apply(manifest)
@@ -101,7 +116,8 @@ def create_zone(run: Run, dice: Dice) -> None:
     if uses_command:
         arguments = ["--name", zone.name, "--zone-class", f"{PLATFORM}/{zone.name}", "-n", zone.namespace, "--yes"]
         interruption = edits.draw_interruption(run, dice, edits.editable(run, _needed_by(zone)), 2)
-        if run.command("zone", "create", zone.domain, *arguments, interruption=interruption).code == 0:
+        if run.command("zone", "create", zone.domain, *arguments, *options, interruption=interruption).code == 0:
+            _check_stored_reachability(run, zone, "zone create")
             run.expect_done("zone create", [each for each in run.probes_of(zone) if each.kind == "record"])
     run.calm_down()
     if stored := run.stored(zone):
@@ -111,8 +127,65 @@ def create_zone(run: Run, dice: Dice) -> None:
     run.cluster.apply(manifest)
     if covered is not None:
         edits.send(run, dice, covered, ABSENT)
+    if source is not None:
+        _readdress_in_child(run, dice, source, zone)
     run.settle()
     fill(run, dice, zone)
+
+
+def _choose_reachability(dice: Dice, zone: Zone) -> list[str]:
+    """Return the options of `zone create` that say who reaches a zone, and tell the model what the command will store."""
+    if zone.reachable_from is not None:
+        return ["--reachable-from", _REACHABLE_FROM[zone.reachable_from]]
+    if zone.parent is None:
+        return []
+    if zone.place.provider == "rfc2136":  # The command cannot know the addresses of such a server.
+        return ["--delegate"]
+    if zone.reachability != PRIVATE_NETWORK:
+        return []
+    # The name servers have private addresses. Without an option, the command declares such a child private.
+    is_delegation_needed = breaks_chain_of_trust(zone)
+    if is_delegation_needed or dice.chance("delegate", 0.25):
+        return ["--delegate"]
+    zone.reachable_from = PRIVATE_NETWORK
+    return []
+
+
+def _check_stored_reachability(run: Run, zone: Zone, command: str) -> None:
+    stored = (run.stored(zone) or {})["spec"].get("reachableFrom")
+    if stored != zone.reachable_from:
+        message = f"`{command}` has stored {stored}, and not {zone.reachable_from}"
+        run.report(Finding("command_does_what_it_says", f"reachableFrom of {zone}", message, (zone,), command))
+
+
+def _publish_in_parent(run: Run, dice: Dice, child: Zone) -> Record | None:
+    """If a new child will stay out of its parent, first let the parent publish an Ingress below the child's domain."""
+    parent = child.parent
+    if parent is None or "home" not in child.features:
+        return None
+    future = replace(child, is_delegated=Switch(asks_for_delegation_at_first(child)))
+    if not future.stays_out_of(parent):
+        return None
+    record = parent.add(Record(parent, "tv.home", PLATFORM, "ingress"))
+    edits.write(run, dice, record, edits.new_answer(run, record))
+    run.settle()
+    record.is_admitted.turn(None)  # The name is frozen until the next confirmation, and is then deleted.
+    return record
+
+
+def _readdress_in_child(run: Run, dice: Dice, source: Record, child: Zone) -> None:
+    """Give the Ingress a new address. The child must get it, and the parent must keep the old address or have none."""
+    moved = Record(child, "tv", PLATFORM, "ingress")
+    run.view(child).wait_for(moved.label, *source.history.latest)
+    run.world.sleep(2.0)  # The watch of the Zones can lag behind that of the Ingresses.
+    answer = edits.new_answer(run, moved)
+    edits.send(run, dice, source, answer)
+    run.view(child).wait_for(moved.label, *answer)
+    run.world.sleep(_FOLLOW_S + run.world.propagation_s)
+    edits.send(run, dice, source, ABSENT)
+    source.is_admitted.turn(False)
+    run.settle()
+    del source.zone.records[source.label, source.type]
 
 
 def _needed_by(zone: Zone) -> list[Zone]:
@@ -241,10 +314,51 @@ def switch_delegation(run: Run, dice: Dice) -> None:
     children = [each for each in run.open_zones if each.parent is not None]
     # Without a delegation, a signed parent denies the child, and a signed child loses its DS record.
     unsigned = [each for each in children if not any("signed" in zone.features for zone in (each, *_needed_by(each)))]
-    child = dice.pick("child", (each for each in unsigned if all(map(_is_at_rest(run), (each, *_needed_by(each))))))
+    resting = [each for each in unsigned if all(map(_is_at_rest(run), (each, *_needed_by(each))))]
+    child = dice.pick("child", (each for each in resting if each.is_delegated.target or not _is_declared_out(each)))
     is_wanted = not child.is_delegated.target
     child.is_delegated.turn(is_wanted)
+    run.model.expect_reachability()
     _change_setting(run, dice, child, "zone set", "--delegate" if is_wanted else "--no-delegate", "--yes", "--force")
+
+
+def _is_declared_out(child: Zone) -> bool:
+    """Return whether a child's own field keeps it out of its parent. `--delegate` does not clear the field, and fails."""
+    return child.parent is not None and child.reachable_from == PRIVATE_NETWORK and child.stays_out_of(child.parent)
+
+
+@step(5, "zone set")
+def change_reachability(run: Run, dice: Dice) -> None:
+    """Set or remove `spec.reachableFrom`. That can add or remove the delegation of the zone, or those of its children."""
+    declarable = [each for each in run.open_zones if can_declare_reachability(run.model, each)]
+    resting = [each for each in declarable if all(map(_is_at_rest(run), _family_of(run, each)))]
+    zone = dice.pick_weighted("zone", {each: 1 if each.parent is None else 3 for each in resting})
+    value = dice.pick("value", (each for each in _REACHABLE_FROM if _can_declare(run, zone, each)))
+    zone.reachable_from = value
+    run.model.expect_reachability()
+    if not dice.chance("command", 0.6):
+        run.note(f"  set reachableFrom of {zone} to {value}")
+        run.retry(partial(run.cluster.patch, run.view(zone).zone(), {"spec": {"reachableFrom": value}}))
+    elif _change_setting(run, dice, zone, "zone set", "--reachable-from", _REACHABLE_FROM[value], "--yes", "--force"):
+        _check_stored_reachability(run, zone, "zone set")
+
+
+def _family_of(run: Run, zone: Zone) -> list[Zone]:
+    relatives = (*run.model.parents_of(zone), *run.model.children_of(zone))
+    return [zone, *(each for each in relatives if each.exists.target)]
+
+
+def _can_declare(run: Run, zone: Zone, value: str | None) -> bool:
+    if value == zone.reachable_from:
+        return False
+    is_named_by_reverse_zone = zone.has_pointers.target and zone.place != PUBLIC
+    if value == PRIVATE_NETWORK and (zone.place.provider in CLOUDS or is_named_by_reverse_zone):
+        return False
+    changed = replace(zone, reachable_from=value)
+    children = [replace(each, parent=changed) for each in run.model.children_of(zone)]
+    # A child that a later step creates will ask for a delegation, so that only its own field can make it private.
+    affected = [each for each in (changed, *children) if each.reachable_from == PRIVATE_NETWORK]
+    return not any(map(breaks_chain_of_trust, affected))
 
 
 @step(1.5, "zone set")

@@ -1,0 +1,33 @@
+"""Whether a zone is public or private. Like the model, this follows the documentation and imports nothing of the product."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Final
+
+INTERNET, PRIVATE_NETWORK = "Internet", "PrivateNetwork"
+"""The values of `spec.reachableFrom`."""
+CLOUDS: Final = ("route53", "cloudflare")
+"""The generated runs have no private zones at these providers."""
+PROMISE: Final = "private_child_stays_out_of_public_parent"
+_PRIVATE_PREFIXES: Final = ("10.", "192.168.")
+"""The private networks from which the generated runs take addresses."""
+
+
+def find_reachability(
+    provider: str, declared: str | None, server_addresses: Collection[str], *, asks_for_delegation: bool
+) -> str | None:
+    """Return INTERNET, PRIVATE_NETWORK, or None if nothing says who can reach a zone.
+
+    Args:
+        declared: The Zone's `spec.reachableFrom`.
+        server_addresses: The addresses that the ZoneClass lists for the name servers.
+    """
+    if provider in CLOUDS:
+        return INTERNET
+    if declared is not None:
+        return declared
+    if asks_for_delegation or not server_addresses:
+        return None
+    has_only_private_servers = all(each.startswith(_PRIVATE_PREFIXES) for each in server_addresses)
+    return PRIVATE_NETWORK if has_only_private_servers else None
