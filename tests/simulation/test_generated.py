@@ -10,11 +10,12 @@ from unittest.mock import MagicMock, PropertyMock, patch
 
 import pytest
 
+from controllers.api.zone_tree import Servers
 from ownership.view import ZoneOwnership
 from tests.effort import SEED, effort, vary_seed
 from tests.rules.source import ROOT
 from tests.simulator.exact.run import STEPS as EXACT_STEPS
-from tests.simulator.generated import coverage, values
+from tests.simulator.generated import coverage, reachability, values
 from tests.simulator.generated.generator import CONTESTED_STEPS, IN_USE_STEPS, VALUES_STEPS, reduce_steps, run_seed
 from tests.simulator.generated.run import STEPS
 
@@ -26,6 +27,10 @@ IN_USE_SEED = 3
 """The third parts of this seed and of the next two are at other providers than that of SIGNED_SEED."""
 MISSPELT_SEED = 4262
 """The first two steps of its fifth part misspell the Ingress class, with hosted zones and at Route 53."""
+DECLARED_CHILD_SEED, UNDELEGATED_CHILD_SEED = 731008, 254
+"""Their first parts have a child at home below Cloudflare. It is private by its field, or by default."""
+CLOUDFLARE_SEED = 28
+"""The second step of its fifth part is at Cloudflare, and has the hosted provider too."""
 
 
 def simulate(seed: int, *options: str) -> list[str]:
@@ -55,6 +60,14 @@ def test_edited_values_keep_all_promises() -> None:
     transcript = "\n".join(report.transcript)
     assert report.findings == [], transcript
     assert SEED or transcript.count('"gninx"') == 2, "The edits have changed. Choose another MISSPELT_SEED."
+
+
+@pytest.mark.slow
+def test_name_that_first_resolves_after_its_rollback_may_go() -> None:
+    """This step kills the leader and rolls back at once, so the internal name is served only after the rollback."""
+    select_all = {"sources": {"select": [{"ingressClasses": [values.PUBLIC_CLASS]}, {}]}}
+    with patch.object(values, "edit", lambda zones, _dice: [zones[0] | select_all]):
+        assert run_seed(120003, [404]).findings == []
 
 
 @pytest.mark.slow
@@ -102,6 +115,36 @@ def test_contested_zone_catches_a_planted_fault(function: str, result: bool, ste
     stub = PropertyMock if ".Plan." in function else MagicMock
     with only_this_step, patch(f"controllers.{function}", new_callable=stub, return_value=result):
         assert run_seed(PROVIDER_SEED, CONTESTED_STEPS[:1]).outcome == promise
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("seed", "symptom"), [(DECLARED_CHILD_SEED, "home.two.test NS"), (UNDELEGATED_CHILD_SEED, "tv.home.two.test A")]
+)
+def test_runs_catch_a_public_parent_that_follows_a_private_child(seed: int, symptom: str) -> None:
+    only_this_step = patch.dict(STEPS, {"create": STEPS["create_child_at_home"]}, clear=True)
+    with only_this_step, patch.object(Servers, "stays_out_of", return_value=False):
+        findings = run_seed(seed, [1]).findings
+    assert any(each.startswith(f"{reachability.PROMISE}: {symptom}") for each in findings), findings
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("settings", "symptom"),
+    [
+        ({"delegate": True, "reachableFrom": reachability.PRIVATE_NETWORK}, f"has {values.CHILD} NS"),
+        ({"delegate": False}, f"has app.{values.CHILD} A"),
+    ],
+)
+def test_edited_values_catch_a_public_parent_that_follows_a_private_child(
+    settings: dict[str, Any], symptom: str
+) -> None:
+    child = values.home_entry("192.168.1.53", settings)
+    with patch.object(values, "edit", lambda zones, _dice: [zones[0], child]):
+        assert run_seed(CLOUDFLARE_SEED, VALUES_STEPS[1:2]).findings == []
+        with patch.object(Servers, "stays_out_of", return_value=False):
+            findings = run_seed(CLOUDFLARE_SEED, VALUES_STEPS[1:2]).findings
+    assert any(each.startswith(reachability.PROMISE) and symptom in each for each in findings), findings
 
 
 @pytest.mark.slow

@@ -273,7 +273,7 @@ class Release:
         """
         for server in self.servers():
             for hostname in (each.hostname for each in SOURCES if each.hostname not in self.confirmed):
-                is_home_down = not self.cluster.ready_servers(DEFAULT_SERVER_GROUP)
+                is_home_down = not any(self.cluster.ready_servers(DEFAULT_SERVER_GROUP))
                 if is_home_down and server == _PROVIDER and self._is_delegated_to_home(hostname):
                     continue  # A restart of all name servers is the cause, and not an edit.
                 if self.resolve(server, hostname):

@@ -51,6 +51,13 @@ def lan_entry(name: str, selector: Object) -> Object:
     }
 
 
+def home_entry(address: str, settings: Object) -> Object:
+    """Return an entry for a child in the default server group. `settings` are further fields of its domain."""
+    parameters = {"nameServers": [{"name": f"ns1.{CHILD}", "addresses": [address]}]}
+    entry = lan_entry("home", {"ingressClasses": [PUBLIC_CLASS]})
+    return entry | {"parameters": parameters, "domains": [{"name": CHILD, **settings}]}
+
+
 def entry_schema(provider: str) -> Object:
     """Return the schema of an entry, with the identity and parameters of its provider."""
     common = SCHEMA["properties"]["zones"]["items"]
@@ -157,12 +164,10 @@ def _add_internal_child(zones: list[Object], dice: Dice) -> None:
 
 def _add_child_at_home(zones: list[Object], dice: Dice) -> None:
     address = dice.pick_weighted("address", {"192.168.1.53": 3.0, "192.0.2.53": 1.0})
-    domain: Object = {"name": CHILD, "delegate": dice.chance("delegate", 0.5)}
+    settings: Object = {"delegate": dice.chance("delegate", 0.5)}
     if declared := dice.pick_weighted("reachableFrom", {None: 3.0, PRIVATE_NETWORK: 2.0, INTERNET: 1.0}):
-        domain["reachableFrom"] = declared
-    entry = lan_entry("home", {"ingressClasses": [PUBLIC_CLASS]})
-    parameters = {"nameServers": [{"name": f"ns1.{CHILD}", "addresses": [address]}]}
-    zones.append(entry | {"parameters": parameters, "domains": [domain]})
+        settings["reachableFrom"] = declared
+    zones.append(home_entry(address, settings))
 
 
 def _list_children(zones: list[Object]) -> list[Object]:

@@ -94,7 +94,16 @@ def set_foreign_record(run: Run, zone: Zone, *addresses: str) -> None:
 
 @step(7, "zone create")
 def create_zone(run: Run, dice: Dice) -> None:
-    waiting = [each for each in run.installation.later if "created" not in each.events]
+    _create_one_of(run, dice, [each for each in run.installation.later if "home" not in each.features])
+
+
+@step(12, "zone create")
+def create_child_at_home(run: Run, dice: Dice) -> None:
+    _create_one_of(run, dice, [each for each in run.installation.later if "home" in each.features])
+
+
+def _create_one_of(run: Run, dice: Dice, zones: list[Zone]) -> None:
+    waiting = [each for each in zones if "created" not in each.events]
     zone = dice.pick("zone", (each for each in waiting if all(map(_is_at_rest(run), _needed_by(zone=each)))))
     zone.events.add("created")
     covered = zone.parent.records.get(("db.lab", "A")) if zone.parent is not None else None
