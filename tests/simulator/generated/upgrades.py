@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 import yaml
@@ -19,16 +20,20 @@ from tests.simulator.backends import CloudflareBackend, Route53Backend
 from tests.simulator.cluster import INTERNAL_GROUP, NAME_SERVERS, Cluster, Features, Object
 from tests.simulator.generated import values
 from tests.simulator.generated.dice import Dice, NoCandidateError
+from tests.simulator.generated.private_child import PrivateChildMonitor
+from tests.simulator.generated.reachability import PRIVATE_NETWORK, PROMISE
 from tests.simulator.generated.values import CHILD, DOMAIN, INTERNAL_CLASS, LABEL, PUBLIC_CLASS
 from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, create_namespaces, manifest
 from tools.chart import CHART, helm
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 PROVIDERS: Final = ("route53", HOSTED, "cloudflare", HOSTED)
 MAX_ATTEMPTS: Final = 20
 """How many edits are drawn to find one that the chart accepts."""
 FOLLOW_S: Final = 700.0
 """It exceeds the backoff after the errors that wrong values have caused."""
-_WAITS_S: Final = {0.5: 1.0, 45.0: 4.0, 400.0: 1.0}
+_BRIEF_WAIT_S: Final = 0.5
+_WAITS_S: Final = {_BRIEF_WAIT_S: 1.0, 45.0: 4.0, 400.0: 1.0}
 """The times until the next upgrade, with their weights. The longest exceeds the expiry of an address."""
 _PROVIDER: Final = "the provider"
 _ADDRESS_TYPES: Final = ("A", "AAAA")
@@ -117,6 +122,10 @@ class Release:
         self._resolved: set[tuple[str, str]] = set()
         self.confirmed: set[str] = set()
         """The hostnames whose removal a user has seen and confirmed."""
+        self.is_taking_effect = False
+        """Whether the last upgrade is so recent that the names which it adds may not be published yet."""
+        self._has_overtaken_upgrade = False
+        self.private_child = PrivateChildMonitor(cluster, installation.provider, partial(self.report, PROMISE))
 
     def note(self, text: str) -> None:
         self.transcript.append(f"{self.cluster.world.now:.3f} {text}")
@@ -167,26 +176,44 @@ class Release:
         """Apply what the API server accepts. Like Helm, keep the objects that are no longer declared.
 
         The simulated API server runs no admission policies. This method stands in for the chart's policy, and removes
-        a delegation only if the user `confirms` that. tests/cluster/test_refused_upgrades.py tests the real policy.
+        a delegation or changes `reachableFrom` only if the user `confirms` that.
+        tests/cluster/test_refused_upgrades.py tests the real policy.
         """
+        self._has_overtaken_upgrade = False
+        self.check_names()  # The names that resolve at the time of an edit are protected from it.
+        self._has_overtaken_upgrade, self.is_taking_effect = self.is_taking_effect, False
         for each in objects:
-            if self._removes_delegation(each):
+            if self._removes_delegation(each) or self._changes_reachability(each):
                 domain = each["spec"]["domainName"]
-                self.note(f"  the removal of the delegation of {domain} is {'confirmed' if confirms else 'refused'}")
+                self.note(f"  the change of the delegation of {domain} is {'confirmed' if confirms else 'refused'}")
                 if not confirms:
                     continue
-                if domain == CHILD:  # No other domain has a parent that leads to the names of sources.
+                loses_delegation = self._removes_delegation(each) or self._makes_delegated_zone_private(each)
+                if domain == CHILD and loses_delegation:  # No other domain has a parent that leads to sources' names.
                     self.confirmed.update(source.hostname for source in SOURCES if source.hostname.endswith(CHILD))
             try:
                 self._apply(each)
             except (Invalid, Forbidden) as error:
                 self.note(f"  {each['kind']} {each['metadata']['name']} is rejected: {str(error)[-200:]}")
+        self.private_child.read_declarations()
+
+    def _stored_spec(self, obj: Object) -> Object | None:
+        """Return the spec that a rendered Zone replaces, or None for a new Zone or another kind."""
+        if obj["kind"] != ZONES.kind:
+            return None
+        stored = self.cluster.find(ZONES, name=obj["metadata"]["name"], namespace=PLATFORM)
+        return None if stored is None else dict(stored["spec"])
 
     def _removes_delegation(self, obj: Object) -> bool:
-        if obj["kind"] != ZONES.kind or "delegation" in obj["spec"]:
-            return False
-        stored = self.cluster.find(ZONES, name=obj["metadata"]["name"], namespace=PLATFORM)
-        return stored is not None and "delegation" in stored["spec"]
+        stored = self._stored_spec(obj)
+        return stored is not None and "delegation" in stored and "delegation" not in obj["spec"]
+
+    def _changes_reachability(self, obj: Object) -> bool:
+        stored = self._stored_spec(obj)
+        return stored is not None and stored.get("reachableFrom") != obj["spec"].get("reachableFrom")
+
+    def _makes_delegated_zone_private(self, obj: Object) -> bool:
+        return "delegation" in obj["spec"] and obj["spec"].get("reachableFrom") == PRIVATE_NETWORK
 
     def _apply(self, obj: Object) -> None:
         try:
@@ -224,16 +251,34 @@ class Release:
             replies = (self.cluster.query(server, hostname, each) for each in _ADDRESS_TYPES)
             return {str(rdata) for reply in replies for rrset in reply.answer for rdata in rrset}
         assert self._backend is not None
+        if self._is_delegated_to_home(hostname):
+            servers = self.cluster.ready_servers(DEFAULT_SERVER_GROUP)
+            return {address for each in servers for address in self.resolve(each, hostname)}
         is_delegated = hostname.endswith(f".{CHILD}") and self._backend.lookup(DOMAIN, CHILD, "NS")
         zone = CHILD if is_delegated else DOMAIN
         return {text for each in _ADDRESS_TYPES for _, text in self._backend.lookup(zone, hostname, each)}
 
+    def _is_delegated_to_home(self, hostname: str) -> bool:
+        """Return whether the provider refers a name to the built-in name servers. An edit can misspell their name."""
+        if self._backend is None or not hostname.endswith(f".{CHILD}"):
+            return False
+        return any(text.removesuffix(".").endswith(CHILD) for _, text in self._backend.lookup(DOMAIN, CHILD, "NS"))
+
     def check_names(self, *_cause: object) -> None:
-        """Report a name that has resolved at a server and no longer does, unless its removal was confirmed."""
+        """Report a name that has resolved at a server and no longer does, unless its removal was confirmed.
+
+        Only published records are frozen. Suppose that one upgrade adds a name, and the next leaves it out before it is
+        published. A write that is already on its way can then serve the name for a moment. So after such an upgrade,
+        a name that starts to resolve is protected only from the following upgrade on.
+        """
         for server in self.servers():
             for hostname in (each.hostname for each in SOURCES if each.hostname not in self.confirmed):
+                is_home_down = not any(self.cluster.ready_servers(DEFAULT_SERVER_GROUP))
+                if is_home_down and server == _PROVIDER and self._is_delegated_to_home(hostname):
+                    continue  # A restart of all name servers is the cause, and not an edit.
                 if self.resolve(server, hostname):
-                    self._resolved.add((server, hostname))
+                    if not self._has_overtaken_upgrade:
+                        self._resolved.add((server, hostname))
                 elif (server, hostname) in self._resolved:
                     self._resolved.remove((server, hostname))
                     self.report("edit_keeps_names", f"{hostname} has stopped resolving at {server}")
@@ -274,6 +319,7 @@ def edit_and_revert(release: Release, dice: Dice) -> None:
         cluster.zone_listeners.append(release.check_names)
         for provider in cluster.backends:
             stack.enter_context(faults.after_provider_write(cluster, provider, release.check_names))
+            stack.enter_context(faults.after_provider_write(cluster, provider, release.private_child.check))
         release.after_install(zones, dice.about("install"))
         for number in range(dice.pick("upgrades", (1, 2, 3))):
             zones, objects = _draw_upgrade(release, zones, dice.about(number))
@@ -314,7 +360,9 @@ def _upgrade_with_restart(release: Release, objects: list[Object], dice: Dice, *
             release.note(f"  kill the leader at write {writes}")
             stack.enter_context(faults.kill_at_write(cluster, cluster.leader, writes))
         release.upgrade(objects, confirms=confirms)
-        cluster.world.sleep(dice.pick_weighted("wait", _WAITS_S))
+        wait_s = dice.pick_weighted("wait", _WAITS_S)
+        release.is_taking_effect = wait_s == _BRIEF_WAIT_S
+        cluster.world.sleep(wait_s)
     if restart == "everything":
         release.note("  kill everything")
         faults.kill_everything(cluster)
@@ -338,6 +386,7 @@ def _check_following(release: Release, declared: list[Object]) -> None:
     _confirm_guarded_changes(release)
     release.note(f"  change all addresses; Helm has kept {kept}")
     for source in SOURCES:
+        release.private_child.note_new_addresses(source.hostname, source.addresses(2))
         source.apply(cluster, 2)
         cluster.world.sleep(15.0)  # The change guard would block them together.
     deadline = cluster.world.now + FOLLOW_S
@@ -346,6 +395,7 @@ def _check_following(release: Release, declared: list[Object]) -> None:
     for source in find_unexplained():
         message = f"{source.hostname} lacks its new addresses: {release.publication_of(source)}"
         release.report("revert_restores_names", message)
+    release.private_child.finish()
     release.check_names()
 
 
