@@ -10,13 +10,11 @@ from typing import Any, Final
 import yaml
 
 from controllers.api.condition import Cause, ConditionType, Reason
+from kube.objects import ObjectKey
 from operations.read.conditions import find_unmentioned_block
 from operations.read.objects import StoredZone, parse_conditions
 from operations.read.store import Record, blocks_record_changes, has_frozen_names, short_name, summarize_status
 
-_FROZEN_ACTION: Final = (
-    "Change spec.sources as described, which deletes nothing. Run `dns-api zone confirm` only to delete the records."
-)
 _OWNERSHIP_ACTIONS: Final = {
     Cause.TRACKING_BLOCKED: (
         "Fix the problem with the zone's ownership records that the message or the Zone's status names."
@@ -41,7 +39,8 @@ def load_runbook() -> dict[str, tuple[str, str]]:
 def find_action(obj: Mapping[str, Any], reason: str) -> str | None:
     """Return the recommended action for an object's condition with this reason, or None if that is not documented."""
     if reason == Reason.PROVIDER_CHANGE_PENDING and has_frozen_names(obj):
-        return _FROZEN_ACTION
+        confirm = f"dns-api zone confirm {short_name(ObjectKey.parse(obj))}"
+        return f"If the records must stay, change spec.sources as described. To delete them, run `{confirm}`."
     cause = find_cause(obj, reason)
     if cause in _OWNERSHIP_ACTIONS:
         return _OWNERSHIP_ACTIONS[cause]
@@ -71,7 +70,7 @@ def explain_status(obj: StoredZone | Record, zone: StoredZone) -> tuple[str, str
     if blocks_record_changes(zone.manifest) and not has_failed:
         return "a change to the zone needs confirmation", review
     if has_frozen_names(obj.manifest) and not has_failed and (blocked := zone.status.blocked_change):
-        fix = f"change spec.sources as described, which deletes nothing; if you intend the deletion, {review}"
+        fix = f"if the records must stay, change spec.sources as described; if you intend the deletion, {review}"
         return blocked.message.removesuffix("."), fix
     reason = summarize_status(obj.manifest)
     message, action = explain_reason(obj.manifest, reason)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from controllers.api.zone_sources import is_private_address
 from operations.read.apex import ApexRecord, published_by_key
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, servers_of
 from operations.read.published import is_secondary_or_catalog
 from operations.read.store import Record, dnssec_status
 
@@ -39,6 +39,7 @@ class Delegation:
             yield "Registrars call the addresses glue or host records. Add them before the name servers."
         if local := [address for _, address in self.glue if is_private_address(address)]:
             yield f"The Internet cannot reach {', '.join(local)}. For a public zone, change the name servers first."
+            yield "A private zone needs none of these records. Let your resolvers forward the domain instead."
         if len(self.name_servers) == 1:
             yield "Most registrars require two name servers."
 
@@ -49,6 +50,8 @@ def build_delegation(zone: StoredZone, apex: Sequence[ApexRecord], records: Sequ
         zone
     ):  # A catalog is not delegated, and the delegation of a secondary zone is up to its primary.
         return None
+    if zone.spec.reachable_from is not None and servers_of(zone).is_private:
+        return None  # A zone that is private only by default may be a trial that is about to become public.
     domain = zone.domain
     names = [value.removesuffix(".") for each in apex if each.type == "NS" for value in each.values]
     if not names:

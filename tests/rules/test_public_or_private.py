@@ -21,6 +21,7 @@ INGREDIENTS: Final = {
         "cli.zone.lifecycle_command",
         "cli.zone.settings_command",
         "operations.read.reach",
+        "operations.read.registrar",
         "operations.zones.creation",
         "operations.zones.settings",
         "operations.zones.parent",

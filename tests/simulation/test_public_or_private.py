@@ -240,7 +240,8 @@ def test_lan_child_is_live_and_leaves_the_public_records_alone(provider: str) ->
         assert published(parent, "tv.home") == ()
         cli.ok("wait", "endpointrecordsets")
         assert [each for each in complaints(cli) if "home" in json.dumps(each)] == []
-        assert "private-network" in cli.ok("zone", "show", "home.shop.test")
+        shown = cli.ok("zone", "show", "home.shop.test")
+        assert ("private-network" in shown, "registrar" in shown) == (True, False)
 
 
 def test_child_stays_private_while_its_class_is_missing() -> None:
