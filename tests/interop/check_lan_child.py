@@ -41,8 +41,6 @@ FOREIGN: Final = {("www.example.com", "203.0.113.8"), ("vpn.example.com", "203.0
 PUBLIC_ADDRESS, OLD_LAN_ADDRESS, NEW_LAN_ADDRESS = "203.0.113.80", "192.168.1.80", "192.168.1.81"
 DOCUMENTED_SERVER, UNBOUND, DNSMASQ = "192.168.1.53", "192.168.1.1", "192.168.1.2"
 STRICT_UNBOUND: Final = "access-control: 192.168.1.0/24 allow\nprivate-address: 192.168.0.0/16\n"
-WITHOUT_INTERNET: Final = "local-zone: . refuse\nlocal-zone: test. nodefault\n"
-"""Makes Unbound refuse other names at once, as dnsmasq does. That includes the fake's name servers, which are below `test`."""
 ALERT_METRICS: Final = ("dns_api_unprogrammed_", "dns_api_change_guard_held_zones", "dns_api_orphaned_record_sets")
 
 
@@ -100,8 +98,9 @@ class Home:
         problems = [each for each in findings if each["result"] not in ("ok", "skipped")]
         # The control plane has no cert-manager, so doctor rightly reports the webhook's certificate.
         assert [each["message"] for each in problems if each["check"] != "webhook"] == []
+        # Unbound has no uplink here, and denies the names of the fake's name servers. Neither must fail the trace.
         with (
-            network.unbound(UNBOUND, STRICT_UNBOUND + WITHOUT_INTERNET + resolver_settings("server:\n")),
+            network.unbound(UNBOUND, STRICT_UNBOUND + resolver_settings("server:\n")),
             network.dnsmasq(DNSMASQ, "stop-dns-rebind\n" + resolver_settings("server=/home.arpa/")),
         ):
             for resolver in (UNBOUND, DNSMASQ):
