@@ -150,7 +150,12 @@ def create_by_chart(cluster: Cluster, row: Row, home: Path) -> None:
         "delegate": row.asks,
         **({"reachableFrom": row.child_reach} if row.child_reach else {}),
     }
-    entry = {"name": f"{row.label}-lan", "address": row.address, "allowedRecordSets": EVERYONE, "domains": [domain]}
+    entry: Object = {
+        "name": f"{row.label}-lan",
+        "address": row.address,
+        "allowedRecordSets": EVERYONE,
+        "domains": [domain],
+    }
     values: Object = {"zones": [entry]}
     if row.group:
         entry["parameters"] = {"serverGroup": row.group}
