@@ -65,6 +65,9 @@ DNSSEC_ERROR: Final = Gauge("dns_api_dnssec_error", "Whether a zone's DNSSEC pha
 STALE_SERVERS: Final = Gauge(
     "dns_api_zone_stale_servers", "Name servers that have stopped loading a hosted zone's changes.", ("zone",)
 )
+UNSERVED_ZONES: Final = Gauge(
+    "dns_api_zone_unserved", "Present while no ready name server answers for a published hosted zone.", ("zone",)
+)
 SERVED_ZONE_INVALID: Final = Gauge(
     "dns_api_served_zone_invalid",
     "Whether a name server's answers for a hosted zone are wrong or fail validation.",

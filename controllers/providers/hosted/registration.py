@@ -29,7 +29,7 @@ from controllers.providers.registration import (
     ProviderRegistration,
     RunningProvider,
 )
-from controllers.providers.shared.gauges import SERVED_ZONE_INVALID, STALE_SERVERS
+from controllers.providers.shared.gauges import SERVED_ZONE_INVALID, STALE_SERVERS, UNSERVED_ZONES
 from controllers.runtime.controller import Watches
 from controllers.runtime.rbac import OWN_NAMESPACE, READ_VERBS, WATCH_VERBS, WRITE_VERBS, allow
 
@@ -49,6 +49,7 @@ async def lead(
     with closing(Watches()) as watches, ExitStack() as cleanup:
         cleanup.callback(SERVED_ZONE_INVALID.clear)  # Only the leader checks zones.
         cleanup.callback(STALE_SERVERS.clear)
+        cleanup.callback(UNSERVED_ZONES.clear)
         controllers = (
             setup_zone_class_controller(client, context, watches),
             *setup_zone_unit_controller(client, context, watches, informers, prober, config.intervals, dnssec),

@@ -32,6 +32,13 @@ class PlaceGauge:
     def set(self, place: ObjectKey, value: float, subject: ObjectKey | None = None) -> None:
         self.set_function(place, lambda: value, subject)
 
+    def set_or_remove(self, place: ObjectKey, value: float) -> None:
+        """Set a value, or remove it if it is zero, so that healthy Zones have no series."""
+        if value:
+            self.set(place, value)
+        else:
+            self.remove(place)
+
     def set_function(self, place: ObjectKey, read: Callable[[], float], subject: ObjectKey | None = None) -> None:
         subject = subject or zone_of_place(place)
         self._readers.setdefault(subject, {})[place] = read
@@ -59,4 +66,5 @@ DNSSEC_ERROR: Final = PlaceGauge(metrics.DNSSEC_ERROR)
 SERVED_ZONE_INVALID: Final = PlaceGauge(metrics.SERVED_ZONE_INVALID)
 SIGNATURE_EXPIRY: Final = PlaceGauge(metrics.SIGNATURE_EXPIRY, min)
 STALE_SERVERS: Final = PlaceGauge(metrics.STALE_SERVERS)
+UNSERVED_ZONES: Final = PlaceGauge(metrics.UNSERVED_ZONES)
 UNHEALTHY_RECORD_SETS: Final = PlaceGauge(metrics.UNHEALTHY_RECORD_SETS)

@@ -66,7 +66,7 @@ from controllers.providers.hosted.zoneunit.view import (
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedState, WithdrawalObserver
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter
 from controllers.providers.shared.context import ZONE_INDEX, ControllerContext
-from controllers.providers.shared.gauges import STALE_SERVERS
+from controllers.providers.shared.gauges import STALE_SERVERS, UNSERVED_ZONES
 from controllers.providers.shared.health.tracker import ItemCodec, ZoneHealth
 from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.places import zones_for_other_place
@@ -161,6 +161,7 @@ class ZoneUnitReconciler:
         view = gather(self._context, self._informers, key)
         decision = decide_publication(view, self._context.binding)
         self._dnssec.export_expiry(view)
+        UNSERVED_ZONES.set_or_remove(key, view.is_unserved)
         match decision.action:
             case PublishAction.IGNORE:
                 self._caches.pop(key, None)
@@ -168,7 +169,8 @@ class ZoneUnitReconciler:
                 self._aliases.forget(key)
                 self._dnssec.forget(key)
                 self.served.forget(key)
-                _export_stale_servers(key, 0)
+                STALE_SERVERS.remove(key)
+                UNSERVED_ZONES.remove(key)
                 self.secondaries.forget(key)
                 self._withdrawals.forget(view)
                 self._reporter.forget_zone(key)
@@ -308,7 +310,8 @@ class ZoneUnitReconciler:
     def _track_rollout(self, view: HostedView, history: SnapshotHistory, decision: PublishDecision) -> RolloutStatus:
         tracker = self._caches[view.key].stale_servers
         rollout = track_rollout(view, history, decision.min_ready_servers, tracker, self._context.now())
-        _export_stale_servers(view.key, len(rollout.stale.live) + len(rollout.stale.unready))
+        STALE_SERVERS.set_or_remove(view.key, len(rollout.stale.live) + len(rollout.stale.unready))
+        UNSERVED_ZONES.set_or_remove(view.key, view.is_unserved)  # This reconcile may have created the manifest.
         return rollout
 
     def _select_healthy(
@@ -395,7 +398,7 @@ class ZoneUnitReconciler:
 
         await self._dnssec.release(view)
         self.served.forget(view.key)
-        _export_stale_servers(view.key, 0)
+        STALE_SERVERS.remove(view.key)
         self.secondaries.forget(view.key)
         if await self._publisher.unpublish(view, state):
             first = view.parts[0]
@@ -427,13 +430,6 @@ class ZoneUnitReconciler:
             ObjectReference.from_key(HOSTED_ZONES, part.spec.zone.place_key),
         )
         self._context.recorder.event(regarding, EventType.NORMAL, reason, message, related)
-
-
-def _export_stale_servers(zone: ObjectKey, count: int) -> None:
-    if count:
-        STALE_SERVERS.set(zone, count)
-    else:
-        STALE_SERVERS.remove(zone)
 
 
 def _published_records(

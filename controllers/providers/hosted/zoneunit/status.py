@@ -216,9 +216,7 @@ def build_item_results(
 
 
 def _is_staged(publication: PublishResult) -> bool:
-    """Return whether the snapshot waits for its zone cut on every name server."""
-    manifest = publication.manifest
-    return manifest is not None and manifest.awaits_cut and not manifest.servers
+    return publication.manifest is not None and publication.manifest.is_staged
 
 
 def warn_about_weights(

@@ -81,6 +81,11 @@ class ManifestObject:
     def awaits_cut(self) -> bool:
         return AWAITS_CUT_ANNOTATION in self.meta.annotations
 
+    @property
+    def is_staged(self) -> bool:
+        """Whether the snapshot waits for its zone cut on every name server."""
+        return self.awaits_cut and not self.servers
+
     def time_s(self, annotation: str) -> int:
         """Return the Unix time in an annotation, or 0 if it is missing or invalid."""
         text = self.meta.annotations.get(annotation, "")
@@ -211,6 +216,16 @@ class HostedView(ZoneUnitView):
         """Whether the snapshot is labelled for other servers, for example because it was edited."""
         objects = [each for each in (self.manifest, *self.pages.values()) if each is not None]
         return any(group_of_labels(each.meta.labels) != self.group for each in objects)
+
+    @property
+    def is_unserved(self) -> bool:
+        """Whether the zone is published, but no live name server answers from any of its snapshots."""
+        manifest = self.manifest
+        if manifest is None or manifest.is_staged or self.replaced_manifest is not None:
+            return False
+        if manifest.spec.secondary is not None and manifest.spec.secondary.expired:
+            return True
+        return not any(report.digest for report in manifest.servers if report.name in self.live)
 
     @property
     def replaced_manifest(self) -> ManifestObject | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -13,11 +14,11 @@ from controllers.providers.hosted.zoneunit.view import (
     PublishAction,
     find_replacement,
 )
-from tests.controllers.providers.hosted.builders import manifest, unit, zone_class
+from tests.controllers.providers.hosted.builders import manifest, report, unit, zone_class
 from tests.controllers.providers.hosted.harness import TEAM
 from tests.controllers.providers.hosted.reconciling import decide, view
 from tests.support.objects import CONTROLLER
-from zonemodel.hosted_zone import SOA
+from zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION, SOA
 
 OTHER = "other.example/controller"
 FOREIGN = {"provider": {"name": "other.example", "version": "v1alpha1"}}
@@ -170,8 +171,34 @@ def test_only_a_renamed_or_moved_zone_replaces_a_terminating_one(old: ZoneUnit, 
     from_new = view(parts=(new,), conflicting_zones=(ConflictingZone(old, zone_class(), published),))
     assert find_replacement(from_old, BINDING) == (waiting if replaces else None)
     assert from_new.replaced_manifest == (published if replaces else None)
+    # The name servers answer from the old Zone's snapshot until that is deleted.
+    assert replace(from_new, manifest=manifest()).is_unserved != replaces
 
 
 def test_zone_that_cannot_be_published_is_no_replacement() -> None:
     waiting = ConflictingZone(zone_in(TEAM), zone_class(parameters={}), None)
     assert find_replacement(view(parts=(deleting(),), conflicting_zones=(waiting,)), BINDING) is None
+
+
+@pytest.mark.parametrize(
+    ("published", "is_unserved"),
+    [
+        (None, False),
+        (manifest(), True),
+        (manifest(report("ready", "sha256:1")), False),
+        (manifest(report("gone", "sha256:1")), True),
+        (manifest(report("ready", "sha256:1", state="Rejected")), False),
+        (manifest(report("ready", "", state="Rejected")), True),
+        (manifest(report("ready", "sha256:1"), secondary={"expired": False}), False),
+        (manifest(report("ready", "sha256:1"), secondary={"expired": True}), True),
+    ],
+    ids=["unpublished", "no report", "served", "server is gone", "older snapshot", "no snapshot", "copy", "expired"],
+)
+def test_zone_is_unserved_unless_a_live_server_has_a_snapshot(published: Any, is_unserved: bool) -> None:
+    assert view(manifest=published, live=("ready", "other")).is_unserved == is_unserved
+
+
+def test_zone_that_awaits_its_delegation_is_not_unserved() -> None:
+    published = manifest()
+    staged = replace(published, meta=replace(published.meta, annotations={AWAITS_CUT_ANNOTATION: "true"}))
+    assert not view(manifest=staged, live=("ready",)).is_unserved
