@@ -3,38 +3,22 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
 import yaml
 
-from tests.helm.promql import UNITS_S, Node, parse
-from tests.helm.promql_eval import History, Labels, Vector, evaluate
+from kube.objects import Manifest
+from tests.helm.promtool import History, Labels, Vector, find_mismatches, firing
 from tools.chart import CHART
 
 DASHBOARDS: Final = sorted((CHART / "dashboards").glob("*.json"))
 ALERTS: Final = sorted((CHART / "files" / "alerts").glob("*.yaml"))
-SCRAPE_S: Final = 30.0
-PASSED_S: Final = 2 * 3600.0
-"""Length of the simulated history, which exceeds every range selector. A longer `for` duration is cut to it."""
-
-
-@dataclass(frozen=True, slots=True)
-class Alert:
-    """An alerting rule. `for_s` is its `for` duration."""
-
-    name: str
-    node: Node
-    for_s: float
-    annotations: Mapping[str, str]
-
-    def fires(self, history: History) -> bool:
-        """Return whether the alert is firing at the end of the history."""
-        moments = int(min(self.for_s, PASSED_S) / SCRAPE_S)
-        return all(evaluate(self.node, history, PASSED_S - number * SCRAPE_S) for number in range(moments + 1))
+STEP_S: Final = 120
+PASSED_S: Final = 80 * 60
+"""Length of the simulated history, which exceeds every range selector and every `for` duration but one of a day."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,23 +34,34 @@ class InjectedFault:
     grows: float = 0.0
 
 
-@cache
-def alerts() -> list[Alert]:
-    groups = [group for path in ALERTS for group in yaml.safe_load(path.read_text(encoding="utf-8"))]
-    return [
-        Alert(each["alert"], parse(each["expr"]), _seconds(each.get("for", "0s")), each["annotations"])
-        for group in groups
-        for each in group["rules"]
-    ]
+def rule_groups() -> list[Manifest]:
+    return [group for path in ALERTS for group in yaml.load(path.read_text(encoding="utf-8"), yaml.CSafeLoader)]
+
+
+def alerts() -> list[Manifest]:
+    return [rule for group in rule_groups() for rule in group["rules"]]
+
+
+def compare_alerts(history: History, expected: Iterable[str]) -> str:
+    """Return how the alerts that fire at the end of the history differ from those expected, or an empty string."""
+    groups = rule_groups()
+    for group in groups:
+        for rule in group["rules"]:
+            if rule.get("for") == "1d":  # Evaluating every rule for a day would take twenty times as long.
+                rule["for"] = "1h"
+    # promtool needs most of its time to store samples, and most series belong to histograms that no alert uses.
+    queries = " ".join(rule["expr"] for group in groups for rule in group["rules"])
+    used = {labels: samples for labels, samples in history.items() if dict(labels)["__name__"] in queries}
+    return find_mismatches(groups, used, [firing(expected, PASSED_S)], STEP_S)
 
 
 def panels() -> Iterator[tuple[str, str, str]]:
-    """Yield the title, expression and legend of each dashboard query."""
+    """Yield the title, expression and legend of each dashboard query, with Grafana's variable filled in."""
     for path in DASHBOARDS:
         dashboard: Any = json.loads(path.read_text(encoding="utf-8"))
         for panel in dashboard["panels"]:
             for target in panel["targets"]:
-                yield panel["title"], target["expr"], target["legendFormat"]
+                yield panel["title"], target["expr"].replace("$__rate_interval", "5m"), target["legendFormat"]
 
 
 def expressions(path: Path) -> Iterator[str]:
@@ -80,20 +75,19 @@ def expressions(path: Path) -> Iterator[str]:
 
 def build_history(scraped: Vector, *faults: InjectedFault) -> History:
     """Repeat a scrape for `PASSED_S` seconds with the faults applied."""
-    history = {labels: _samples(value, 0.0) for labels, value in scraped.items()}
+    history = {labels: linear_samples(value, 0.0) for labels, value in scraped.items()}
     for fault in faults:
         for labels in _affected(fault, scraped):
             if fault.value is None:
                 history.pop(labels)
             else:
-                history[labels] = _samples(fault.value, fault.grows)
+                history[labels] = linear_samples(fault.value, fault.grows)
     return history
 
 
-@cache
-def _samples(value: float, grows: float) -> list[tuple[float, float]]:
-    moments = range(int(PASSED_S / SCRAPE_S) + 1)
-    return [(number * SCRAPE_S, value + grows * number * SCRAPE_S / 60) for number in moments]
+def linear_samples(value: float, grows: float) -> str:
+    """Return samples for `PASSED_S` seconds that start at `value`, and grow by `grows` each minute."""
+    return " ".join(str(value + grows * time_s / 60) for time_s in range(0, PASSED_S + 1, STEP_S))
 
 
 def _affected(fault: InjectedFault, scraped: Vector) -> set[Labels]:
@@ -105,10 +99,6 @@ def _affected(fault: InjectedFault, scraped: Vector) -> set[Labels]:
     unknown = fault.labels.keys() - alike[0].keys()
     assert not unknown, f"{fault.series} has no labels {unknown}"
     return {frozenset({**each, **fault.labels}.items()) for each in alike}
-
-
-def _seconds(text: str) -> float:
-    return float(text[:-1]) * UNITS_S[text[-1]]
 
 
 FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
@@ -147,6 +137,7 @@ FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     "DnsApiServedZoneInvalid": (InjectedFault("dns_api_served_zone_invalid", {"zone": "a/b"}, 1),),
     "DnsApiRecordUnhealthy": (InjectedFault("dns_api_record_set_unhealthy", {"record_set": "a/b"}, 1),),
     "DnsApiSignaturesExpiring": (InjectedFault("dns_api_dnssec_signature_expiry_seconds", {"zone": "a/b"}, 604799),),
+    "DnsApiZoneNotServed": (InjectedFault("dns_api_zone_unserved", {"zone": "a/b"}, 1),),
     "DnsApiNameServersGone": (InjectedFault("dns_api_server_zones", value=None),),
     "DnsApiNameServerStale": (InjectedFault("dns_api_server_snapshot_age_seconds", value=301, grows=1),),
     "DnsApiNameServersDisagree": (InjectedFault("dns_api_server_zones", {"pod": "another"}, 9),),
@@ -161,12 +152,13 @@ FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     "DnsApiSecondariesNotNotified": (InjectedFault("dns_api_server_notices_failed_total", grows=0.1),),
     "DnsApiZonesWithheld": (InjectedFault("dns_api_server_zones_withheld", value=1),),
 }
-"""The smallest fault that must trigger each alert."""
+"""The smallest fault that must trigger each alert. test_monitoring.py has those that need a change over time."""
 EVERYDAY: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     "another project's APIService": (
         InjectedFault("aggregator_unavailable_apiservice", {"name": "v1beta1.metrics.k8s.io"}, 1),
     ),
     "a server group with more zones": (InjectedFault("dns_api_server_zones", {"server_group": "internal"}, 9),),
+    "a server group without zones": (InjectedFault("dns_api_server_zones"),),
     "an upgrade": (InjectedFault("dns_api_reconcile_blocked_seconds", value=120),),
     "conflicts": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Conflict"}, grows=60),),
     "a steady stream of pending changes": (

@@ -11,9 +11,9 @@ import pytest
 
 from tests.helm.cluster import Cluster, run_cluster
 from tests.helm.lifecycle import create_everything, delete_everything
-from tests.helm.monitoring import EVERYDAY, FAULTS, PASSED_S, alerts, build_history, panels
-from tests.helm.promql import kept_labels, missing_labels, parse
-from tests.helm.promql_eval import History, Vector, evaluate, parse_samples
+from tests.helm.monitoring import EVERYDAY, FAULTS, PASSED_S, STEP_S, alerts, build_history, compare_alerts, panels
+from tests.helm.promql import UnknownLabelError, result_labels
+from tests.helm.promtool import Expectation, Vector, find_mismatches, parse_samples
 from tests.helm.rbac import Permission, required_permission
 
 pytestmark = pytest.mark.slow
@@ -113,6 +113,7 @@ def test_alerts_and_panels_use_existing_labels(scraped: Vector) -> None:
         **{f"dns_api_dnssec_{name}": {"zone"} for name in ("error", "signature_expiry_seconds")},  # only if signed
         "dns_api_served_zone_invalid": {"zone"},  # only after the first check
         "dns_api_zone_stale_servers": {"zone"},  # only while a server is stale
+        "dns_api_zone_unserved": {"zone"},  # only during an outage
         "dns_api_record_set_unhealthy": {"record_set"},  # only while a health check fails
         "dns_api_audit_findings": {"owner", "cause"},  # only while there are findings
         "dns_api_orphaned_record_sets": {"zone"},  # only while there are orphans
@@ -125,32 +126,44 @@ def test_alerts_and_panels_use_existing_labels(scraped: Vector) -> None:
         return labels[name] - {"__name__"}
 
     for title, expression, legend in panels():
-        node = parse(expression)
-        assert missing_labels(node, labels_of) == set(), title
-        assert set(re.findall(r"{{(\w+)}}", legend)) <= kept_labels(node, labels_of), title
+        assert set(re.findall(r"{{(\w+)}}", legend)) <= result_labels(expression, labels_of), title
     for alert in alerts():
-        assert missing_labels(alert.node, labels_of) == set(), alert.name
-        referenced = set(re.findall(r"\$labels\.(\w+)", "".join(alert.annotations.values())))
-        assert referenced <= kept_labels(alert.node, labels_of), alert.name
+        referenced = set(re.findall(r"\$labels\.(\w+)", "".join(alert["annotations"].values())))
+        assert referenced <= result_labels(alert["expr"], labels_of), alert["alert"]
+
+
+@pytest.mark.parametrize(
+    "expression",
+    [
+        'rate(a{typo="x"}[5m])',
+        "sum by (typo) (a)",
+        "max by (pod) (sum by (zone) (a))",
+        "a unless on (pod) sum by (zone) (a)",
+        '1 < (absent(a{typo="x"}))',
+    ],
+)
+def test_label_check_finds_unknown_labels(expression: str) -> None:
+    with pytest.raises(UnknownLabelError):
+        result_labels(expression, lambda _: {"pod", "zone"})
 
 
 def test_dashboard_panels_have_data(scraped: Vector) -> None:
-    history = build_history(scraped)
-    empty = {title for title, expression, _ in panels() if not evaluate(parse(expression), history, PASSED_S)}
-    assert empty <= {"Failed reconciles", "Repaired drift", "Informer lists, restarts and failures"}
-
-
-def firing(history: History) -> list[str]:
-    return [alert.name for alert in alerts() if alert.fires(history)]
+    only_after_failures = {"Failed reconciles", "Repaired drift", "Informer lists, restarts and failures"}
+    expectations = [
+        Expectation(f"group({expression})", PASSED_S, [{}])
+        for title, expression, _ in panels()
+        if title not in only_after_failures
+    ]
+    assert find_mismatches([], build_history(scraped), expectations, STEP_S) == ""
 
 
 def test_no_alert_fires_when_healthy(scraped: Vector) -> None:
-    assert firing(build_history(scraped)) == []
+    assert compare_alerts(build_history(scraped), []) == ""
     for what, events in EVERYDAY.items():
-        assert firing(build_history(scraped, *events)) == [], what
+        assert compare_alerts(build_history(scraped, *events), []) == "", what
 
 
 def test_each_fault_triggers_only_its_own_alert(scraped: Vector) -> None:
-    assert {alert.name for alert in alerts()} == FAULTS.keys()
+    assert {alert["alert"] for alert in alerts()} == {*FAULTS, "DnsApiServerGroupDown"}
     for name, faults in FAULTS.items():
-        assert firing(build_history(scraped, *faults)) == [name], name
+        assert compare_alerts(build_history(scraped, *faults), [name]) == "", name

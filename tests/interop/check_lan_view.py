@@ -262,12 +262,14 @@ def test_documented_probe_notices_a_wrong_address(home: Home, tmp_path: Path) ->
     (job,) = yaml.safe_load(documented("guides/monitoring.md", "scrape_configs:"))["scrape_configs"]
     address = f"{HOST}:{free_port()}"
 
-    def probe(port: int) -> str | None:
+    def probe(port: int, metric: str = "probe_success") -> str | None:
         url = f"http://{address}{job['metrics_path']}?module={job['params']['module'][0]}&target={HOST}:{port}"
         with suppress(OSError), urllib.request.urlopen(url) as response:
-            return str(response.read().decode().partition("\nprobe_success ")[2].split()[0])
+            return str(response.read().decode().partition(f"\n{metric} ")[2].split()[0])
         return None
 
     with running("prometheus-blackbox-exporter", f"--config.file={file}", f"--web.listen-address={address}"):
         poll_until(lambda: probe(home.product.dns.port) == "1", "a successful probe", TIMEOUT_S)
         assert probe(free_port()) == "0"
+        serial = home.product.dns.query(DOMAIN, "SOA").answer[0][0].serial
+        assert float(probe(home.product.dns.port, "probe_dns_serial") or 0) == serial

@@ -7,7 +7,7 @@
       severity: critical
     annotations:
       summary: No manager is the leader.
-      description: Check the dns-api-manager Lease and the manager logs. Existing records are still served, but changes are not applied.
+      description: Check the dns-api-manager Lease and the manager logs. Changes are not applied, and signatures are not renewed. Providers and running name servers keep the records that they have.
   - alert: DnsApiMultipleLeaders
     expr: sum(dns_api_leader_election_master_status) > 1
     for: 2m

@@ -1,5 +1,33 @@
 - name: dns-api-name-server
+  # An outage must page within three minutes, however seldom Prometheus evaluates its other rules.
+  interval: 30s
   rules:
+  - alert: DnsApiZoneNotServed
+    expr: max by (zone) (dns_api_zone_unserved) > 0
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: No ready name server of its server group answers for Zone {{ $labels.zone }}.
+      description: >-
+        Run `dns-api doctor`. If no name server is ready, check the pods, their logs and their RBAC permissions. If they are ready,
+        check that providers.hosted.server.watchNamespace includes the Zone. The Zone's Programmed condition says whether they have
+        rejected its snapshot, or whether a secondary zone has expired.
+  - alert: DnsApiServerGroupDown
+    # Only a leading manager knows which zones a group should have, and it can be lost together with the name servers.
+    # Without a leader, a group that had zones during the last hour is assumed to need them still.
+    expr: >-
+      max by (server_group) (max_over_time(dns_api_server_zones[1h])) > 0
+      unless max by (server_group) (dns_api_server_zones) > 0
+      unless on () dns_api_leader_election_master_status == 1
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: No name server of the group {{ $labels.server_group }} reports a zone any more, and no manager reports being the leader.
+      description: >-
+        Unless Prometheus has only lost its access to the pods, the group's zones get no answers. Check the nodes and the pods of
+        the name servers and the managers. This alert ends after an hour even if the outage lasts, but DnsApiNoLeader continues.
   - alert: DnsApiNameServersGone
     expr: absent(dns_api_server_zones{server_group="default"})
     for: 5m
@@ -14,8 +42,10 @@
     labels:
       severity: warning
     annotations:
-      summary: "{{ $labels.pod }} has not synced with the API server for over five minutes."
-      description: Check connectivity to the API server. The name server serves cached snapshots and receives no changes until it reconnects.
+      summary: "{{ $labels.pod }} has not synced with the API server in the last five minutes."
+      description: >-
+        Check its connection to the API server and its RBAC permissions. Until it syncs, the name server has only the zones that it
+        loaded earlier. A new pod has none.
   - alert: DnsApiNameServersDisagree
     expr: max by (server_group) (dns_api_server_zones) - min by (server_group) (dns_api_server_zones) > 0
     for: 10m

@@ -11,8 +11,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from tests.cli.command import Cli
-from tests.helm.monitoring import PASSED_S, SCRAPE_S, alerts
-from tests.helm.promql_eval import Vector, parse_samples
+from tests.helm.monitoring import compare_alerts, linear_samples
+from tests.helm.promtool import History, Vector, parse_samples
 from tests.product.availability.cluster import Cluster
 from tests.product.harness import TIMEOUT_S
 
@@ -32,21 +32,19 @@ def scrape(cluster: Cluster) -> Scrape:
     return Scrape(time.monotonic(), values)
 
 
-def firing_alerts(cluster: Cluster, since: Scrape | None = None, growing: Collection[str] = ()) -> set[str]:
-    """Return the alerts that fire if the current state lasts for PASSED_S.
+def extrapolate(cluster: Cluster, since: Scrape | None, growing: Collection[str]) -> History:
+    """Return the samples that Prometheus would collect if the current state lasted.
 
     The metrics in `growing` keep the rate that they have had `since` an earlier scrape. All others keep their value.
     """
     now = scrape(cluster)
-    moments = [number * SCRAPE_S for number in range(int(PASSED_S / SCRAPE_S) + 1)]
     history = {}
     for labels, value in now.values.items():
-        name, rate = dict(labels)["__name__"], 0.0
-        if since is not None and name in growing:
+        rate = 0.0
+        if since is not None and dict(labels)["__name__"] in growing:
             rate = (value - since.values.get(labels, 0.0)) / (now.time_s - since.time_s)
-        if not name.endswith("_bucket"):  # No alert uses histograms, and they are most of the series.
-            history[labels] = [(moment, value + rate * moment) for moment in moments]
-    return {alert.name for alert in alerts() if alert.fires(history)}
+        history[labels] = linear_samples(value, rate * 60)
+    return history
 
 
 def failed_checks(cluster: Cluster) -> set[str]:
@@ -69,9 +67,12 @@ async def until_reported(
     growing: Collection[str] = (),
 ) -> None:
     """Wait until exactly these doctor checks fail and exactly these alerts fire. By default, wait for full health."""
+
+    def find_difference() -> str:
+        if (failed := failed_checks(cluster)) != set(doctor):
+            return f"doctor fails {failed}"
+        return compare_alerts(extrapolate(cluster, since, growing), alerting)
+
     deadline = time.monotonic() + TIMEOUT_S
-    while True:
-        found = await asyncio.to_thread(lambda: (failed_checks(cluster), firing_alerts(cluster, since, growing)))
-        if found == (set(doctor), set(alerting)):
-            return
-        assert time.monotonic() < deadline, f"doctor and the alerts report {found}"
+    while difference := await asyncio.to_thread(find_difference):
+        assert time.monotonic() < deadline, difference

@@ -1,4 +1,4 @@
-"""Faults that last: DNS keeps its answers, and status, doctor and the alerts say what is wrong."""
+"""Faults that last: DNS keeps its answers where it can, and status, doctor and the alerts say what is wrong."""
 
 from __future__ import annotations
 
@@ -11,16 +11,17 @@ import dns.exception
 import dns.rdatatype
 import pytest
 
-from controllers.api.group import DNSSEC_NAMESPACE, HOSTED_ZONES, RECORD_SETS, ZONES
+from controllers.api.group import DNSSEC_NAMESPACE, ENDPOINT_SLICES, HOSTED_ZONES, RECORD_SETS, ZONES
 from kube.timestamp import utc_now
 from operations.diagnose.doctor.zones import evaluate_dnssec
+from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
 from tests.product.availability.cluster import Cluster, publish_server_endpoints
 from tests.product.availability.fixtures import api, client, cluster, harness
 from tests.product.availability.reports import scrape, until_reported
 from tests.product.claim import ZONE, claim
 from tests.product.dnssec.signed import signed_class, transfer, until_status
 from tests.product.harness import Harness, is_programmed
-from tests.support.objects import zone
+from tests.support.objects import zone, zone_class
 from tools.control_plane import binary_dir
 
 __all__ = ["api", "client", "cluster", "harness"]
@@ -88,6 +89,21 @@ async def test_api_server_is_down(cluster: Cluster, harness: Harness) -> None:
     await asyncio.to_thread(cluster.api.start)
     await until_reported(cluster)
     await harness.until_programmed(RECORD_SETS, WWW.name)
+
+
+async def test_no_name_server_is_ready(cluster: Cluster, harness: Harness) -> None:
+    cluster.start_manager("first")
+    slices = await harness.client.list(ENDPOINT_SLICES, namespace=SYSTEM_NAMESPACE)
+    for each in slices.items:
+        await harness.client.delete(ENDPOINT_SLICES, name=each["metadata"]["name"], namespace=SYSTEM_NAMESPACE)
+    await until_reported(cluster)  # The group has no zones yet.
+
+    for manifest in (zone_class(), zone(harness.domain)):
+        await harness.apply(manifest)
+    await until_reported(cluster, doctor={"objects", "servers"}, alerting={"DnsApiZoneNotServed"})
+
+    await publish_server_endpoints(cluster, harness.client, {SERVER_NAME: cluster.server.dns.port})
+    await until_reported(cluster)
 
 
 async def test_snapshot_page_is_missing(cluster: Cluster, harness: Harness) -> None:
