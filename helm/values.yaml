@@ -63,7 +63,7 @@ providers:
     # hostIP, hostNetwork, tls.enabled, tsigSecretName and extraArgs.
     serverGroups: {}
     server:
-      # Serve only the zones in this namespace. If empty, serve all namespaces.
+      # Serve only the zones in this namespace. If empty, serve all namespaces. With hosted `zones`, only the release namespace is allowed.
       watchNamespace: ""
       replicas: 2
       image:
@@ -162,6 +162,7 @@ providers:
       podLabels: {}
       nodeSelector: {}
       affinity: {}
+      # The chart adds a toleration of 10 seconds for node.kubernetes.io/unreachable, unless one here has that key.
       tolerations: []
       # If empty, pods are spread across nodes where possible. If `affinity` is empty, they also prefer different zones.
       topologySpreadConstraints: []
@@ -279,6 +280,7 @@ manager:
   podLabels: {}
   nodeSelector: {}
   affinity: {}
+  # The chart adds a toleration of 10 seconds for node.kubernetes.io/unreachable, unless one here has that key.
   tolerations: []
   topologySpreadConstraints: []
   priorityClassName: ""
@@ -324,6 +326,7 @@ updateGateway:
   podLabels: {}
   nodeSelector: {}
   affinity: {}
+  # The chart adds a toleration of 10 seconds for node.kubernetes.io/unreachable, unless one here has that key.
   tolerations: []
   # By default, the pods are spread across nodes and zones where possible.
   topologySpreadConstraints: []

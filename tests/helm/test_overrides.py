@@ -12,6 +12,8 @@ from tools.chart import CHART, helm, render
 
 pytestmark = pytest.mark.slow
 
+UNREACHABLE = "node.kubernetes.io/unreachable"
+
 
 @pytest.mark.parametrize(("value", "label"), [("nameOverride", "edge"), ("fullnameOverride", "dns-api")])
 def test_override_renames_objects_and_references(value: str, label: str) -> None:
@@ -79,3 +81,32 @@ def test_names_that_look_like_booleans_stay_strings() -> None:
         return list(strings(list(yaml.load_all(done.stdout, Loader=yaml.CSafeLoader)))).count(name)
 
     assert count("yes") == count("edge")
+
+
+@pytest.mark.parametrize(
+    ("own", "expected_s"),
+    [
+        ({}, [10]),
+        ({"key": "dedicated", "operator": "Exists"}, [10, None]),
+        ({"operator": "Exists"}, [10, None]),
+        ({"key": UNREACHABLE, "operator": "Exists", "effect": "NoSchedule"}, [10, None]),
+        ({"key": UNREACHABLE, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 600}, [600]),
+        ({"key": UNREACHABLE, "operator": "Exists"}, [None]),
+    ],
+)
+def test_pods_leave_an_unreachable_node_soon_unless_the_values_tolerate_that_taint(
+    own: dict[str, object], expected_s: list[int | None]
+) -> None:
+    settings = [
+        f"{part}.tolerations[0].{field}={value}"
+        for part in ("manager", "providers.hosted.server", "updateGateway")
+        for field, value in own.items()
+    ]
+    features = ("providers.hosted.enabled=true", "providers.hosted.serverGroups.lan.replicas=1")
+    manifests = render(*features, "updateGateway.enabled=true", *settings)
+    for component in ("manager", "server", "server-group-lan", "update-gateway"):
+        tolerations = find_object(manifests, "Deployment", f"dns-api-{component}")["spec"]["template"]["spec"][
+            "tolerations"
+        ]
+        assert [each.get("tolerationSeconds") for each in tolerations] == expected_s, component
+        assert tolerations[0]["key"] == UNREACHABLE

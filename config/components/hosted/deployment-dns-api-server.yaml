@@ -50,6 +50,11 @@ spec:
                 matchLabels:
                   app.kubernetes.io/name: dns-api
                   app.kubernetes.io/component: server
+      tolerations:
+      - effect: NoExecute
+        key: node.kubernetes.io/unreachable
+        operator: Exists
+        tolerationSeconds: 10
       topologySpreadConstraints:
       - maxSkew: 1
         topologyKey: kubernetes.io/hostname
