@@ -167,6 +167,13 @@
 {{- end }}
 {{- end }}
 {{- end }}
+{{- if and $server.watchNamespace (ne $server.watchNamespace .Release.Namespace) }}
+{{- range $index, $entry := .Values.zones }}
+{{- if and $entry.domains (eq (include "dns-api.entry-provider" (list $ $entry)) "hosted") }}
+{{- fail (printf "providers.hosted.server.watchNamespace: the name servers would not serve zones[%d], whose Zones are in the release namespace; leave it empty or set it to %s" $index $.Release.Namespace) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- range $group, $settings := .Values.providers.hosted.serverGroups }}
 {{- $path := printf "providers.hosted.serverGroups.%s" $group }}
 {{- if eq $group "default" }}

@@ -299,6 +299,30 @@ def test_second_address_is_rejected(tmp_path: Path, hosted: str, others: tuple[s
     assert message in with_hosted_values(tmp_path, hosted, "address: 192.0.2.53", *others).stderr
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("server", "error"),
+    [
+        ("watchNamespace: dns", "watchNamespace: the name servers would not serve zones[0]"),
+        ("extraArgs: [--namespace=dns]", "--namespace is managed by the chart"),
+        (f"watchNamespace: {NAMESPACE}", ""),
+    ],
+)
+def test_name_servers_must_watch_the_namespace_of_the_zones(tmp_path: Path, server: str, error: str) -> None:
+    result = with_hosted_values(tmp_path, f"server: {{{server}}}", "address: 192.0.2.53")
+    assert result.code == bool(error)
+    assert error in result.stderr
+
+
+@pytest.mark.slow
+def test_watch_namespace_does_not_concern_the_zones_of_other_providers(tmp_path: Path) -> None:
+    values = yaml.safe_load(documented_values("route53"))
+    values["zones"][0]["provider"] = "route53"
+    values["webhook"] = {"service": {"enabled": True}}
+    values["providers"] = {"hosted": {"enabled": True, "server": {"watchNamespace": "dns"}}}
+    assert template_values(tmp_path, "route53", values).stderr == ""
+
+
 @pytest.mark.parametrize(
     ("parameters", "hosted", "missing"),
     [
