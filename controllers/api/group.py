@@ -26,6 +26,8 @@ EXTERNAL: Final = f"external.{GROUP}"
 
 NAMESPACES: Final = ResourceRef("", "v1", "namespaces", "Namespace", namespaced=False)
 ENDPOINT_SLICES: Final = ResourceRef("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
+PODS: Final = ResourceRef("", "v1", "pods", "Pod")
+NODES: Final = ResourceRef("", "v1", "nodes", "Node", namespaced=False)
 SERVICES: Final = ResourceRef("", "v1", "services", "Service")
 CRDS: Final = ResourceRef(
     "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False

@@ -259,8 +259,8 @@ ProviderStorageVersionNotResolved:
   action: Check `dns-api get provider NAME -o yaml`, and reapply the Provider from the installation.
 ProviderUnavailable:
   meaning: The provider's API is not responding. For a hosted zone, no name server is ready.
-  action: Check the provider's status page and your NetworkPolicies. For a hosted zone, run
-    `dns-api name-server list`. Published records are not deleted.
+  action: If no name server is live, start one, and check it with `dns-api name-server list`. Otherwise, check that the
+    provider or server is up, and that your NetworkPolicies let the manager reach it. Published records are not deleted.
 Ready:
   meaning: The identity's credentials are usable.
   action: None.

@@ -13,7 +13,7 @@ from itertools import chain, islice, product
 from typing import Any, Final
 
 from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason, HostnameSpec
-from controllers.api.group import ENDPOINT_SLICES, SERVICES
+from controllers.api.group import ENDPOINT_SLICES, NODES, PODS, SERVICES
 from controllers.api.zone_sources import ServiceType, SourceKind
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
 from controllers.apps.shared.hostnames import SkippedHostname
@@ -37,10 +37,8 @@ from controllers.apps.source.plan import (
 from controllers.runtime.controller import old_and_new
 from kube.errors import NotFound, ResourceNotServed
 from kube.informer import Change, Informer
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from kube.objects import ObjectKey, ObjectMeta
 
-PODS: Final = ResourceRef("", "v1", "pods", "Pod")
-NODES: Final = ResourceRef("", "v1", "nodes", "Node", namespaced=False)
 MAX_CANDIDATES: Final = 20 * MAX_HOSTNAMES
 """The limit on names planned for one annotation of a headless Service, where each hostname gets a name for each Pod."""
 NAMESPACE_INDEX: Final = "namespace"

@@ -10,21 +10,21 @@ from typing import Final
 
 from controllers.api.condition import ORDINARY_CHANGE_S, AdvisoryType, Reason, is_progress
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import NODES, PODS, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.move import MovePhase
-from controllers.providers.hosted.servers import live_endpoints, unready_servers
+from controllers.providers.hosted.servers import live_servers, unready_servers
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
-from kube.errors import KubeError, ResourceNotServed
+from kube.errors import KubeError, NotFound, ResourceNotServed
 from kube.objects import ReadOnlyManifest, ResourceRef
 from kube.text import pluralize
 from kube.timestamp import parse_time, utc_now
 from operations.diagnose.doctor.report import failed, from_api_error, ok, skipped, warning
 from operations.diagnose.finding import Finding
 from operations.diagnose.runbook import find_action, find_cause
-from operations.diagnose.zone_servers import SERVER_SERVICE, list_server_slices
+from operations.diagnose.zone_servers import SERVER_SERVICE, list_server_slices, published_names
 from operations.read.conditions import POSITIVE_CONDITIONS, get_conditions, pending_reasons
-from operations.read.installation import installed_name
+from operations.read.installation import installed_name, is_embedded_api
 from operations.read.manifests import zone_ref_key
 from operations.read.moves import current_status, describe_move, is_moving
 from operations.read.name_servers import NOT_CONNECTED, list_name_servers
@@ -139,25 +139,61 @@ async def scan_records(
 
 
 async def check_servers(client: Client, namespace: str) -> AsyncIterator[Finding]:
-    """Check that each group with a live hosted Zone has ready name servers, and that none is absent."""
+    """Check that each group with a hosted Zone has ready name servers on several nodes, and that none is absent."""
     groups = set()
     async for zone in scan_zones(Reader(client, "")):
-        if zone.spec.provider.name == HOSTED and not pending_reasons(zone.manifest):
+        # A Zone's group is unknown until the manager has read its ZoneClass and reported its name servers.
+        if zone.spec.provider.name == HOSTED and published_names(zone):
             groups.add(server_group_of(zone))
     if not groups:
-        yield skipped("servers", namespace, "no hosted zone is live", "")
+        yield skipped("servers", namespace, "no hosted zone is published", "")
         return
     unready: list[str] = []
     for group in sorted(groups):
         slices = await list_server_slices(client, namespace, group)
         unready += unready_servers(slices)
-        if not live_endpoints(slices):
-            selector = f"app.kubernetes.io/component={group_service('server', group)}"
-            remedy = f"check the name server pods: dns-api get pods,endpointslices -n {namespace} -l {selector}"
-            service = group_service(await installed_name(client, SERVER_SERVICE), group)
-            yield failed("servers", f"{namespace}/{service}", "no name server is ready", remedy)
+        service = f"{namespace}/{group_service(await installed_name(client, SERVER_SERVICE), group)}"
+        if not (ready := live_servers(slices)):
+            yield failed("servers", service, "no name server is ready", await _outage_remedy(client, namespace, group))
+        elif len(ready) > 1 and (finding := await _check_spread(client, namespace, service, ready)):
+            yield finding
     async for finding in _check_absent_servers(client, namespace, unready):
         yield finding
+
+
+async def _outage_remedy(client: Client, namespace: str, group: str) -> str:
+    if await is_embedded_api(client):
+        return "start a name server for this group, or add one as `dns-api name-server add --help` describes"
+    selector = f"app.kubernetes.io/component={group_service('server', group)}"
+    return f"check the name server pods: dns-api get pods,endpointslices -n {namespace} -l {selector}"
+
+
+async def _check_spread(client: Client, namespace: str, service: str, ready: Sequence[str]) -> Finding | None:
+    """Warn if all ready servers of a group share a node. Drains cause that, and Kubernetes never moves them back."""
+    try:
+        spec, *others = [(await client.get(PODS, name=name, namespace=namespace))["spec"] for name in ready]
+        if any(each["nodeName"] != spec["nodeName"] for each in others) or not await _has_other_node(client, spec):
+            return None
+    except (NotFound, ResourceNotServed):  # The servers are not pods, or one has just been replaced.
+        return None
+    except KubeError as error:
+        return from_api_error("servers", service, error)
+    message = f"all ready name servers are on node {spec['nodeName']}, so losing it would stop the answers"
+    remedy = f"let Kubernetes replace one of them on another node: dns-api delete pod {ready[0]} -n {namespace}"
+    return warning("servers", service, message, remedy)
+
+
+async def _has_other_node(client: Client, pod_spec: ReadOnlyManifest) -> bool:
+    """Return whether a pod is known to fit on another node. Kubernetes taints cordoned and unready nodes."""
+    if "requiredDuringSchedulingIgnoredDuringExecution" in pod_spec.get("affinity", {}).get("nodeAffinity", {}):
+        return False  # Only the scheduler evaluates these rules.
+    tolerated = {each.get("key") for each in pod_spec.get("tolerations", ()) if "tolerationSeconds" not in each}
+    for node in (await client.list(NODES)).items:
+        is_selected = pod_spec.get("nodeSelector", {}).items() <= node["metadata"].get("labels", {}).items()
+        taints = {each["key"] for each in node["spec"].get("taints", ()) if each["effect"] != "PreferNoSchedule"}
+        if _name(node) != pod_spec["nodeName"] and is_selected and taints <= tolerated:
+            return True
+    return False
 
 
 async def _check_absent_servers(client: Client, namespace: str, unready: Sequence[str]) -> AsyncIterator[Finding]:

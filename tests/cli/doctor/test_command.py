@@ -59,10 +59,33 @@ def test_unready_zone_is_reported_with_reason_and_fix(cli: Cli, cluster_cli: Cli
         assert reply.code == 1
         report = run_checks(cluster_cli)
         assert results(report, "objects")[subject][0] == "failed"
-        # The name server check skips Zones that are not Programmed.
+        # The name server check skips Zones whose server group is not known yet.
         assert "failed" not in {result for result, _ in results(report, "servers").values()}
         assert "Create the ZoneClass." in reply.stdout
         assert f"dns-api describe -n {namespace} zones zone`" in reply.stdout
+    finally:
+        cli.ok("delete", "zone/zone")
+
+
+def test_group_without_servers_fails_the_servers_check(cli: Cli, cluster_cli: Cli, namespace: str, domain: str) -> None:
+    internal = zone_class()
+    internal["spec"]["parameters"]["serverGroup"] = "internal"
+    cli.ok("apply", "-f", "-", stdin=to_yaml(internal, zone(domain)))
+
+    def zone_message() -> str:
+        return results(run_checks(cluster_cli), "objects").get(f"zones/{namespace}/zone", ("", ""))[1]
+
+    try:
+        poll_until(lambda: "ProviderUnavailable" in zone_message(), "the manager to notice")
+        failures = {each["check"]: each for each in run_checks(cluster_cli)["findings"] if each["result"] == "failed"}
+        assert failures["servers"]["subject"].endswith("/dns-api-server-group-internal")
+        assert failures["servers"]["message"] == "no name server is ready"
+        assert "status page" not in failures["objects"]["remedy"]
+        for check in ("servers", "objects"):
+            commands = re.findall(r"`dns-api ([^`]+)`", failures[check]["remedy"])
+            assert commands
+            for command in commands:
+                cluster_cli.ok(*command.split())
     finally:
         cli.ok("delete", "zone/zone")
 
