@@ -58,7 +58,7 @@ _FOREIGN: Final = {
         ["groups"],
         groups={
             "type": "array",
-            "items": _object(["name", "rules"], name=_TEXT, rules={"type": "array", "items": _RULE}),
+            "items": _object(["name", "rules"], name=_TEXT, interval=_TEXT, rules={"type": "array", "items": _RULE}),
         },
     ),
 }
