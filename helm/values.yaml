@@ -162,7 +162,8 @@ providers:
       podLabels: {}
       nodeSelector: {}
       affinity: {}
-      # The chart adds a toleration of 10 seconds for node.kubernetes.io/unreachable, unless one here has that key.
+      # The chart adds a toleration of 10 seconds for node.kubernetes.io/unreachable, unless one here has that key
+      # or the servers use the node's ports.
       tolerations: []
       # If empty, pods are spread across nodes where possible. If `affinity` is empty, they also prefer different zones.
       topologySpreadConstraints: []

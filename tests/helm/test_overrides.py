@@ -110,3 +110,12 @@ def test_pods_leave_an_unreachable_node_soon_unless_the_values_tolerate_that_tai
         ]
         assert [each.get("tolerationSeconds") for each in tolerations] == expected_s, component
         assert tolerations[0]["key"] == UNREACHABLE
+
+
+@pytest.mark.parametrize("setting", ["hostPort=53", "hostNetwork=true"])
+@pytest.mark.parametrize("own", [[], [{"key": "edge"}]])
+def test_servers_on_the_ports_of_a_node_get_only_their_own_tolerations(setting: str, own: list[dict[str, str]]) -> None:
+    settings = [setting, *(f"tolerations[0].key={each['key']}" for each in own)]
+    manifests = render("providers.hosted.enabled=true", *(f"providers.hosted.server.{each}" for each in settings))
+    pod = find_object(manifests, "Deployment", "dns-api-server")["spec"]["template"]["spec"]
+    assert pod.get("tolerations", []) == own

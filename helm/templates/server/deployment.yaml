@@ -120,7 +120,7 @@ spec:
       terminationGracePeriodSeconds: {{ add (int $server.drainDelaySeconds) (ternary 90 15 .Values.updateGateway.enabled) }}
       securityContext:
         {{- toYaml $podSecurity | nindent 8 }}
-      {{- include "dns-api.pod" (dict "part" $server "component" $.Component "root" .) | nindent 6 }}
+      {{- include "dns-api.pod" (dict "part" $server "component" $.Component "root" . "isServerOnHostPort" $onNode) | nindent 6 }}
       containers:
       - name: {{ include "dns-api.server-container-name" $server }}
         image: {{ include "dns-api.image" (dict "image" $server.image "root" .) | quote }}
