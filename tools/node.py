@@ -37,6 +37,9 @@ DEBIAN_PACKAGES: Final = ("containerd", "runc", "containernetworking-plugins")
 """Unpacked instead of installed, because they would start a service and conflict with Docker's packages."""
 COREDNS_PACKAGE: Final = "coredns==1.8.4"
 COREDNS: Final = PROGRAMS / "coredns" / "bin" / "coredns"
+PROMETHEUS_PACKAGE: Final = "prometheus==2.34.0"
+"""Debian's build cannot discover targets in Kubernetes."""
+PROMETHEUS: Final = PREFIX / "prometheus" / "bin" / "prometheus"
 CERT_MANAGER_SOURCE: Final = ROOT / "tools" / "cert-manager"
 
 # These paths exist only in the sandbox.

@@ -24,6 +24,7 @@ from bench.external_dns import find_binary
 from tests.support.requirements import find_program
 from tools import node
 from tools.chart import CHART
+from tools.conda_tools import download_or_exit
 from tools.polling import poll_until
 from tools.process import ROOT
 from tools.second_node import only_child
@@ -31,10 +32,12 @@ from tools.second_node import only_child
 FILES: Final = (
     "installation",
     "doctor",
+    "alerts",
     "upgrade",
     "faults",
     "cut_off",
     "partitions",
+    "node_loss",
     "isolation",
     "boot",
     "access",
@@ -64,6 +67,7 @@ def main(arguments: list[str]) -> int:
     pytest = list(PYTEST)
     pytest += selected or [f"tests/pods/check_{name}.py" for name in FILES]
     run(ROOT / "tools" / "system-packages", "tests/pods/system-packages.txt")
+    download_or_exit([node.PROMETHEUS_PACKAGE], node.PROMETHEUS.parents[1], "The pod tests need it for the alerts.")
     if kind_cluster := os.environ.get("KIND_CLUSTER"):
         return run_on_kind(kind_cluster, pytest)
     return run_on_own_node(pytest, keep=keep)

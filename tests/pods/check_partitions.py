@@ -10,55 +10,34 @@ from typing import Final
 
 import pytest
 
-from kube.objects import Manifest
-from tests.cluster.site import HostedDomain, Site, condition, wait_until
-from tests.pods.cluster import COMPONENTS, PODS, Cluster, dropping, is_ready, setting
+from tests.cluster.site import HostedDomain, Site, wait_until
+from tests.pods.cluster import COMPONENTS, PODS, Cluster, dropping, is_ready
 from tests.pods.load import errors, repeated
+from tests.pods.nodes import (
+    NODE,
+    is_on_second,
+    is_schedulable,
+    needs_own_cluster,
+    second_without_api_server,
+    with_second_node,
+)
 from tests.pods.updates import create_update_key, nsupdate
 from tools import second_node
-from tools.chart import NAMESPACE, ROOT
+from tools.chart import NAMESPACE
 
-pytestmark = [
-    pytest.mark.usefixtures("no_restarts"),
-    pytest.mark.skipif(not setting("CAN_ADD_NODE"), reason="Only the cluster of tools/node.py can get a second node."),
-]
+pytestmark = [pytest.mark.usefixtures("no_restarts"), needs_own_cluster]
 
-NODE: Final = f"/api/v1/nodes/{second_node.NAME}"
 TAKEOVER_S: Final = 45.0
 """A Lease expires after 15 seconds. This is less than Kubernetes needs to notice the loss of a node."""
 RECOVERY_S: Final = 150.0
-"""Kubernetes removes a node's endpoints after about 50 seconds, and replaces its pods only after 350."""
+"""Kubernetes removes a node's endpoints after about 50 seconds, and replaces its pods after about 60."""
 SUCCESSES: Final = 12
-
-
-def is_on_second(pod: Manifest) -> bool:
-    return bool(pod["spec"].get("nodeName") == second_node.NAME)
 
 
 @pytest.fixture(scope="module")
 def power(cluster: Cluster) -> Iterator[ExitStack]:
-    """Add the node, with one pod of each component. Closing the stack cuts its power."""
-    try:
-        with ExitStack() as stack:
-            stack.enter_context(second_node.running(ROOT / "build" / "pods" / second_node.NAME))
-            wait_until(lambda: cluster.api.exists(NODE), "the node to register")
-            wait_until(lambda: is_schedulable(cluster.api.get(NODE)), "the node to become ready")
-            for component in COMPONENTS:
-                cluster.start_rollout(component)
-            cluster.wait_until_available()
-            for component in COMPONENTS:
-                assert sorted(map(is_on_second, cluster.pods(component))) == [False, True], f"{component} is not spread"
-            yield stack
-    finally:
-        if cluster.api.exists(NODE):
-            cluster.api.send("DELETE", NODE)
-        for pod in filter(is_on_second, cluster.pods()):
-            cluster.api.send("DELETE", f"{PODS}/{pod['metadata']['name']}?gracePeriodSeconds=0")
-        cluster.wait_until_available()
-
-
-def is_schedulable(node: Manifest) -> bool:
-    return condition(node, "Ready").get("status") == "True" and not node["spec"].get("taints")
+    with with_second_node(cluster) as stack:
+        yield stack
 
 
 def is_led_from_second(cluster: Cluster, component: str) -> bool:
@@ -69,6 +48,12 @@ def is_led_from_second(cluster: Cluster, component: str) -> bool:
 
 @pytest.fixture
 def leaders_on_second(cluster: Cluster, power: ExitStack) -> None:
+    """Put one pod of each component on the second node, from which an earlier partition may have evicted them."""
+    for component in COMPONENTS:
+        cluster.start_rollout(component)
+    cluster.wait_until_available()
+    for component in COMPONENTS:
+        assert sorted(map(is_on_second, cluster.pods(component))) == [False, True], f"{component} is not spread"
     for component in ("manager", "update-gateway"):
         while not is_led_from_second(cluster, component):
             for pod in cluster.pods(component):
@@ -149,13 +134,12 @@ def wait_for_recovery(cluster: Cluster, clients: Clients, started_s: float) -> N
 @pytest.mark.usefixtures("leaders_on_second")
 @pytest.mark.parametrize("lost", ["everything", "api-server"])
 def test_partition(cluster: Cluster, domain: HostedDomain, lost: str) -> None:
-    link, port = second_node.NAME, cluster.api_endpoint[1]
-    rules = {
-        "everything": (f"PREROUTING -i {link}", f"POSTROUTING -o {link}"),
-        "api-server": (f"PREROUTING -i {link} -p tcp --dport {port}", f"POSTROUTING -o {link} -p tcp --sport {port}"),
+    partitions = {
+        "everything": dropping(f"PREROUTING -i {second_node.NAME}", f"POSTROUTING -o {second_node.NAME}"),
+        "api-server": second_without_api_server(cluster),
     }
     with under_load(cluster, domain) as clients:
-        with dropping(*rules[lost]):
+        with partitions[lost]:
             wait_for_recovery(cluster, clients, time.monotonic())
         wait_until(lambda: is_schedulable(cluster.api.get(NODE)), "the node to return")
         cluster.wait_until_available()
@@ -167,5 +151,9 @@ def test_loss(cluster: Cluster, domain: HostedDomain, power: ExitStack) -> None:
     with under_load(cluster, domain) as clients:
         power.close()
         wait_for_recovery(cluster, clients, time.monotonic())
-        wait_until(lambda: not any(is_ready(pod) for pod in cluster.pods() if is_on_second(pod)), "unready pods")
-        assert not any("deletionTimestamp" in pod["metadata"] for pod in cluster.pods()), "no pod was replaced"
+
+        def are_replaced() -> bool:
+            ready = list(filter(is_ready, cluster.pods()))
+            return len(ready) == 2 * len(COMPONENTS) and not any(map(is_on_second, ready))
+
+        wait_until(are_replaced, "replacements on the first node")

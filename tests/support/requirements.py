@@ -38,7 +38,7 @@ DEBIAN_PACKAGES: Final = {
     "nsd": ("nsd",),
     "openssl": ("openssl",),
     "pdns-server": ("pdns_server",),
-    "prometheus": ("prometheus", "promtool"),
+    "prometheus": ("promtool",),
     "systemd": ("systemd-analyze",),
     "unbound": ("unbound",),
     "util-linux": ("nsenter", "unshare"),
