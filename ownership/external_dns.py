@@ -6,7 +6,8 @@ type (`a-www` for the A records of `www`); the legacy format uses the record's o
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import re
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -17,6 +18,10 @@ TYPE_TEMPLATE: Final = "%{record_type}"
 REGISTRY_TYPES: Final = tuple(
     map(RecordType, ("AAAA", "A", "CNAME", "NS", "MX", "PTR", "SRV", "NAPTR", "TXT", "DNAME", "TLSA"))
 )
+_SAMPLE_SIZE: Final = 20
+"""The number of entries from which `find_registered` infers an affix."""
+
+_SetName = tuple[str, str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,3 +84,67 @@ def _strip_affix(txt_name: str, affix: Affix, kind: str) -> str | None:
 def _restore_wildcard(name: str, affix: Affix) -> str:
     first, dot, rest = name.partition(".")
     return f"*{dot}{rest}" if affix.wildcard and first == affix.wildcard.lower() else name
+
+
+def find_registered(
+    entry_names: Collection[str], listed: Sequence[_SetName], aliases: Collection[_SetName]
+) -> Iterator[_SetName]:
+    """Yield the record sets that one owner's entries stand for, without knowing the settings of external-dns.
+
+    Suppose that a zone has entries at `txt.a-www` and `txt.cname-shop`. The prefix `txt.` leads from both entries to
+    existing records, so that prefix is taken to be the setting. Instances that share an owner ID can have different
+    settings, so the search is repeated for the entries that are left.
+
+    `listed` has the absolute name and the type of each record set in the zone, and `aliases` those that are aliases.
+    """
+    existing, alias_names = set(listed), set(aliases)
+
+    def read(entry_name: str, affix: Affix) -> set[_SetName]:
+        name, kind = parse_txt_name(entry_name, affix) or ("", None)
+        # An entry without a type is from the time when only A and CNAME records had entries.
+        own = {(name, each) for each in ([kind] if kind else ["A", "CNAME"])} & existing
+        if kind in (RecordType.CNAME, None):  # These entries also stand for an alias.
+            own |= {(name, "A"), (name, "AAAA")} & alias_names
+        return own
+
+    remaining = sorted(entry_names)
+    while remaining:
+        sample = remaining[:_SAMPLE_SIZE]
+        guesses = {Affix(), *(affix for each in sample for affix in _guess_affixes(each, listed))}
+        affix = max(sorted(guesses, key=_complexity), key=lambda each: sum(bool(read(name, each)) for name in sample))
+        unexplained = []
+        for entry_name in remaining:
+            found = read(entry_name, affix)
+            name, kind = parse_txt_name(entry_name, affix) or ("", None)
+            if kind and not found:
+                # Either the record was deleted, or the entry has a replacement for the label of a wildcard.
+                found = {(f"*.{name.partition('.')[2]}", kind)} & existing
+            yield from found
+            if not found and not kind:
+                unexplained.append(entry_name)
+        remaining = unexplained if len(unexplained) < len(remaining) else remaining[_SAMPLE_SIZE:]
+
+
+def _complexity(affix: Affix) -> tuple[int, int, str]:
+    """Order the affixes that explain equally many entries: short ones first, and a prefix before a suffix."""
+    return len((affix.prefix + affix.suffix).replace(TYPE_TEMPLATE, "")), len(affix.suffix), affix.prefix + affix.suffix
+
+
+def _guess_affixes(entry_name: str, listed: Sequence[_SetName]) -> Iterator[Affix]:
+    """Yield the settings under which external-dns would give this name to the entry of one of the record sets."""
+    for name, kind in listed:
+        label, _, parent = name.partition(".")
+        if name == entry_name or not entry_name.endswith(f".{parent}"):
+            continue
+        prefix, found, suffix = entry_name.removesuffix(f".{parent}").rpartition(label)
+        if not found:
+            continue
+        for word in (kind.lower(), "cname"):
+            if prefix.endswith(f"{word}-"):
+                yield Affix(prefix.removesuffix(f"{word}-"), suffix)
+            templated = [re.sub(rf"(?<![a-z]){word}(?![a-z])", TYPE_TEMPLATE, each) for each in (prefix, suffix)]
+            if templated != [prefix, suffix]:
+                yield Affix(*templated)
+        # Without a type or a separator before it, the label may be only a part of another label.
+        if not prefix[-1:].isalnum():
+            yield Affix(prefix, suffix)

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
 
-from ownership.backends.protocol import Backend
+from ownership.backends.protocol import Backend, TxtRecord
+from ownership.codec.snapshot import decode_page
 from ownership.entry import Entry
+from ownership.errors import FormatError
 from ownership.legacy import LegacyMarker, fetch_markers, name_markers, parse_markers
 from ownership.member import MemberType
-from ownership.naming import OwnerID, marker_name, quote
-from ownership.state import ZoneState, read_state
+from ownership.naming import MARKER_LABEL, OwnerID, is_marker_name, marker_name, page_name, quote, state_hash
+from ownership.state import Chain, ZoneState, group_manifests, read_state, select_chain
 from zonemodel.name import Fqdn
 
 RecordKey = tuple[Fqdn, MemberType]
@@ -90,3 +93,28 @@ async def read_ownership(backend: Backend, owner_id: OwnerID, names: Collection[
     state = await read_state(backend, (owner_id,))
     markers = parse_markers(await backend.list_markers()) if backend.enumerates else await fetch_markers(backend, names)
     return ZoneOwnership(state, owner_id, markers)
+
+
+def list_owned(zone: Fqdn, texts: Sequence[TxtRecord]) -> Iterator[tuple[OwnerID, str, str]]:
+    """Yield the owner, name and type of each record set that the TXT records in a zone's listing give an owner.
+
+    The type is empty if an entry covers a whole name. If an owner's history is broken, all of its revisions count.
+    """
+    values: dict[str, list[bytes]] = defaultdict(list)
+    for name, value in texts:
+        values[name].append(value)
+    entries: list[Entry] = []
+    listing = group_manifests(zone, [each for each in texts if state_hash(each.name, zone) is not None])
+    for (owner, layout), manifests in listing.manifests.items():
+        chain = select_chain(manifests)
+        current = [chain.selected] if isinstance(chain, Chain) else manifests
+        pages = (page_name(zone, owner, digest, layout) for each in current for digest in each.manifest.pages)
+        for value in (value for name in pages for value in values[name]):
+            with suppress(FormatError):
+                entries += decode_page(value).entries
+    for marker in parse_markers(each for each in texts if is_marker_name(each.name, zone)):
+        if isinstance(marker.entry, Entry):
+            entries.append(marker.entry)
+        else:
+            yield marker.owner, marker.record.name.removeprefix(f"{MARKER_LABEL}."), ""
+    yield from ((each.owner, each.fqdn, each.record_type if each.is_exact else "") for each in entries)

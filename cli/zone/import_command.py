@@ -82,6 +82,7 @@ IMPORT_HELP: Final = (
     "With --route53 or --cloudflare, the zone stays at its provider. If no ZoneClass fits, --apply creates one for "
     "your account. A Cloudflare token is then stored in a Secret, but AWS keys are never stored.\n\n"
     "Unsupported records are skipped and listed on standard error. "
+    "If the zone stays at its provider, the records of external-dns, other owners and ACME clients are left alone. "
     "The SOA and apex NS records are configured in the ZoneClass.\n\n"
     "Exit codes: 0 success; 1 invalid source, or --apply failed; 2 usage error; 3 record sets were skipped (or changed, with --strict)."
 )

@@ -20,6 +20,7 @@ from controllers.providers.hosted.config import CONTROLLER_NAME, PROVIDER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader, build_header, parse_parameters
 from kube.objects import Manifest
 from operations.read.objects import StoredZone
+from operations.read.store import Record
 from zonemodel.name import APEX, MAX_LABEL_OCTETS, Fqdn, OwnerName, WireName
 from zonemodel.records import CORE_TYPES, RecordType
 from zonemodel.records.address import format_address
@@ -207,6 +208,8 @@ class ImportTarget:
         name_servers: The name servers for the generated ZoneClass, instead of the name servers of the imported zone.
         adopted_id: The provider's ID of an existing zone to adopt.
         zone: The Zone that will receive the records, if it is known.
+        records: The RecordSets that the Zone has.
+        owner_id: The ID under which the Zone's records are tracked, if there is one.
     """
 
     zone_name: str
@@ -217,6 +220,8 @@ class ImportTarget:
     name_servers: Sequence[Manifest] = ()
     adopted_id: str | None = None
     zone: StoredZone | None = None
+    records: Sequence[Record] = ()
+    owner_id: str | None = None
 
 
 def build_zone_manifests(domain: Fqdn, apex: Apex, target: ImportTarget) -> Iterator[Manifest]:

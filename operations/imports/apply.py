@@ -60,6 +60,7 @@ from operations.zones.lifecycle import (
     parse_name_server,
     zones_of_class,
 )
+from operations.zones.writers import owner_id_of
 from zonemodel.rrset import ZoneData
 
 _SERIAL_RANGE: Final = 2**32
@@ -206,7 +207,10 @@ async def propose_import(
     destination = await _find_destination(client, request, options)
     zone, zone_class = destination.zone, destination.zone_class
 
-    target = replace(import_target(zone), adopted_id=options.adopted_id, zone=zone)
+    listed = await reader.list_record_sets([zone.key])
+    records = await list_records(client, [zone], request.namespace, listed)
+    owner_id = owner_id_of(zone, zone_class)
+    target = replace(import_target(zone), adopted_id=options.adopted_id, zone=zone, records=records, owner_id=owner_id)
     result = import_zone(source, target, options.limit)
     adoption = result.zone_manifests[-1]["spec"].get("adoption")
     if adoption:
@@ -223,8 +227,6 @@ async def propose_import(
         header = await _plan_header(client, zone, zone_class, request)
         old_glue = glue_of(zone_class, request.domain)
 
-    listed = await reader.list_record_sets([zone.key])
-    records = await list_records(client, [zone], request.namespace, listed)
     new_glue = old_glue if header.glue is None else header.glue
     editor = ZoneEditor(zone, records, request.namespace, glue=new_glue)
     if source.is_fragment:

@@ -47,7 +47,8 @@ class ZoneExportError(ValueError):
 class ExportOptions:
     """The Zone to export, with optional name server and serial overrides.
 
-    `unmanaged` has the names and types that only the zone's provider has, or is None if they are unknown.
+    `unmanaged` has the hand-made record sets that only the zone's provider has, or is None if they are unknown.
+    `of_others` has those of other writers.
     """
 
     zone_name: str | None = None
@@ -56,6 +57,7 @@ class ExportOptions:
     serial: int | None = None
     aliases: bool = True
     unmanaged: Sequence[str] | None = None
+    of_others: Sequence[str] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +145,7 @@ def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, n
         data,
         tuple(skipped),
         tuple(_format_aliases(aliases)),
-        (*omitted, *(f"; not managed by dns-api: {each}" for each in options.unmanaged or ())),
+        (*omitted, *(f"; not managed by dns-api: {each}" for each in (*(options.unmanaged or ()), *options.of_others))),
         has_settings=any(map(_has_settings, records)),
         notice=_describe_unmanaged(zone, options.unmanaged),
     )

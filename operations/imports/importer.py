@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 import dns.name
@@ -45,14 +45,15 @@ from operations.change.builder import (
 )
 from operations.change.checks import find_joined_text
 from operations.change.occlusion import OcclusionIndex
+from operations.output.escaping import escape_line
 from operations.read.objects import at_active_place
 from operations.read.providers import find_registration
 from operations.read.routing import routing_of
 from operations.read.store import Record
-from ownership.naming import is_ownership_name
+from operations.zones.writers import Origin, SetName, Writer, describe_by_writer, find_writers
 from zonemodel import rdtype
 from zonemodel.field import FieldError
-from zonemodel.name import APEX, Fqdn, OwnerName, relative_to, validate_domain_name
+from zonemodel.name import APEX, Fqdn, OwnerName, owner_fqdn, relative_to, validate_domain_name
 from zonemodel.records import RecordType, decode_rrset
 from zonemodel.records.model import name_text
 from zonemodel.rrset import RRset, ZoneData
@@ -84,7 +85,8 @@ class ZoneImport:
     """The result of an import. `over_limit` counts valid record sets that were omitted because of the limit.
 
     `signer_sets` are the names and types that were left out because signing generates them. For `assumptions`, see
-    `SourceZone`.
+    `SourceZone`. `left_alone` has the record sets of other writers and of ownership tracking. Leaving those out loses
+    nothing, so they do not count as skipped.
     """
 
     domain: Fqdn
@@ -98,6 +100,7 @@ class ZoneImport:
     assumptions: tuple[str, ...] = ()
     signer_sets: frozenset[tuple[str, str]] = frozenset()
     is_fragment: bool = False
+    left_alone: Mapping[SetName, Writer] = field(default_factory=dict)
 
     @property
     def manifests(self) -> tuple[Manifest, ...]:
@@ -163,8 +166,23 @@ class _Importer:
         self._contract = _load_contract(self._provider, target.provider if provider else EXTERNAL.binding.provider)
         self._same_provider = target.provider.name == source.provider
         self._adopted_id = target.adopted_id or (source.zone_id if self._same_provider else None)
+        self._adopts = bool(self._adopted_id or self._provider.finds_zones_by_domain)
+        self._left_alone = self._find_left_alone()
         self._apex = self._read_apex()
         self._zone_manifests = self._build_zone_manifests()
+
+    def _find_left_alone(self) -> dict[SetName, Writer]:
+        """Return the record sets that get no RecordSet because of who writes them.
+
+        A copy at another provider needs the records of other writers too. The lines of a fragment are the user's choice.
+        """
+        shares_zone = self._adopts and not self._source.is_fragment
+        origins = (Origin.BOOKKEEPING, Origin.OTHER_WRITER) if shares_zone else (Origin.BOOKKEEPING,)
+        writers = find_writers(self._source, self._target.records, self._target.owner_id)
+        return {key: writer for key, writer in writers.items() if writer.origin in origins}
+
+    def _is_left_alone(self, owner: str, kind: str) -> bool:
+        return (owner_fqdn(OwnerName(owner), self._domain), kind) in self._left_alone
 
     def _read_apex(self) -> Apex:
         apex = read_apex(self._data).with_name_servers(self._target.name_servers)
@@ -206,13 +224,14 @@ class _Importer:
             self._zone_manifests,
             tuple(imported),
             self._apex,
-            tuple(dict.fromkeys(self._skipped)),
+            tuple(each for each in dict.fromkeys(self._skipped) if not self._is_left_alone(each.name, each.type)),
             tuple(each for each in dict.fromkeys(self._changed) if (each.name, each.type) in keys),
             tuple(dict.fromkeys(self._warnings)),
             len(importable) - len(imported),
             (*dict.fromkeys(self._assumptions), *self._find_missing_dots(importable)),
             frozenset((source.relative(each.owner), type_name(each.rdtype)) for each in signatures),
             source.is_fragment,
+            self._left_alone,
         )
 
     def _find_missing_dots(self, manifests: Sequence[Manifest]) -> Iterator[str]:
@@ -296,14 +315,14 @@ class _Importer:
     ) -> Manifest | None:
         """Build a RecordSet, unless admission would reject it. The source has its settings under `source_type`."""
         owner, target = self._source.relative(rrset.owner), self._target
+        if self._is_left_alone(owner, type_name(rrset.rdtype)):
+            return None
         fields = self._adapt(owner, kind, fields, (rrset.owner, source_type))
         manifest = build_record_set(owner, kind, fields, target.zone_name, target.namespace, target.provider)
         if comment := single_line(self._source.comments.get((rrset.owner, source_type), "")):
             manifest["metadata"]["annotations"] = {DESCRIPTION: comment}
         if occlusion := self._occlusions.find_occlusion(rrset):
             self._skip(owner, kind, SkipReason.OCCLUDED, occlusion)
-        elif is_ownership_name(Fqdn(f"{owner}.{self._domain}"), self._domain):
-            self._skip(owner, kind, SkipReason.UNMANAGED, "the name is reserved for ownership records")
         elif errors := validate_record_set(manifest, None, self._contract, self._domain):
             reason = _skip_reason(errors[0], owner, kind) if rrset.rdatas else SkipReason.ALIAS
             if routing_of(fields):
@@ -323,8 +342,7 @@ class _Importer:
                 self._changed.append(ChangedRecordSet(owner, kind, "no longer proxied, so the origin becomes public"))
             if dropped := ", ".join(sorted(options.keys() - {"ttl", "proxied"})):
                 self._assumptions.append(f"{owner} {kind}: options of {self._source.provider} not imported: {dropped}")
-        adopts = self._adopted_id or self._provider.finds_zones_by_domain
-        if adopts and self._provider.record_adoption:
+        if self._adopts and self._provider.record_adoption:
             adapted["adoption"] = dict(self._provider.record_adoption)
 
         ttl_s, style = adapted.get("ttl"), self._style
@@ -384,6 +402,8 @@ def format_problems(result: ZoneImport) -> Iterator[str]:
     yield from (f"warning: {each}" for each in (*result.assumptions, *result.warnings))
     yield from (f"skipped: {each.name} {each.type}: {each.reason}; {each.detail}" for each in result.skipped)
     yield from (f"changed: {each.name} {each.type}: {each.detail}" for each in result.changed)
+    for text, writer in describe_by_writer(result.left_alone):
+        yield f"left alone: {text}" + (f"; {escape_line(writer.takeover)}" if writer.takeover else "")
 
 
 def format_derived_warning(result: ZoneImport) -> Iterator[str]:

@@ -6,17 +6,20 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from kube.client import Client
 from kube.text import format_list
 from operations.change.records import ADDRESSES
 from operations.diagnose.observer import Observer
 from operations.move.places import Side
+from operations.output.escaping import escape_line
 from operations.read.apex import read_apex_records
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.registrar import Delegation, build_delegation
 from operations.read.store import Record, list_records
 from operations.zones.settings import SYSTEM_NAMESPACE
-from operations.zones.unmanaged import find_unmanaged, format_import_command, transfer
+from operations.zones.unmanaged import Unmanaged, find_unmanaged, format_import_command, transfer
+from operations.zones.writers import describe_by_writer
 from zonemodel.name import is_at_or_below
 from zonemodel.records.address import format_address
 
@@ -41,9 +44,9 @@ class Outside:
         observer = await Observer.open(reader, SYSTEM_NAMESPACE, zones, records)
         return Outside(reader, observer, zone, [each for each in records if each.zone_key == zone.key])
 
-    async def find_undeclared(self, side: Side) -> list[str] | None:
-        """Return the names and types that a place serves without a RecordSet, or None if it cannot be listed."""
-        return await find_unmanaged(self.reader, side.zone, self.records, may_transfer=self._may_transfer)
+    async def find_undeclared(self, side: Side) -> Unmanaged | None:
+        """Return the record sets that a place serves without a RecordSet, or None if it cannot be listed."""
+        return await find_unmanaged(self.reader, side.zone, self.records, may_transfer=self._may_transfer, is_move=True)
 
     @property
     def _may_transfer(self) -> bool:
@@ -82,14 +85,21 @@ class Outside:
         return set[str]().union(*servers.hosts.values())
 
 
-def describe_unimported(old: Side, names: Sequence[str] | None) -> str:
-    """Say which records do not move. `names` is None if the old place cannot be listed."""
-    command = format_import_command(old.zone)
-    if names is None:
-        return f"only the records that dns-api manages move; if {old.location} has others, import them with `{command}`"
-    return (
-        f"only {old.location} has {format_list(names, MAX_LISTED)}; import them with `{command}`, or delete them there"
-    )
+async def describe_unimported(client: Client, old: Side, found: Unmanaged | None) -> list[str]:
+    """Say which records do not move. `found` is None if the old place cannot be listed."""
+    command = await format_import_command(client, old.zone)
+    if found is None:
+        return [
+            f"only the records that dns-api manages move; if {old.location} has others, import them with `{command}`"
+        ]
+    texts = []
+    if found.hand_made:
+        names = format_list(found.hand_made, MAX_LISTED)
+        texts.append(f"only {old.location} has {names}; import them with `{command}`, or delete them there")
+    for text, writer in describe_by_writer(found.of_others):
+        fix = f"have it write them at the new place too; {escape_line(writer.takeover)}"
+        texts.append(f"{text} only at {old.location}, and an import leaves them alone; {fix}")
+    return texts
 
 
 def describe_stale(new: Side, names: Sequence[str]) -> str:

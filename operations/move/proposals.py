@@ -154,13 +154,12 @@ async def _compare_contents(outside: Outside, old: Side, destination: Destinatio
     if has_same_identity(old, new):
         return warnings
     is_declared = traits_of(old.zone.spec.provider.name).has_only_declared_records
-    unimported = [] if is_declared else await outside.find_undeclared(old)
-    if unimported is None or unimported:
-        warnings.append(describe_unimported(old, unimported))
+    if not is_declared:
+        warnings += await describe_unimported(outside.reader.client, old, await outside.find_undeclared(old))
     if destination.move.record_adoption:
         warnings.append(f"at {new.location}, records with the same name and type are replaced, and all others stay")
-        if stale := await outside.find_undeclared(new):
-            warnings.append(describe_stale(new, stale))
+        if (stale := await outside.find_undeclared(new)) and stale.hand_made:
+            warnings.append(describe_stale(new, stale.hand_made))
     return warnings
 
 

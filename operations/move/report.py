@@ -17,6 +17,7 @@ from operations.read.reader import Reader
 from operations.read.registrar import Delegation
 from operations.zones.connection import uses_own_server
 from operations.zones.parent import has_automatic_delegation
+from operations.zones.unmanaged import Unmanaged
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,19 +59,19 @@ async def report_move(reader: Reader, zone: StoredZone) -> MoveReport:
         return replace(report, summary=f"{report.summary} {note}", is_ready=True)
 
     old, outside = await read_active(reader.client, zone), await Outside.open(reader, zone)
-    stale = await outside.find_undeclared(new) or []
-    warnings = [describe_stale(new, stale)] if stale else []
+    at_new = await outside.find_undeclared(new) or Unmanaged()
+    warnings = [describe_stale(new, at_new.hand_made)] if at_new.hand_made else []
     is_declared = traits_of(old.zone.spec.provider.name).has_only_declared_records
-    unimported = [] if is_declared else await outside.find_undeclared(old)
+    at_old = Unmanaged() if is_declared else await outside.find_undeclared(old)
+    if at_old is None:
+        warnings += await describe_unimported(reader.client, old, None)
     # Records that were left behind by an earlier move, or copied by hand, do not go offline.
-    if lost := [each for each in unimported or () if each not in stale]:
+    elif (lost := at_old.without(set(at_new.names))).names:
         summary = f"{zone.domain} is published at {new.location}, but some records would stay behind."
-        report = replace(report, summary=summary)
+        report, texts = replace(report, summary=summary), await describe_unimported(reader.client, old, lost)
         # A cloud can have records that cannot be imported or deleted, so only the owner can decide about those.
         if uses_own_server(old.zone):
-            return replace(report, warnings=warnings, problems=[describe_unimported(old, lost)])
-        warnings.append(describe_unimported(old, lost))
-    elif unimported is None:
-        warnings.append(describe_unimported(old, None))
+            return replace(report, warnings=warnings, problems=texts)
+        warnings += texts
     delegation = None if has_automatic_delegation(zone) else await outside.read_delegation(new)
     return replace(report, is_ready=True, warnings=warnings, delegation=delegation)

@@ -6,9 +6,11 @@ RecordSets, so both must say what they leave behind.
 
 from __future__ import annotations
 
+import shlex
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import Final
 
 from controllers.api.group import GROUP
@@ -31,43 +33,77 @@ from operations.read.providers import find_registration
 from operations.read.reader import Reader
 from operations.read.store import Record, list_records
 from operations.read.zone_access import ZONE_ACCESS
+from operations.zones.writers import HAND_MADE, Origin, SetName, Writer, describe_by_writer, find_writers, owner_id_of
 from ownership.errors import BackendError
-from ownership.naming import is_ownership_name
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn
+from zonemodel.name import owner_fqdn, to_wire
 from zonemodel.records import RecordType
 from zonemodel.records.rdata import canonical_rdata
 from zonemodel.records.txt import join_strings
+from zonemodel.rrset import RRset as WireRRset
 
 _MAINTAINED_APEX_TYPES: Final = frozenset({"SOA", "NS", "DNSKEY", "CDS", "CDNSKEY", "ZONEMD", "TYPE65534"})
 
 
+@dataclass(frozen=True, slots=True)
+class Unmanaged:
+    """The record sets that a zone has at its provider without a RecordSet.
+
+    Attributes:
+        hand_made: Those that an import would adopt, as text such as `example.com MX`.
+        of_others: Those that another program maintains, and that an import leaves alone.
+    """
+
+    hand_made: Sequence[str] = ()
+    of_others: Mapping[SetName, Writer] = field(default_factory=dict)
+
+    @property
+    def names(self) -> list[str]:
+        return [*self.hand_made, *map(_format, self.of_others)]
+
+    def list_others(self) -> list[str]:
+        return [f"{_format(key)} (written by {escape_line(writer.name)})" for key, writer in self.of_others.items()]
+
+    def describe_others(self) -> list[str]:
+        return [text for text, _ in describe_by_writer(self.of_others)]
+
+    def without(self, names: Collection[str]) -> Unmanaged:
+        of_others = {key: writer for key, writer in self.of_others.items() if _format(key) not in names}
+        return Unmanaged([each for each in self.hand_made if each not in names], of_others)
+
+
+def _format(key: SetName) -> str:
+    return escape_line(" ".join(key))
+
+
 async def find_unmanaged(
-    reader: Reader, zone: StoredZone, records: Iterable[Record], *, may_transfer: bool = True
-) -> list[str] | None:
-    """Return what a zone has at its provider without a RecordSet, as in `example.com MX`, or None if it cannot be listed.
+    reader: Reader, zone: StoredZone, records: Iterable[Record], *, may_transfer: bool = True, is_move: bool = False
+) -> Unmanaged | None:
+    """Return what a zone has at its provider without a RecordSet, or None if the zone cannot be listed.
 
     A cloud zone is listed with the credentials in this process's environment. Those of the console belong to its
     operator, so a remote reader never uses them. `records` are the zone's RecordSets.
     """
-    source = None if reader.is_remote else await _read_cloud_zone(zone)
+    cloud_zone = None if reader.is_remote else await _read_cloud_zone(zone)
     listing = await transfer(reader.client, zone) if may_transfer else None
-    if source is not None:
-        found = {(str(owner_fqdn(name, zone.domain)), kind) for name, kind in _list_sets(source)}
+    if cloud_zone is not None:
+        source = cloud_zone
     elif listing is not None:
-        found = {(each.name, each.type) for each in select_content(listing, zone.domain)}
+        source = SourceZone.for_domain(zone.domain)
+        for each in _without_name_servers(listing, zone.domain) if is_move else listing:
+            source.rrsets.append(WireRRset(to_wire(each.name), each.type.code, each.ttl_s or 0, each.rdatas))
     else:
         return None
     # The zone can be edited meanwhile, so the RecordSets from before and after the listing both count.
-    later = await list_records(reader.client, [zone], reader.namespace)
-    declared = [each for each in (*records, *later) if not each.disabled]
-    for each in declared:
-        # Cloudflare lists a CNAME at the apex as the addresses that it stands for.
-        is_flattened = each.type is RecordType.CNAME and each.fqdn == zone.domain
-        found -= {(each.fqdn, kind) for kind in (ADDRESSES if is_flattened else (each.type,))}
-    # Lists are often cut short, so the apex comes first and the many TXT records of other tools come last.
-    ordered = sorted(found, key=lambda each: (each[0] != zone.domain, each[1] == "TXT", each))
-    names = [f"{name} {kind}" for name, kind in ordered if not _is_maintained(name, kind, zone.domain)]
-    return list(map(escape_line, [*(_find_added_values(source, declared) if source else ()), *names]))
+    declared = [*records, *await list_records(reader.client, [zone], reader.namespace)]
+    writers = find_writers(source, declared, owner_id_of(zone))
+    content = (key for key in writers if key[0] != zone.domain or key[1] not in _MAINTAINED_APEX_TYPES)
+    # Lists are often cut short, so the apex comes first and TXT records come last.
+    ordered = sorted(content, key=lambda each: (each[0] != zone.domain, each[1] == "TXT", each))
+    added = _find_added_values(source, [each for each in declared if not each.disabled]) if cloud_zone else ()
+    return Unmanaged(
+        [*map(escape_line, added), *(_format(key) for key in ordered if writers[key] is HAND_MADE)],
+        {key: writers[key] for key in ordered if writers[key].origin is Origin.OTHER_WRITER},
+    )
 
 
 def _find_added_values(source: SourceZone, declared: Sequence[Record]) -> Iterator[str]:
@@ -107,21 +143,15 @@ def _find_cloud_id(zone: StoredZone) -> str | None:
     return adoption.get(registration.zone_adoption_key)
 
 
-def _list_sets(source: SourceZone) -> Iterator[tuple[OwnerName, str]]:
-    """Yield the relative name and the type of each record set, including those that cannot be imported."""
-    yield from ((source.relative(each.owner), type_name(each.rdtype)) for each in source.rrsets)
-    yield from ((source.relative(each.owner), each.type) for each in source.aliases)
-    yield from ((source.relative(each.owner), each.type) for each in source.routed)
-    yield from ((OwnerName(each.name), each.type) for each in source.skipped)
-
-
-def format_import_command(zone: StoredZone) -> str:
-    """Return the command that imports the records which a zone's provider has."""
-    zone_id = _find_cloud_id(zone)
-    if zone_id is None:
-        return "dns-api zone import"
-    provider = zone.spec.provider.name.removesuffix(f".{GROUP}")
-    return f"dns-api zone import --{provider} {zone_id} --apply -n {zone.key.namespace} --name {zone.key.name}"
+async def format_import_command(client: Client, zone: StoredZone) -> str:
+    """Return the command that imports the records which a zone's provider has. FILE stands for a file of the user's."""
+    source = "FILE"
+    if zone_id := _find_cloud_id(zone):
+        source = f"--{zone.spec.provider.name.removesuffix(f'.{GROUP}')} {zone_id}"
+    elif identity := await read_server_identity(client, await read_zone_class(client, zone)):
+        source = f"--axfr {shlex.quote(identity['spec']['server'])} --origin {zone.domain}"
+        source += "" if identity["spec"].get("unsigned") else " --tsig-keys FILE"
+    return f"dns-api zone import {source} --apply -n {zone.key.namespace} --name {zone.key.name}"
 
 
 async def transfer(client: Client, zone: StoredZone) -> list[RRset] | None:
@@ -136,15 +166,9 @@ async def transfer(client: Client, zone: StoredZone) -> list[RRset] | None:
     return None
 
 
-def select_content(listing: Sequence[RRset], domain: str) -> list[RRset]:
-    """Return the record sets of a transfer, without those that belong to its server and therefore do not move."""
+def _without_name_servers(listing: Sequence[RRset], domain: str) -> list[RRset]:
+    """Leave out the addresses of a zone's name servers, which belong to those servers and therefore do not move."""
     # The transfer names the servers even before a move has started, when no status does.
     apex = [each for each in listing if each.name_and_type == (domain, RecordType.NS)]
     name_servers = {RecordType.NS.model.from_rdata(rdata) for each in apex for rdata in each.values}
-    own = (each for each in listing if not (each.name in name_servers and each.type in ADDRESSES))
-    return [each for each in own if not _is_maintained(each.name, each.type, domain)]
-
-
-def _is_maintained(name: str, kind: str, domain: str) -> bool:
-    is_apex_data = name == domain and kind in _MAINTAINED_APEX_TYPES
-    return is_apex_data or is_ownership_name(Fqdn(name), Fqdn(domain))
+    return [each for each in listing if not (each.name in name_servers and each.type in ADDRESSES)]

@@ -33,7 +33,7 @@ def test_every_flag_is_classified() -> None:
 
 
 @pytest.mark.timeout(5400)
-@pytest.mark.parametrize("module", ["scenario", "switch", "installations", "twin"])
+@pytest.mark.parametrize("module", ["scenario", "switch", "installations", "twin", "beside"])
 def test_dns_api_replaces_external_dns(module: str) -> None:
     print(f"Comparing with {EXTERNAL_DNS}")
     # Only the experimental channel also serves the versions that older releases read.

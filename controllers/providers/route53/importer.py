@@ -38,6 +38,9 @@ def convert_record_sets(domain: str, record_sets: Iterable[codec.ApiRecordSet], 
                 groups.setdefault((name, record.type), []).append(record)
     for (name, kind), records in groups.items():
         with source.skip_on_error(name, kind):
+            if kind == RecordType.TXT:  # external-dns gives a registry entry the routing policy of its record.
+                texts = (text for each in records for text in codec.raw_values(each))
+                source.routed_texts += ((source.parse_owner(name), text) for text in texts)
             source.routed.append(_convert_group(source.parse_owner(name), kind, records))
     return source
 

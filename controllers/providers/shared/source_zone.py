@@ -106,6 +106,7 @@ class SourceZone:
         provider: The name of the Provider that `zone_id` and `provider_fields` are meant for.
         provider_fields: Provider-specific RecordSet spec fields for each record set. A value of None removes the field.
         view: The name of the view, if the input has several zones with the same origin.
+        routed_texts: The owner and text of each TXT value with a routing policy. Such values cannot be imported.
         is_fragment: Whether these are only some records to add to an existing zone, and not a whole zone.
         default_ttl_sets: The names and types in a fragment that have the default TTL, because their lines state no TTL.
         unproxied_sets: The names and types for which the source states that Cloudflare does not proxy them.
@@ -123,6 +124,7 @@ class SourceZone:
     provider_fields: dict[SetKey, dict[str, Any]] = field(default_factory=dict)
     view: str = ""
     routed: list[RoutedSet] = field(default_factory=list)
+    routed_texts: list[tuple[WireName, str]] = field(default_factory=list)
     is_fragment: bool = False
     default_ttl_sets: frozenset[tuple[str, str]] = frozenset()
     unproxied_sets: set[tuple[str, str]] = field(default_factory=set)
