@@ -118,7 +118,7 @@ def find_registered(
             name, kind = parse_txt_name(entry_name, affix) or ("", None)
             if kind and not found:
                 # Either the record was deleted, or the entry has a replacement for the label of a wildcard.
-                found = {(f"*.{name.partition('.')[2]}", kind)} & existing
+                found = existing & {(f"*.{name.partition('.')[2]}", kind)}
             yield from found
             if not found and not kind:
                 unexplained.append(entry_name)
