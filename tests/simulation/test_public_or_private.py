@@ -74,8 +74,8 @@ ROWS: Final = (
 
 
 @contextmanager
-def run(*providers: str, admission: bool = True) -> Iterator[tuple[Cluster, Cli]]:
-    features = Features(providers=set(providers) - {HOSTED}, sources=frozenset({"ingress"}), admission=admission)
+def run(*providers: str) -> Iterator[tuple[Cluster, Cli]]:
+    features = Features(providers=set(providers) - {HOSTED}, sources=frozenset({"ingress"}))
     with run_cluster(features) as cluster:
         create_namespaces(cluster)
         yield cluster, cluster.cli.in_namespace(PLATFORM)
@@ -201,8 +201,9 @@ def create_lan_child(cli: Cli, address: str = LAN_SERVER, *flags: str) -> str:
 
 
 def complaints(cli: Cli) -> list[Object]:
+    """Return doctor's problems, except that nothing in the simulated network listens at the name servers' addresses."""
     findings = json.loads(cli.run("doctor", "-o", "json").stdout)["findings"]
-    return [each for each in findings if each["result"] in ("failed", "warning") and each["check"] != "zones"]
+    return [each for each in findings if each["result"] in ("failed", "warning") and each["check"] != "servers"]
 
 
 @pytest.mark.parametrize("provider", ["cloudflare", "route53", "rfc2136", "webhook"])
@@ -402,12 +403,13 @@ def test_private_zone_is_refused_at_a_cloud_and_moves_there_only_without_the_fie
 
 
 def test_private_zone_at_a_cloud_publishes_nothing_without_admission() -> None:
-    with run("cloudflare", admission=False) as (cluster, cli):
+    with run_cluster(Features(providers={"cloudflare"}, sources=frozenset({"ingress"}), admission=False)) as cluster:
+        create_namespaces(cluster)
         cloud = View(cluster, "cloud", "shop.test", "cloudflare")
         cluster.apply(cloud.zone_class(), cloud.zone(reachableFrom=PRIVATE_NETWORK))
         expose(cluster, "tv.shop.test", NEW)
         cluster.world.sleep(SETTLE_S)
-        assert "Remove spec.reachableFrom" in json.dumps(cluster.get(cloud.zone()))
+        assert "answers queries from the whole Internet" in json.dumps(cluster.get(cloud.zone()))
         assert list(cluster.backends["cloudflare"].zones()) == []
 
 
