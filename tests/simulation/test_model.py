@@ -7,7 +7,7 @@ import ast
 import pytest
 
 from tests.rules.source import ROOT
-from tests.simulator.generated.model import ABSENT, Answer, Model, Place, Probe, Record, Switch, Zone
+from tests.simulator.generated.model import ABSENT, Answer, Model, Move, Place, Probe, Record, Switch, Zone
 from tests.simulator.generated.reachability import INTERNET, PRIVATE_NETWORK
 
 PUBLIC, INTERNAL = Place("hosted", ""), Place("hosted", "internal")
@@ -98,6 +98,15 @@ def test_private_child_stays_out_of_a_public_parent_on_other_servers(
     child.server_addresses = (address,)
     child.is_delegated = Switch(asks)
     assert child.stays_out_of(parent) == stays_out
+
+
+def test_private_child_stays_out_of_a_parent_that_is_moving_to_a_cloud() -> None:
+    parent = Zone("parent", "example.test", "platform", INTERNAL)
+    child = Zone("child", "lab.example.test", "platform", PUBLIC, parent=parent, reachable_from=PRIVATE_NETWORK)
+    parent.move = Move(INTERNAL, Place("cloudflare"), "class")
+    assert child.stays_out_of(parent)
+    parent.move.is_cancelled = True
+    assert not child.stays_out_of(parent)
 
 
 MODELS = ("generated.model", "generated.reachability", "resolver", "exact.content", "exact.tenancy", "exact.model")

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Final
 
-from tests.simulator.generated.reachability import INTERNET, PRIVATE_NETWORK, PROMISE, find_reachability
+from tests.simulator.generated.reachability import CLOUDS, INTERNET, PRIVATE_NETWORK, PROMISE, find_reachability
 
 Answer = frozenset[str]
 ABSENT: Final[Answer] = frozenset()
@@ -136,6 +136,7 @@ class Move:
     destination: Place
     class_name: str
     second: Place | None = None
+    is_cancelled: bool = False
 
 
 @dataclass(eq=False)
@@ -191,9 +192,13 @@ class Zone:
 
     def stays_out_of(self, parent: Zone) -> bool:
         """Return whether this zone is private and the parent is public. Shared name servers answer for both anyway."""
-        if self.place.group is not None and self.place == parent.place:
+        if self.reachability != PRIVATE_NETWORK:
             return False
-        return self.reachability == PRIVATE_NETWORK and parent.reachability == INTERNET
+        move = parent.move
+        if move is not None and not move.is_cancelled and move.destination.provider in CLOUDS:
+            return True  # The cloud gets the parent's records from the start of the move.
+        shares_servers = self.place.group is not None and self.place == parent.place
+        return parent.reachability == INTERNET and not shares_servers
 
     def is_delegated_in(self, parent: Zone) -> bool:
         return bool(self.is_delegated.target) and not self.stays_out_of(parent)

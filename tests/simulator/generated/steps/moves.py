@@ -103,6 +103,7 @@ def start_move(run: Run, dice: Dice) -> None:
     move = Move(zone.place, place, f"{zone}-{run.step_number}")
     _prepare_destination(run, zone, move)
     zone.move = move
+    run.model.expect_reachability()
     zone.features.add("move")
     entry = {"zoneClassRef": {"namespace": PLATFORM, "name": move.class_name}, "provider": provider_ref(place.provider)}
     if _request(run, dice, zone, [*finished, entry | {"step": "Prepare"}]):
@@ -148,6 +149,8 @@ def end(run: Run, dice: Dice, zone: Zone) -> None:
     move.second = None
     if finishes:
         _expect_switch(run, zone, move)
+    move.is_cancelled = not finishes
+    run.model.expect_reachability()
     if not _request(run, dice, zone, [*earlier, entry]):
         return
     if finishes and zone.place == PUBLIC:
@@ -171,7 +174,6 @@ def _expect_switch(run: Run, zone: Zone, move: Move) -> None:
         move.second = move.origin
         run.cluster.user.loop.call_later(TTL, setattr, move, "second", None)
     zone.place = move.destination
-    run.model.expect_reachability()
     if PUBLIC in (move.origin, move.destination):
         zone.events.add("was hosted")
     if zone.place == PUBLIC and not zone.has_pointers.target:
