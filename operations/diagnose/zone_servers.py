@@ -113,6 +113,10 @@ class DiagnosticClient:
         """Return whether queries without recursion are sent to an address."""
         return not self.is_confined or server in self.trusted or _INTERNET.allows(server.host)
 
+    def forget_timeouts(self, servers: Iterable[Address]) -> None:
+        for each in servers:
+            del self._timeouts[each]
+
     async def query(
         self, server: Address, question: Question, timeout_s: float = TIMEOUT_S, *, recursion: bool = False
     ) -> dns.message.Message | Answer:

@@ -20,7 +20,10 @@ INGREDIENTS: Final = {
         "cli.console.settings",
         "cli.zone.lifecycle_command",
         "cli.zone.settings_command",
+        "operations.read.reach",
+        "operations.read.registrar",
         "operations.zones.creation",
+        "operations.zones.settings",
         "operations.zones.parent",
     },
     # These only notice that the status has changed.

@@ -61,7 +61,7 @@ def test_first_advice_restores_the_public_names_and_no_internal_one(provider: st
         status = (blocked(site) or {})["message"]
         doctor = " ".join(cluster.cli.run("doctor").stdout.split())
         question = cluster.cli.run("zone", "confirm", ZONE, stdin="n\n").stdout
-        assert "Fix: Change spec.sources as described" in doctor
+        assert "Fix: If the records must stay, change spec.sources as described" in doctor
         console = next(_find_zone_problems(StoredZone.parse(stored_zone(site)))).finding
         for text in (
             status,

@@ -20,12 +20,13 @@ from operations.diagnose.observation import (
     Link,
     Lookup,
     Observation,
+    ZoneObservation,
     data_of,
     is_usable,
 )
 from operations.diagnose.trace.known import KnownZones
 from operations.diagnose.zone_servers import Target, is_example_name
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, servers_of
 from operations.read.store import Record
 from operations.read.values import REVERSE_SUFFIXES
 from zonemodel.chain import ADDRESS_TYPES
@@ -101,8 +102,12 @@ class NameWalker:
 
     async def _find_authority(self, name: str) -> Authority | None:
         await self._known.read_path(name)
-        authority = None
+        authority, start, known = None, len(self.observations), frozenset(self._domains)
         async for seen in self._observer.observe_path(name, self._view):
+            if _is_cut_off(seen):
+                # The clients of a private zone get there through a forwarder, so faults of the parents do not matter.
+                del self.observations[start:]
+                self._domains = set(known)
             authority = seen.authority
             if seen.domain not in self._domains:
                 self._domains.add(seen.domain)
@@ -152,6 +157,10 @@ class NameWalker:
             return
         kind = next(iter(chain.end.data))
         question = _question(first.name, kind)
+        has_asked_chosen = self._observer.has_chosen_resolver and not self._client.is_confined
+        chosen = self._observer.finder.resolvers if has_asked_chosen else ()
+        # A resolver without an uplink times out when it is asked for the parent zones, but can still know this name.
+        self._client.forget_timeouts(chosen)
         resolved = await self._observer.ask_resolver(question)
         forwarded: list[Answer] = []
         if first.target and not authority.is_delegated:  # Without a delegation, clients get here through a forwarder.
@@ -161,9 +170,14 @@ class NameWalker:
                     reply if isinstance(reply, Answer) else parse_answer(reply, question, authority.domain)
                 )
         has_views = len(self._observer.directory.views_of(authority.domain)) > 1
-        has_asked_chosen = self._observer.has_chosen_resolver and not self._client.is_confined
-        chosen = self._observer.finder.resolvers if has_asked_chosen else ()
         self.observations.append(ClientAnswers(chain, authority, kind, has_views, resolved, tuple(forwarded), chosen))
+
+
+def _is_cut_off(seen: ZoneObservation) -> bool:
+    """Return whether a zone is private, and its public parent Zone does not delegate to it."""
+    if seen.zone is None or seen.parent is None or seen.parent.records is None or seen.is_delegated:
+        return False
+    return servers_of(seen.zone).stays_out_of(servers_of(seen.parent.records.zone))
 
 
 def _is_resolver_credible(lookup: Lookup) -> bool:
