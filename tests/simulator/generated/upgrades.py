@@ -247,22 +247,29 @@ class Release:
 
     def resolve(self, server: str, hostname: str) -> set[str]:
         """Return the addresses that a resolver finds if it starts at a server of the domain."""
+        if self._refers_to_home(server, hostname):
+            servers = self.cluster.ready_servers(DEFAULT_SERVER_GROUP)
+            return {address for each in servers for address in self.resolve(each, hostname)}
         if server != _PROVIDER:
             replies = (self.cluster.query(server, hostname, each) for each in _ADDRESS_TYPES)
             return {str(rdata) for reply in replies for rrset in reply.answer for rdata in rrset}
         assert self._backend is not None
-        if self._is_delegated_to_home(hostname):
-            servers = self.cluster.ready_servers(DEFAULT_SERVER_GROUP)
-            return {address for each in servers for address in self.resolve(each, hostname)}
         is_delegated = hostname.endswith(f".{CHILD}") and self._backend.lookup(DOMAIN, CHILD, "NS")
         zone = CHILD if is_delegated else DOMAIN
         return {text for each in _ADDRESS_TYPES for _, text in self._backend.lookup(zone, hostname, each)}
 
-    def _is_delegated_to_home(self, hostname: str) -> bool:
-        """Return whether the provider refers a name to the built-in name servers. An edit can misspell their name."""
-        if self._backend is None or not hostname.endswith(f".{CHILD}"):
+    def _refers_to_home(self, server: str, hostname: str) -> bool:
+        """Return whether the provider or the internal view refers a name to a child in the default server group."""
+        if not hostname.endswith(f".{CHILD}") or NAME_SERVERS.get(server) == DEFAULT_SERVER_GROUP:
             return False
-        return any(text.removesuffix(".").endswith(CHILD) for _, text in self._backend.lookup(DOMAIN, CHILD, "NS"))
+        if server == _PROVIDER:
+            assert self._backend is not None
+            targets = [text for _, text in self._backend.lookup(DOMAIN, CHILD, "NS")]
+        else:
+            authority = self.cluster.query(server, hostname, "A").authority
+            targets = [str(rdata) for rrset in authority if rrset.rdtype.name == "NS" for rdata in rrset]
+        # Only that child has a name server inside its own domain. An edit can misspell the first label.
+        return any(each.removesuffix(".").endswith(CHILD) for each in targets)
 
     def check_names(self, *_cause: object) -> None:
         """Report a name that has resolved at a server and no longer does, unless its removal was confirmed.
@@ -274,7 +281,7 @@ class Release:
         for server in self.servers():
             for hostname in (each.hostname for each in SOURCES if each.hostname not in self.confirmed):
                 is_home_down = not any(self.cluster.ready_servers(DEFAULT_SERVER_GROUP))
-                if is_home_down and server == _PROVIDER and self._is_delegated_to_home(hostname):
+                if is_home_down and self._refers_to_home(server, hostname):
                     continue  # A restart of all name servers is the cause, and not an edit.
                 if self.resolve(server, hostname):
                     if not self._has_overtaken_upgrade:
