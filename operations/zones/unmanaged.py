@@ -89,7 +89,7 @@ async def find_unmanaged(
         source = cloud_zone
     elif listing is not None:
         source = SourceZone.for_domain(zone.domain)
-        for each in _without_name_servers(listing, zone.domain) if is_move else listing:
+        for each in without_name_servers(listing, zone.domain) if is_move else listing:
             source.rrsets.append(WireRRset(to_wire(each.name), each.type.code, each.ttl_s or 0, each.rdatas))
     else:
         return None
@@ -166,7 +166,7 @@ async def transfer(client: Client, zone: StoredZone) -> list[RRset] | None:
     return None
 
 
-def _without_name_servers(listing: Sequence[RRset], domain: str) -> list[RRset]:
+def without_name_servers(listing: Sequence[RRset], domain: str) -> list[RRset]:
     """Leave out the addresses of a zone's name servers, which belong to those servers and therefore do not move."""
     # The transfer names the servers even before a move has started, when no status does.
     apex = [each for each in listing if each.name_and_type == (domain, RecordType.NS)]

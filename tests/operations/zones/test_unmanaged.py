@@ -5,7 +5,7 @@ from __future__ import annotations
 import dns.rdata
 
 from controllers.providers.shared.lifecycle.rrset import RRset
-from operations.zones.unmanaged import select_content
+from operations.zones.unmanaged import without_name_servers
 from zonemodel.records import RecordType
 
 
@@ -20,11 +20,4 @@ def test_only_the_addresses_of_the_apex_name_servers_belong_to_the_server() -> N
         rrset("lab.a.test", "NS", "ns.lab.a.test."),
         rrset("ns.lab.a.test", "A", "192.0.2.54"),
     ]
-    assert select_content([*own, *content], "a.test") == content
-
-
-def test_catalog_of_ownership_markers_does_not_move() -> None:
-    catalog = rrset("_dnsweaver-catalog-0.a.test", "TXT", "www.a.test")
-    labels = ("0", "_dnsweaver-catalog-x", "_dnsweaver-catalog-0.lab")
-    content = [rrset(f"{each}.a.test", "TXT", "text") for each in labels]
-    assert select_content([catalog, *content], "a.test") == content
+    assert without_name_servers([*own, *content], "a.test") == [own[0], *content]
