@@ -18,6 +18,8 @@ TYPE_TEMPLATE: Final = "%{record_type}"
 REGISTRY_TYPES: Final = tuple(
     map(RecordType, ("AAAA", "A", "CNAME", "NS", "MX", "PTR", "SRV", "NAPTR", "TXT", "DNAME", "TLSA"))
 )
+_WILDCARD_WORDS: Final = frozenset({"wildcard", "wild", "wc", "star", "asterisk", "any", "all"})
+"""The usual values of `--txt-wildcard-replacement`. Any other label without a record is taken for a deleted record."""
 _SAMPLE_SIZE: Final = 20
 """The number of entries from which `find_registered` infers an affix."""
 
@@ -116,9 +118,9 @@ def find_registered(
         for entry_name in remaining:
             found = read(entry_name, affix)
             name, kind = parse_txt_name(entry_name, affix) or ("", None)
-            if kind and not found:
-                # Either the record was deleted, or the entry has a replacement for the label of a wildcard.
-                found = existing & {(f"*.{name.partition('.')[2]}", kind)}
+            label, _, parent = name.partition(".")
+            if kind and not found and not _WILDCARD_WORDS.isdisjoint(re.split("[-_]", label)):
+                found = existing & {(f"*.{parent}", kind)}
             yield from found
             if not found and not kind:
                 unexplained.append(entry_name)

@@ -18,6 +18,7 @@ from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.core.providercontract.field import is_subdomain
 from controllers.providers.hosted.config import CONTROLLER_NAME, PROVIDER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader, build_header, parse_parameters
+from controllers.providers.shared.source_zone import SourceZone
 from kube.objects import Manifest
 from operations.read.objects import StoredZone
 from operations.read.store import Record
@@ -209,7 +210,8 @@ class ImportTarget:
         adopted_id: The provider's ID of an existing zone to adopt.
         zone: The Zone that will receive the records, if it is known.
         records: The RecordSets that the Zone has.
-        owner_id: The ID under which the Zone's records are tracked, if there is one.
+        owner_id: The ID of this installation's ownership entries, if it is known.
+        listing: The records that the Zone's provider has already, if they were read apart from the source.
     """
 
     zone_name: str
@@ -222,6 +224,7 @@ class ImportTarget:
     zone: StoredZone | None = None
     records: Sequence[Record] = ()
     owner_id: str | None = None
+    listing: SourceZone | None = None
 
 
 def build_zone_manifests(domain: Fqdn, apex: Apex, target: ImportTarget) -> Iterator[Manifest]:

@@ -46,6 +46,7 @@ from operations.read.objects import StoredZone
 from operations.read.providers import find_registration
 from operations.read.reader import Reader, fetch_zone
 from operations.read.store import Record, find_owner, list_records, require_writable, short_name
+from operations.read.tracking import read_owner_id
 from operations.read.views import server_group_of
 from operations.read.waiting import wait_for
 from operations.read.zone_access import find_cloud_access
@@ -60,7 +61,7 @@ from operations.zones.lifecycle import (
     parse_name_server,
     zones_of_class,
 )
-from operations.zones.writers import owner_id_of
+from operations.zones.unmanaged import read_listing
 from zonemodel.rrset import ZoneData
 
 _SERIAL_RANGE: Final = 2**32
@@ -209,8 +210,13 @@ async def propose_import(
 
     listed = await reader.list_record_sets([zone.key])
     records = await list_records(client, [zone], request.namespace, listed)
-    owner_id = owner_id_of(zone, zone_class)
-    target = replace(import_target(zone), adopted_id=options.adopted_id, zone=zone, records=records, owner_id=owner_id)
+    target = replace(import_target(zone), adopted_id=options.adopted_id, zone=zone, records=records)
+    if not is_hosted(zone):
+        target = replace(target, owner_id=await read_owner_id(client, zone, zone_class))
+    # A file or another provider does not show who writes the records that the import would adopt.
+    is_own_listing = source.zone_id is not None and source.provider == zone.spec.provider.name
+    if (uses_own_server(zone) or options.adopted_id) and not is_own_listing and not source.is_fragment:
+        target = replace(target, listing=await read_listing(reader, zone, may_transfer=not reader.is_remote))
     result = import_zone(source, target, options.limit)
     adoption = result.zone_manifests[-1]["spec"].get("adoption")
     if adoption:

@@ -176,10 +176,17 @@ class _Importer:
 
         A copy at another provider needs the records of other writers too. The lines of a fragment are the user's choice.
         """
-        shares_zone = self._adopts and not self._source.is_fragment
-        origins = (Origin.BOOKKEEPING, Origin.OTHER_WRITER) if shares_zone else (Origin.BOOKKEEPING,)
-        writers = find_writers(self._source, self._target.records, self._target.owner_id)
-        return {key: writer for key, writer in writers.items() if writer.origin in origins}
+        source, target = self._source, self._target
+        in_source = find_writers(source, target.records, target.owner_id)
+        left = {key: writer for key, writer in in_source.items() if writer.origin is Origin.BOOKKEEPING}
+        if not self._adopts or source.is_fragment:
+            return left
+        if target.listing is not None:
+            at_provider = find_writers(target.listing, target.records, target.owner_id)
+        else:  # The source may be a listing or an export of the same zone, unless it names another provider.
+            at_provider = in_source if source.provider in (None, target.provider.name) else {}
+        others = {key: each for key, each in at_provider.items() if each.origin is Origin.OTHER_WRITER}
+        return left | {key: writer for key, writer in others.items() if key in in_source}
 
     def _is_left_alone(self, owner: str, kind: str) -> bool:
         return (owner_fqdn(OwnerName(owner), self._domain), kind) in self._left_alone

@@ -6,11 +6,14 @@ import re
 from typing import Final
 
 from controllers.api.group import NAMESPACES
+from controllers.api.zone_class import ZoneClass
 from kube import system
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.objects import Manifest
+from operations.read.objects import StoredZone
 from ownership.naming import MAX_OWNER_OCTETS, OwnerID, owner_hash
+from zonemodel.field import Field
 
 _UNSAFE: Final = re.compile(r"[^A-Za-z0-9._/:@-]")
 
@@ -30,6 +33,17 @@ async def choose_owner_id(client: Client, namespace: str) -> OwnerID:
     except (Forbidden, NotFound):
         uid = system.new_uid()
     return OwnerID(f"dns-api-{owner_hash(OwnerID(uid))}")
+
+
+async def read_owner_id(client: Client, zone: StoredZone, zone_class: ZoneClass | None = None) -> str:
+    """Return the ID under which this installation's entries are in a zone. A new Zone has the ID only in its class.
+
+    A zone without tracking can still have the entries of an earlier Zone that `zone create` made.
+    """
+    if zone.status.ownership is not None:
+        return zone.status.ownership.owner_id
+    configured = Field("", zone_class.spec.parameters if zone_class is not None else None).at("ownership.ownerID").text
+    return configured or await choose_owner_id(client, zone.key.namespace)
 
 
 def derive_owner_id(name: str, cluster_uid: str) -> OwnerID:

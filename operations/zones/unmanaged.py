@@ -32,8 +32,9 @@ from operations.read.objects import StoredZone
 from operations.read.providers import find_registration
 from operations.read.reader import Reader
 from operations.read.store import Record, list_records
+from operations.read.tracking import read_owner_id
 from operations.read.zone_access import ZONE_ACCESS
-from operations.zones.writers import HAND_MADE, Origin, SetName, Writer, describe_by_writer, find_writers, owner_id_of
+from operations.zones.writers import HAND_MADE, REGISTRY, Origin, SetName, Writer, describe_by_writer, find_writers
 from ownership.errors import BackendError
 from zonemodel.name import owner_fqdn, to_wire
 from zonemodel.records import RecordType
@@ -75,31 +76,39 @@ def _format(key: SetName) -> str:
     return escape_line(" ".join(key))
 
 
+async def read_listing(
+    reader: Reader, zone: StoredZone, *, may_transfer: bool = True, is_move: bool = False
+) -> SourceZone | None:
+    """Return the records that a zone's provider has, or None if the zone cannot be listed.
+
+    A cloud zone is listed with the credentials in this process's environment. Those of the console belong to its
+    operator, so a remote reader never uses them.
+    """
+    listing = await transfer(reader.client, zone) if may_transfer else None
+    if listing is None:
+        return None if reader.is_remote else await _read_cloud_zone(zone)
+    source = SourceZone.for_domain(zone.domain)
+    for each in without_name_servers(listing, zone.domain) if is_move else listing:
+        source.rrsets.append(WireRRset(to_wire(each.name), each.type.code, each.ttl_s or 0, each.rdatas))
+    return source
+
+
 async def find_unmanaged(
     reader: Reader, zone: StoredZone, records: Iterable[Record], *, may_transfer: bool = True, is_move: bool = False
 ) -> Unmanaged | None:
-    """Return what a zone has at its provider without a RecordSet, or None if the zone cannot be listed.
-
-    A cloud zone is listed with the credentials in this process's environment. Those of the console belong to its
-    operator, so a remote reader never uses them. `records` are the zone's RecordSets.
-    """
-    cloud_zone = None if reader.is_remote else await _read_cloud_zone(zone)
-    listing = await transfer(reader.client, zone) if may_transfer else None
-    if cloud_zone is not None:
-        source = cloud_zone
-    elif listing is not None:
-        source = SourceZone.for_domain(zone.domain)
-        for each in without_name_servers(listing, zone.domain) if is_move else listing:
-            source.rrsets.append(WireRRset(to_wire(each.name), each.type.code, each.ttl_s or 0, each.rdatas))
-    else:
+    """Return what a zone has at its provider without one of the RecordSets `records`, or None if that is unknown."""
+    source = await read_listing(reader, zone, may_transfer=may_transfer, is_move=is_move)
+    if source is None:
         return None
     # The zone can be edited meanwhile, so the RecordSets from before and after the listing both count.
     declared = [*records, *await list_records(reader.client, [zone], reader.namespace)]
-    writers = find_writers(source, declared, owner_id_of(zone))
+    writers = find_writers(source, declared, await read_owner_id(reader.client, zone))
+    if is_move:  # The entries stay after a migration. A record that external-dns still writes is named by itself.
+        writers = {key: writer for key, writer in writers.items() if writer is not REGISTRY}
     content = (key for key in writers if key[0] != zone.domain or key[1] not in _MAINTAINED_APEX_TYPES)
     # Lists are often cut short, so the apex comes first and TXT records come last.
     ordered = sorted(content, key=lambda each: (each[0] != zone.domain, each[1] == "TXT", each))
-    added = _find_added_values(source, [each for each in declared if not each.disabled]) if cloud_zone else ()
+    added = _find_added_values(source, [each for each in declared if not each.disabled]) if source.zone_id else ()
     return Unmanaged(
         [*map(escape_line, added), *(_format(key) for key in ordered if writers[key] is HAND_MADE)],
         {key: writers[key] for key in ordered if writers[key].origin is Origin.OTHER_WRITER},

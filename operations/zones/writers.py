@@ -14,17 +14,15 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
-from controllers.api.zone_class import ZoneClass
+from controllers.api.group import GROUP
 from controllers.providers.shared.source_zone import SourceZone, type_name
 from kube.text import format_list
 from operations.output.escaping import escape_line
-from operations.read.objects import StoredZone
 from operations.read.store import Record
 from ownership.backends.protocol import TxtRecord
 from ownership.external_dns import find_registered, parse_txt_value
 from ownership.naming import is_ownership_name, quote
 from ownership.view import list_owned
-from zonemodel.field import Field
 from zonemodel.hostname import is_challenge
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import RecordType
@@ -32,6 +30,7 @@ from zonemodel.records.model import name_text
 from zonemodel.records.txt import join_strings
 
 _MAX_LISTED: Final = 10
+_WEBHOOK: Final = f"webhook.{GROUP}"
 SetName = tuple[str, str]
 """The absolute name and the type of a record set."""
 
@@ -57,18 +56,12 @@ class Writer:
 OURS: Final = Writer(Origin.OURS)
 HAND_MADE: Final = Writer(Origin.HAND_MADE)
 _BOOKKEEPING: Final = Writer(Origin.BOOKKEEPING, "ownership tracking")
+REGISTRY: Final = Writer(Origin.OTHER_WRITER, "the registry of external-dns")
 _ACME_CLIENT: Final = Writer(Origin.OTHER_WRITER, "an ACME client", "if the client has forgotten them, delete them")
 _FROM_EXTERNAL_DNS: Final = (
     "to take them over, start with `dns-api migrate external-dns`; "
     "if external-dns is gone, delete its TXT records and import the zone again"
 )
-
-
-def owner_id_of(zone: StoredZone, zone_class: ZoneClass | None = None) -> str | None:
-    """Return the ID under which a Zone's records are tracked. A new Zone has no status, so only its class has the ID."""
-    if zone.status.ownership is not None:
-        return zone.status.ownership.owner_id
-    return Field("", zone_class.spec.parameters if zone_class is not None else None).at("ownership.ownerID").text
 
 
 def find_writers(source: SourceZone, records: Sequence[Record], owner_id: str | None) -> dict[SetName, Writer]:
@@ -128,17 +121,19 @@ def _find_external_dns(
     aliases += ((name_text(each.owner), each.type) for each in source.routed if not each.values)
     for owner, names in entries.items():
         writer = Writer(Origin.OTHER_WRITER, f"external-dns with the owner ID {quote(owner)}", _FROM_EXTERNAL_DNS)
-        yield from (((name, RecordType.TXT), writer) for name in names)
+        yield from (((name, RecordType.TXT), REGISTRY) for name in names)
         yield from ((key, writer) for key in find_registered(names, listed, aliases))
 
 
 def _describe_owner(source: SourceZone, owner: str) -> Writer:
     """Return the writer for an ID in the ownership entries, which dns-api and dnsweaver share."""
     place = f"--zone {name_text(source.origin)} --server ADDRESS --tsig-keys FILE"
-    if source.provider and source.zone_id:
+    if source.zone_id and source.provider:
         place = f"--{source.provider.partition('.')[0]} {source.zone_id}"
+    elif source.provider == _WEBHOOK:
+        place = f"--webhook {name_text(source.origin)}@URL"
     release = f"`dns-api ownership release {place} --owner {shlex.quote(owner)}`"
-    takeover = f"to take them over, stop that owner, run {release} and import the zone again"
+    takeover = f"if that owner has stopped, as an earlier installation has, run {release} and import the zone again"
     return Writer(Origin.OTHER_WRITER, f"the dns-api or dnsweaver with the owner ID {quote(owner)}", takeover)
 
 

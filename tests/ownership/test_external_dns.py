@@ -51,7 +51,7 @@ def test_one_entry_is_enough(affix: Affix, record: tuple[str, str]) -> None:
 @pytest.mark.parametrize("affix", AFFIXES, ids=str)
 def test_entry_of_a_deleted_record_claims_no_other(affix: Affix) -> None:
     entries = [format_txt_name(name, "A", affix) for name in ("gone.example.com", "www.example.com")]
-    assert find(entries, [OWNED[0], *HAND_MADE]) == {OWNED[0]}
+    assert find(entries, [*OWNED, *HAND_MADE]) == {OWNED[0]}
 
 
 @pytest.mark.parametrize("affix", [Affix(), Affix(prefix="txt."), Affix(suffix="-own")], ids=str)

@@ -125,10 +125,10 @@ def test_zone_is_created_deleted_without_leftovers_and_restored(site: Site) -> N
     assert site.addresses() == {"192.0.2.1"}
 
     site.backend.set_addresses(DOMAIN, f"dashboard.{DOMAIN}", "192.0.2.9")
-    cli.fails(*site.import_zone(), code=EXIT_SKIPPED)  # The TXT records of ownership tracking are skipped.
+    cli.ok(*site.import_zone(), "--strict")
     assert "192.0.2.9" in cli.ok("record", "list")
     cli.ok("zone", "delete", DOMAIN, "--keep-records", "--yes")
-    cli.fails(*site.import_zone(), code=EXIT_SKIPPED)
+    cli.ok(*site.import_zone(), "--strict")  # The entries that the deleted Zone has left are this installation's own.
     cli.ok("record", "set", WWW, "A", "192.0.2.2")
     assert site.addresses() == {"192.0.2.2"}
 

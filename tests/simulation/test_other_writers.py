@@ -164,3 +164,20 @@ def test_export_names_the_addresses_of_the_name_servers(zone: SharedZone) -> Non
     assert f"; not managed by dns-api: ns1.{DOMAIN} A" in exported.stdout
     assert zone.follow(exported.stderr, "zone import").code == 0
     assert "203.0.113.53" in zone.cli.ok("zone", "export", f"{PLATFORM}/public")
+
+
+@pytest.mark.parametrize("zone", ["rfc2136"], indirect=True)
+def test_writers_at_the_server_decide_what_a_file_adopts(zone: SharedZone) -> None:
+    lines = ("@ SOA ns1 admin 1 2 3 4 5", "k8s A 192.0.2.3", "api A 192.0.2.2", "app A 192.0.2.8")
+    text = "\n".join(("$TTL 300", *lines, f'a-app TXT "{REGISTRY_VALUE}"', ""))
+    imported = zone.cli.run(
+        "zone", "import", "-", f"--origin={DOMAIN}", "--apply", "-n", PLATFORM, "--name=public", stdin=text
+    )
+    assert (imported.code, zone.declared()) == (0, {"www", "app", "a-app"}), imported.output
+    assert f"writes k8s.{DOMAIN} A" in imported.stderr
+
+
+@pytest.mark.parametrize("zone", ["rfc2136"], indirect=True)
+def test_registry_entry_does_not_hold_back_a_move(zone: SharedZone) -> None:
+    move = zone.cli.run("zone", "move", f"{PLATFORM}/public", "--name-server=ns.example.net", "--dry-run")
+    assert (f"k8s.{DOMAIN} A" in move.stderr, "a-k8s" in move.stderr) == (True, False), move.output

@@ -26,7 +26,8 @@
     annotations:
       summary: No name server of the group {{ $labels.server_group }} reports a zone any more, and no manager reports being the leader.
       description: >-
-        Unless Prometheus has only lost its access to the pods, the group's zones get no answers. Check the nodes and the pods of
+        The group's zones get no answers, unless Prometheus has only lost its access to the pods, or the group's last Zone was
+        deleted within the hour. Check the nodes and the pods of
         the name servers and the managers. This alert ends after an hour even if the outage lasts, but DnsApiNoLeader continues.
   - alert: DnsApiNameServersGone
     expr: absent(dns_api_server_zones{server_group="default"})
