@@ -28,6 +28,7 @@ FOREIGN_CUT, FOREIGN_POOL = "office", "pool"
 WILDCARD, CANARY = "*.apps", "canary"
 """In a contested zone, grants list these names for some tenants."""
 
+_ENABLED_SOURCES: Final = frozenset({*SOURCE_KINDS, "dnsendpoint"})
 _HOST: Final = ("A", "AAAA", "CNAME", "TXT", "MX", "HTTPS")
 _NEIGHBORHOODS: Final = {
     "hostname": {
@@ -99,7 +100,7 @@ def draw_installation(dice: Dice) -> Installation:
     main.tenancy.replaces_in_one_step = main.provider != "webhook"
     main.tenancy.grants = draw_grants(dice)
     providers = () if main.provider == HOSTED else (main.provider,)
-    features = Features(providers, frozenset(SOURCE_KINDS), second_manager=True, gateway="keys" in options)
+    features = Features(providers, _ENABLED_SOURCES, second_manager=True, gateway="keys" in options)
     return Installation(model, features, _draw_names(dice, main), options)
 
 
@@ -112,7 +113,7 @@ def zone_in_use(seed: int) -> Installation:
     main.tenancy.grants.append(Grant(CAPPED, ((r"www|notes", (*HOST_TYPES, "TXT")),)))
     names: dict[str, tuple[str, ...]] = dict.fromkeys(("www", "api", "shop", "blog"), HOST_TYPES)
     names |= {"notes": ("TXT",), HAND_MADE: ("A", "CNAME"), SECOND_OWNERS: ("A", "CNAME")}
-    features = Features((provider,), frozenset(SOURCE_KINDS), second_manager=True, conversion_apis=False)
+    features = Features((provider,), _ENABLED_SOURCES, second_manager=True, conversion_apis=False)
     return Installation(Model(main, []), features, names, frozenset({"in use", "ownership"}))
 
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS
 from controllers.apps.source.ingress import INGRESSES
 from tests.conformance.drivers import CloudDriver
 from tests.simulator.cluster import Cluster, Object
-from tests.simulator.exact.model import CHILD, SHARED_ROUTE, Delegation, Source, Zone
+from tests.simulator.exact.model import CHILD, SHARED_ROUTE, Delegation, Entry, Source, Zone
 from tests.simulator.exact.tenancy import OWNER, Claim, Eviction, Grant
 from tests.simulator.paths import PATHS, TARGET
 from tests.simulator.site import Change, Site, View
@@ -155,6 +156,21 @@ def source_objects(cluster: Cluster, main: Zone, name: str, source: Source) -> l
         assert first["kind"] == INGRESSES.kind
         first["spec"]["ingressClassName"] = "internal"
     return objects
+
+
+def dns_endpoint(main: Zone, name: str, entry: Entry) -> Object:
+    endpoint = {
+        "dnsName": main.absolute(entry.name),
+        "recordType": entry.type,
+        "recordTTL": entry.ttl_s,
+        "targets": [entry.value],
+    }
+    return {
+        "apiVersion": DNS_ENDPOINTS.api_version,
+        "kind": DNS_ENDPOINTS.kind,
+        "metadata": {"namespace": entry.author, "name": name},
+        "spec": {"endpoints": [endpoint]},
+    }
 
 
 def child_objects(cluster: Cluster, main: Zone, delegation: Delegation) -> list[Object]:

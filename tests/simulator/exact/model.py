@@ -91,6 +91,17 @@ class Source:
 
 
 @dataclass(frozen=True, slots=True)
+class Entry:
+    """A DNSEndpoint that asks for one record in the main zone, of a type other than A, AAAA and CNAME."""
+
+    author: str
+    name: str
+    type: str
+    value: str
+    ttl_s: int = 60
+
+
+@dataclass(frozen=True, slots=True)
 class Delegation:
     """The child zone of the main domain. `servers` has each name server with its address, if it is inside the child."""
 
@@ -127,6 +138,7 @@ class Model:
         others: Hosted zones of the owner, for aliases and their targets.
         forward: The zones that `reverse` selects.
         sources: By the name of their object.
+        entries: By the name of their DNSEndpoint.
         first_sources: The object that has had each author's name the longest, and so wins if targets cannot be merged.
         healthy: The addresses, of both families, of the hostname that has health checks.
         pointees: The name that each address points to.
@@ -140,6 +152,7 @@ class Model:
     forward: list[Zone] = field(default_factory=list)
     delegation: Delegation | None = None
     sources: dict[str, Source] = field(default_factory=dict)
+    entries: dict[str, Entry] = field(default_factory=dict)
     first_sources: dict[tuple[str, str], str] = field(default_factory=dict)
     healthy: frozenset[str] = frozenset()
     pointees: dict[str, Pointee] = field(default_factory=dict)
@@ -202,10 +215,14 @@ class Model:
             sharing = [each for each in selected if (each.author, each.name) == (author, name)]
             used = _choose_sources(zone, sharing)
             wanted |= {(author, name, rdtype): spec for rdtype, spec in _merge(zone, used).items()}
+        frozen = self._add_entries(wanted) if zone is self.main else set()
+        wanted = {key: spec for key, spec in wanted.items() if key[:2] not in frozen}
         claims = zone.tenancy.claims
         requested = [Claim(*key, spec) for key, spec in wanted.items()]
         zone.has_held_records = False
         for claim in [each for each in claims if each.writer == "source"]:
+            if (claim.author, claim.name) in frozen:
+                continue
             if spec := wanted.pop((claim.author, *claim.key), None):
                 claim.spec = spec
             elif _awaits_evicted_replacement(zone.tenancy, claim, requested):
@@ -213,6 +230,23 @@ class Model:
             else:
                 zone.tenancy.remove(claim)
         claims += [Claim(*key, spec, writer="source") for key, spec in wanted.items()]
+
+    def _add_entries(self, wanted: dict[tuple[str, str, str], Spec]) -> set[tuple[str, str]]:
+        """Add the granted entries to `wanted`, and return each author and name whose records are frozen.
+
+        A new entry without a grant is left out, and affects no other record. An entry that has lost its grant freezes
+        all records that the sources of its namespace have at the name.
+        """
+        tenancy = self.main.tenancy
+        existing = {(each.author, *each.key) for each in tenancy.claims if each.writer == "source"}
+        frozen = set()
+        for entry in self.entries.values():
+            key = entry.author, entry.name, entry.type
+            if tenancy.is_granted(*key):
+                wanted[key] = Spec(frozenset({entry.value}), entry.ttl_s)
+            elif key in existing:
+                frozen.add((entry.author, entry.name))
+        return frozen
 
     # Views (docs/reference/derived-records.md)
 

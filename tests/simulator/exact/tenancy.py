@@ -283,7 +283,10 @@ class Tenancy:
     def is_allowed(self, claim: Claim) -> bool:
         if self.is_frozen or self.is_evicted(claim):
             return False
-        return claim.author == OWNER or bool(self._grants_for(claim.author, *claim.key))
+        return self.is_granted(claim.author, *claim.key)
+
+    def is_granted(self, author: str, name: str, rdtype: str) -> bool:
+        return author == OWNER or bool(self._grants_for(author, name, rdtype))
 
     def verdict(self, claim: Claim) -> Verdict:
         """Return whether a RecordSet that is not published yet can join those that are."""

@@ -7,9 +7,9 @@ from typing import Final
 
 from tests.simulator.exact import manifests
 from tests.simulator.exact.installation import ADDRESSES, SOURCE_KINDS, SOURCE_NAMES
-from tests.simulator.exact.model import SHARED_ROUTE, Source
+from tests.simulator.exact.model import SHARED_ROUTE, Entry, Source
 from tests.simulator.exact.run import PROMPT_S, Run, step
-from tests.simulator.exact.tenancy import OWNER
+from tests.simulator.exact.tenancy import OWNER, Grant
 from tests.simulator.generated.dice import Dice
 from tests.simulator.site import OTHER_TEAM, SHOP
 from tests.support.gateway_move import route_status, without
@@ -113,6 +113,53 @@ def lose_load_balancer(run: Run, dice: Dice) -> None:
     run.check()
     apply_source(run, name, sources[name])
     run.check()
+
+
+def _set_grants(run: Run, grants: list[Grant]) -> None:
+    run.main.tenancy.grants = grants
+    run.set_zone(run.main, allowedRecordSets=manifests.grants(run.main))
+    _check(run)
+
+
+def _change_address(run: Run, dice: Dice, name: str) -> None:
+    source = run.model.sources[name]
+    apply_source(run, name, replace(source, target=dice.pick("address", set(ADDRESSES) - {source.target})))
+    _check(run)
+
+
+@step(2.5, in_use=2)
+def add_ungranted_entry(run: Run, dice: Dice) -> None:
+    """A DNSEndpoint asks for a type that the Zone does not grant, at the hostname of another source."""
+    tenancy = run.main.tenancy
+    rdtype, value = dice.pick("record", (("TXT", "verified"), ("MX", "10 mail.example.net.")))
+    sources = {name: run.model.sources[name] for name in _sole_sources(run)}
+    without_grant = (name for name, each in sources.items() if not tenancy.is_granted(each.author, each.name, rdtype))
+    name = dice.pick("source", without_grant)
+    source, entry_name = sources[name], run.new_name()
+    entry = run.model.entries[entry_name] = Entry(source.author, source.name, rdtype, value)
+    manifest = manifests.dns_endpoint(run.main, entry_name, entry)
+    run.note(f"  set {entry_name} to {entry}")
+    run.ask_for(run.main, entry.name, rdtype)
+    run.cluster.apply(manifest)
+    _check(run)
+    _change_address(run, dice.about("while refused"), name)
+
+    grants = tenancy.grants
+    if dice.chance("granted for a while", 0.5):
+        _set_grants(run, [*grants, Grant(entry.author, ((entry.name, (rdtype,)),))])
+        _set_grants(run, grants)
+        _change_address(run, dice.about("while revoked"), name)
+    else:
+        # The address goes with its source, and returns with it, although the refused entry stays.
+        remove_source(run, name)
+        _check(run)
+        apply_source(run, name, source)
+        _check(run)
+
+    run.note(f"  delete {entry_name}")
+    del run.model.entries[entry_name]
+    run.cluster.delete(manifest)
+    _check(run)
 
 
 @step(1.5, contested=2)
