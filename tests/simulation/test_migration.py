@@ -404,6 +404,18 @@ def test_type_that_external_dns_ignores_earns_no_grant() -> None:
         assert zone.outcomes(flags=(*sources, "--managed-record-types=MX")) == {DOMAIN: "would be created"}
 
 
+def test_entry_that_external_dns_ignores_does_not_freeze_the_address_beside_it() -> None:
+    with migrating(source="dnsendpoint") as zone:
+        name, flags = f"www.{DOMAIN}", ("--source=crd",)
+        zone.add("www", OLD, "blue")
+        zone.apply(ingress("www", OLD), dns_endpoint("mail", name, "MX", "10 mx.rival.test"))
+        assert zone.outcomes(flags=flags) == {"www": "identical"}
+        assert "does not manage MX records" in " ".join(zone.run(flags=flags).stdout.split())
+        zone.switch(flags=flags)
+        zone.apply(ingress("www", NEW))
+        assert (zone.addresses("www"), zone.values(name, "MX")) == ({NEW}, set())
+
+
 def test_owner_id_depends_on_the_cluster_but_not_on_the_installation() -> None:
     with migrating() as zone:
         system = zone.cluster.get(new_namespace("kube-system")) or {}

@@ -55,6 +55,8 @@ class EndpointFailure:
 
     reason: EndpointReason
     message: str
+    is_partial: bool = False
+    """Whether only one record type is refused, while the hostname's other records still follow their sources."""
 
 
 EndpointConversionResult = tuple[Fragment, ...] | EndpointFailure

@@ -3,7 +3,8 @@
 Suppose that an Ingress in namespace `shop` requests `www.example.com` with an IPv4 and an IPv6 address.
 `build_requests` prepares a request to the conversion API of the Zone's provider. The API returns two *fragments*, each
 with the content of one RecordSet: here an A and an AAAA. `plan_hostname` checks that the Zone grants both to `shop`,
-and returns a plan with two RecordSets. If a step fails, the plan has a failure and no RecordSets.
+and returns a plan with two RecordSets. If a step fails, the plan has a failure and no RecordSets. A new record type
+that the Zone does not grant is only left out, so that it does not freeze the records beside it.
 
 This module also decides when a hostname has finished moving between Zones. If the Zone eu.example.com is created,
 `api.eu.example.com` is planned in that child Zone. The old RecordSet in example.com counts as replaced only once the
@@ -13,7 +14,7 @@ new RecordSet is Programmed, and resolvers get from the parent to the child.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import Any, Final
 
@@ -26,6 +27,7 @@ from controllers.api.condition import (
 from controllers.api.derived import DELEGATION, derivation_of
 from controllers.api.endpoint import (
     CONVERSION_KIND,
+    CONVERTED_TYPES,
     EXPECTED_RECORDS_SIZE,
     NO_OPTIONS,
     ConversionInput,
@@ -35,6 +37,7 @@ from controllers.api.endpoint import (
     Fragment,
     HostnameSpec,
     PlacementReason,
+    TargetType,
     are_too_large,
 )
 from controllers.api.endpoint_group import (
@@ -169,6 +172,7 @@ class HostnamePlan:
         omits_own_targets: Whether this namespace's targets could not join a weighted name, so that `desired` has only
             the weighted members of other namespaces.
         unusable_zone: If `zone` is None because the hostname's Zone is invalid, rejected or terminating, that Zone.
+        refused: The record types that `desired` lacks because the Zone does not grant them, each with the reason.
     """
 
     zone: Zone | None
@@ -177,6 +181,7 @@ class HostnamePlan:
     previous: tuple[GeneratedRecordSet, ...] = ()
     omits_own_targets: bool = False
     unusable_zone: ObjectKey | None = None
+    refused: Mapping[RecordType, EndpointFailure] = field(default_factory=dict)
 
     @property
     def resolved(self) -> bool:
@@ -292,31 +297,65 @@ def _plan_fragments(
 ) -> HostnamePlan:
     """Plan one RecordSet for each converted or literal record type.
 
-    If any type is not granted or is invalid, or if the name of its RecordSet is in use, the plan fails for all types.
+    If any type is invalid, or if the name of its RecordSet is in use, the plan fails for all types. A type that is not
+    granted is left out, unless `_refusal_fails_plan` applies.
     """
     zone = request.zone
     # Parsing record data is expensive. Check the grants first, so that a namespace without a grant cannot cause that
     # work.
-    for fragment in fragments:
-        if failure := _check_grant(zone, fragment, inputs):
-            return HostnamePlan(zone, failure=failure)
+    refused = {each.type: failure for each in fragments if (failure := _check_grant(zone, each, inputs))}
+    granted = [each for each in fragments if each.type not in refused]
+    if refused and _refusal_fails_plan(set(refused), {each.type for each in granted}, _existing_types(zone, inputs)):
+        return HostnamePlan(zone, failure=next(iter(refused.values())))
     try:
-        bodies = _parse_literal_records(request.spec, inputs)
+        bodies = _parse_literal_records([each for each in request.spec.records if each.type not in refused], inputs)
     except ValueError as error:
         return _failed_plan(zone, EndpointReason.RECORD_SET_REJECTED, f"The records are invalid: {error}.")
     desired = []
-    for fragment in fragments:
+    for fragment in granted:
         body = bodies.get(fragment.type, {})
         each = _build_record_set(zone, fragment, body, inputs)
         if each.existing is not None and not _is_shared(each.existing, inputs):
             message = f"RecordSet {each.key} already exists and is not owned by this EndpointRecordSet."
             return _failed_plan(zone, EndpointReason.RECORD_SET_NOT_OWNED, message)
         desired.append(each)
-    return HostnamePlan(zone, tuple(desired))
+    return HostnamePlan(zone, tuple(desired), refused=refused)
+
+
+def _refusal_fails_plan(refused: set[RecordType], granted: set[RecordType], existing: set[RecordType]) -> bool:
+    """Return whether a plan must fail instead of leaving out the refused types. A failed plan deletes nothing."""
+    is_revoked = not refused.isdisjoint(existing)
+    # Suppose that a source changes from an address to a CNAME that is not granted. The A record must stay.
+    has_refused_target = not refused.isdisjoint(CONVERTED_TYPES) and granted.isdisjoint(CONVERTED_TYPES)
+    loses_target = has_refused_target and not existing.isdisjoint(CONVERTED_TYPES)
+    has_no_records = not granted and not existing
+    return is_revoked or loses_target or has_no_records
+
+
+def _existing_types(zone: Zone, inputs: HostnameInputs) -> set[RecordType]:
+    """Return the types of the hostname's RecordSets in a Zone, and in the Zones that the hostname is moving out of."""
+    other_views = {each.zone.key for each in inputs.placements()} - {zone.key}
+    return {
+        each.spec.type for each in inputs.record_sets if not each.deleting and record_key(each)[0] not in other_views
+    }
+
+
+def find_refusal(plan: HostnamePlan, source: ObjectKey, inputs: HostnameInputs) -> EndpointFailure | None:
+    """Return why a plan leaves out a record type that one source has requested, or None if it leaves out none."""
+    if plan.zone is None or not plan.refused:
+        return None
+    (request,) = (each for each in inputs.placer.requests if each.endpoint == source)
+    requested = {each.type for each in request.spec.records}
+    for target in inputs.placement(plan.zone).verdicts[source].targets:
+        if target.type is TargetType.HOSTNAME:
+            requested.update(CONVERTED_TYPES)  # The provider's conversion chooses between a CNAME and aliases.
+        else:
+            requested.add(RecordType.AAAA if ":" in target.value else RecordType.A)
+    return next((replace(each, is_partial=True) for kind, each in plan.refused.items() if kind in requested), None)
 
 
 def report_unused_targets(plan: HostnamePlan, source: ObjectKey, inputs: HostnameInputs) -> HostnamePlan:
-    """Mark the plan as failed for the status of one source, if the plan lacks some of that source's targets.
+    """Mark the plan as failed for the status of one source, if the plan lacks some of its targets or records.
 
     For example, if two Ingresses request different CNAME targets for `www`, only the first target is published. The
     second Ingress then reports TargetConflict.
@@ -336,7 +375,7 @@ def report_unused_targets(plan: HostnamePlan, source: ObjectKey, inputs: Hostnam
     if verdict.awaits_handover:
         return plan.with_failure(EndpointReason.AWAITING_HANDOVER, verdict.message)
     if placement.spec is None or set(verdict.targets).issubset(placement.spec.targets or ()):
-        return plan
+        return replace(plan, failure=plan.failure or find_refusal(plan, source, inputs))
     other = next(key.name for key, each in placement.verdicts.items() if key != source and each.targets)
     message = f"The targets cannot be merged with those of EndpointRecordSet {other}. Remove the hostname from one."
     return plan.with_failure(EndpointReason.TARGET_CONFLICT, message)
@@ -390,17 +429,19 @@ def _literal_fragments(spec: HostnameSpec, zone: Zone, default_ttl_s: int) -> It
             yield Fragment(type=kind, name=name, ttl=ttl_s)
 
 
-def _parse_literal_records(spec: HostnameSpec, inputs: HostnameInputs) -> dict[RecordType, dict[str, Any]]:
-    """Return the RecordSet spec fields for each type in `spec.records`. Raises ValueError."""
-    if not spec.records:
+def _parse_literal_records(
+    records: Sequence[EndpointRecords], inputs: HostnameInputs
+) -> dict[RecordType, dict[str, Any]]:
+    """Return the RecordSet spec fields for each type in `records`. Raises ValueError."""
+    if not records:
         return {}
     # Admission limits the size of the records in each EndpointRecordSet. Check again, because an object may have been
     # stored without admission, and because the merged records of several objects can exceed the limit.
     # Check the records of other hostnames only in the owner, because that takes milliseconds for each object.
-    if inputs.owner.spec.has_oversized_records or are_too_large(spec.records):
+    if inputs.owner.spec.has_oversized_records or are_too_large(records):
         raise ValueError(f"expected {EXPECTED_RECORDS_SIZE}")
     texts: dict[RecordType, set[str]] = {}
-    for each in spec.records:
+    for each in records:
         texts.setdefault(each.type, set()).update(each.rdata)
     return {kind: EndpointRecords(type=kind, rdata=tuple(sorted(rdata))).body() for kind, rdata in texts.items()}
 
@@ -463,7 +504,8 @@ def _check_grant(
             return EndpointFailure(EndpointReason.NAMESPACE_NOT_RESOLVED, message)
         result = inputs.context.evaluate_grant(zone, labels, fragment.name, fragment.type, adopts=adopts)
         if not result.accepted:
-            return EndpointFailure(EndpointReason.NOT_ALLOWED_BY_ZONE, f"Namespace {namespace}: {result.message}")
+            message = f"Namespace {namespace}, type {fragment.type}: {result.message}"
+            return EndpointFailure(EndpointReason.NOT_ALLOWED_BY_ZONE, message)
     return None
 
 

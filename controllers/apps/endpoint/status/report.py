@@ -370,7 +370,8 @@ def _find_stalled(desired: GeneratedRecordSet) -> Condition | None:
 
 def _resolved_message(plan: HostnamePlan, placements: Sequence[HostnamePlacement], *, has_record_sets: bool) -> str:
     if plan.failure is not None:
-        is_retained = has_record_sets and plan.failure.reason not in _PUBLISHED_FOR_OTHERS
+        is_still_updated = plan.failure.reason in _PUBLISHED_FOR_OTHERS or plan.failure.is_partial
+        is_retained = has_record_sets and not is_still_updated
         return f"{plan.failure.message} {RECORDS_RETAINED_MESSAGE}" if is_retained else plan.failure.message
     if plan.previous and plan.zone is not None:
         return f"The hostname is moving to Zone {plan.zone.key}. Its old RecordSets are kept until the new ones are Programmed."

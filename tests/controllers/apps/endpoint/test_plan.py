@@ -20,6 +20,7 @@ from controllers.apps.endpoint.plan import (
     previous_zones,
     report_unused_targets,
 )
+from controllers.apps.endpoint.status.report import RECORDS_RETAINED_MESSAGE
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
 from tests.controllers.apps.endpoint.views import Views, as_targets, provider, weighted
@@ -94,6 +95,102 @@ def test_oversized_records_do_not_block_a_hostname_that_has_only_targets(caches:
     spec = {"hostnames": [HOSTNAME, large["hostname"]], "targets": as_targets("192.0.2.1"), "overrides": [large]}
     assert store(caches.informers.endpoints, "one", {"spec": spec}).spec.has_oversized_records
     assert failure_of(caches) is None
+
+
+TXT: Fields = {"type": "TXT", "a": None, "txt": {"values": ["text"]}}
+LITERAL_DATA = {"TXT": '"text"', "HTTPS": "1 . alpn=h2"}
+IN_GRANTING_ZONE: Fields = {"zoneRef": {"namespace": "platform", "name": "zone"}}
+
+
+def add_granting_zone(caches: Caches, types: str, name: str = "zone", **spec: object) -> None:
+    grant = {"namespaces": {"from": "All"}, "records": [{"name": {"pattern": ".*"}, "types": types.split()}]}
+    caches.zone(name, spec={"allowedRecordSets": [grant], **spec}, namespace="platform")
+
+
+def request_as_tenant(granted: str, *requests: str) -> Views:
+    """Store a Zone that grants these types, and a source for each target or literal type, named after its position."""
+    caches = Views()
+    store(caches.context.namespaces, NAMESPACE, {}, namespace="")
+    add_granting_zone(caches, granted)
+    for position, request in enumerate(requests):
+        if request in LITERAL_DATA:
+            records = [{"type": request, "rdata": [LITERAL_DATA[request]]}]
+            caches.endpoint(str(position), override={"targets": [], "records": records})
+        else:
+            caches.endpoint(str(position), request)
+    return caches
+
+
+@pytest.mark.parametrize(
+    ("granted", "requests", "planned", "refused"),
+    [
+        ("A", ["192.0.2.1", "TXT"], ["A"], [None, "TXT"]),
+        ("CNAME", ["HTTPS", "lb.example.net"], ["CNAME"], ["HTTPS", None]),
+        ("A TXT", ["192.0.2.1", "TXT", "HTTPS"], ["A", "TXT"], [None, None, "HTTPS"]),
+        ("A", ["192.0.2.1", "2001:db8::1"], ["A"], [None, "AAAA"]),
+        ("TXT", ["192.0.2.1", "TXT"], ["TXT"], ["A", None]),
+        ("TXT", ["lb.example.net", "TXT"], ["TXT"], ["CNAME", None]),
+        ("A", ["TXT"], [], ["TXT"]),
+    ],
+)
+def test_new_type_without_a_grant_is_reported_only_to_its_source(
+    granted: str, requests: list[str], planned: list[str], refused: list[str | None]
+) -> None:
+    caches = request_as_tenant(granted, *requests)
+    assert [each.spec.type for each in caches.plan().desired] == planned
+    assert caches.plan().resolved is bool(planned)
+    for position, kind in enumerate(refused):
+        state = caches.report(str(position)).hostnames[0].publication
+        if kind is None:
+            assert state.state == "Waiting"
+        else:
+            assert (state.state, state.reason) == ("Refused", "NotAllowedByZone")
+            assert f"type {kind}:" in state.message
+
+
+@pytest.mark.parametrize(
+    ("granted", "requests", "existing", "state", "deleted"),
+    [
+        pytest.param("A", ["TXT", "192.0.2.1"], [{}], "Refused", [], id="address stays"),
+        pytest.param("A", ["TXT"], [{}], "Refused", ["A"], id="address goes with its source"),
+        pytest.param("A CNAME", ["TXT", "lb.example.net"], [{}], "Refused", ["A"], id="change to a granted type"),
+        pytest.param("A TXT", ["lb.example.net", "TXT"], [{}], "Frozen", [], id="change to a refused type"),
+        pytest.param("A", ["2001:db8::1", "192.0.2.1"], [{}], "Refused", [], id="second address family"),
+        pytest.param("TXT", ["192.0.2.1", "TXT"], [TXT], "Refused", [], id="first address"),
+        pytest.param("A", ["TXT", "192.0.2.1"], [{}, TXT], "Frozen", [], id="revoked"),
+    ],
+)
+def test_refusal_deletes_only_records_that_no_source_requests(
+    granted: str, requests: list[str], existing: list[Fields], state: str, deleted: list[str]
+) -> None:
+    caches = request_as_tenant(granted, *requests)
+    for number, spec in enumerate(existing):
+        caches.record_set(f"existing-{number}", spec | IN_GRANTING_ZONE)
+    assert [each.spec.type for each in caches.decide().deleted] == deleted
+    (hostname,) = caches.report("0").hostnames
+    assert hostname.publication.state == state
+    assert (RECORDS_RETAINED_MESSAGE in hostname.conditions[0].message) is (state == "Frozen")
+
+
+@pytest.mark.parametrize(
+    ("other_domain", "metadata", "is_resolved"),
+    [
+        pytest.param("example.test", {}, True, id="another view"),
+        pytest.param("test", {}, False, id="parent that the hostname is leaving"),
+        pytest.param("test", DELETING, True, id="terminating"),
+    ],
+)
+def test_type_is_new_unless_the_plan_would_replace_it(other_domain: str, metadata: Fields, is_resolved: bool) -> None:
+    caches = request_as_tenant("A", "192.0.2.1", "TXT")
+    add_granting_zone(caches, "A", sources={"select": [{}]})
+    add_granting_zone(caches, "A TXT", "other", domainName=other_domain, sources={"select": [{}]})
+    in_other = {
+        "zoneRef": {"namespace": "platform", "name": "other"},
+        "name": HOSTNAME.removesuffix(f".{other_domain}"),
+    }
+    caches.record_set(spec=TXT | in_other, **metadata)
+    (plan,) = (each for each in caches.decide().plans if each.zone and each.zone.meta.name == "zone")
+    assert plan.resolved is is_resolved
 
 
 def test_second_capability_is_a_conflict(caches: Views) -> None:
