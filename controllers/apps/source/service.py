@@ -106,6 +106,14 @@ class Pod:
 
 
 @dataclass(frozen=True, slots=True)
+class Node:
+    """The Node fields that affect DNS. `addresses` are pairs of a type and an address."""
+
+    addresses: Sequence[tuple[str, str]] = ()
+    is_ready: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class Backend:
     """An endpoint in an EndpointSlice."""
 
@@ -156,12 +164,15 @@ def _parse_service_annotations(meta: ObjectMeta, source: str) -> Annotations:
     return parse_annotations(meta.annotations, names | {_ADDRESS_ANNOTATIONS[source]})
 
 
+def _is_ready(status: Mapping[str, Any]) -> bool:
+    return any((each["type"], each["status"]) == ("Ready", "True") for each in status.get("conditions") or ())
+
+
 def _parse_pod(obj: Mapping[str, Any]) -> Pod:
     meta, spec, status = ObjectMeta.parse(obj), obj.get("spec") or {}, obj.get("status") or {}
-    ready = any((each["type"], each["status"]) == ("Ready", "True") for each in status.get("conditions") or ())
     if status.get("phase") != "Running":
         health = PodHealth.NOT_RUNNING
-    elif not ready:
+    elif not _is_ready(status):
         health = PodHealth.RUNNING
     else:
         health = PodHealth.TERMINATING if meta.deleting else PodHealth.READY
@@ -169,11 +180,12 @@ def _parse_pod(obj: Mapping[str, Any]) -> Pod:
     return Pod(meta.namespace, meta.labels, spec.get("hostname", ""), spec.get("nodeName", ""), targets, health)
 
 
-def _parse_node(obj: Mapping[str, Any]) -> list[tuple[str, str]]:
-    """Return the (type, address) pairs of a Node, or none if it is cordoned."""
+def _parse_node(obj: Mapping[str, Any]) -> Node:
+    """Parse a Node. A cordoned Node has no addresses."""
     if (obj.get("spec") or {}).get("unschedulable"):
-        return []
-    return [(each["type"], each["address"]) for each in (obj.get("status") or {}).get("addresses") or ()]
+        return Node()
+    status = obj.get("status") or {}
+    return Node([(each["type"], each["address"]) for each in status.get("addresses") or ()], _is_ready(status))
 
 
 def _parse_slice(obj: Mapping[str, Any]) -> list[Backend]:
@@ -371,16 +383,21 @@ class ServicePlanner:
         """
         if not self._nodes.synced.is_set():
             return Targets(errors=("This API server has no Nodes. Set the target annotation instead",))
-        nodes = {key.name: addresses for key, addresses in self._nodes.items()}
+        nodes = {key.name: node for key, node in self._nodes.items()}
         if service.local_traffic:
             pods = self._pods.by_index(NAMESPACE_INDEX, service.meta.namespace)
             running = [pod for pod in pods if pod.health is not PodHealth.NOT_RUNNING]
             pods = [pod for pod in running if pod.node in nodes and service.selects(pod)]
+            pods = [pod for pod in pods if nodes[pod.node].is_ready] or pods
             best = max((pod.health for pod in pods), default=PodHealth.NOT_RUNNING)
             nodes = {pod.node: nodes[pod.node] for pod in pods if pod.health == best}
-        addresses = list(chain.from_iterable(nodes.values()))
-        preferred = "ExternalIP" if "ExternalIP" in dict(addresses) else "InternalIP"
-        return parse_targets((address for kind, address in addresses if kind == preferred), ())
+        # Choose the type of address first, so that a public name does not get internal addresses when a Node fails.
+        has_external = any("ExternalIP" in dict(node.addresses) for node in nodes.values())
+        preferred = "ExternalIP" if has_external else "InternalIP"
+        candidates = [node for node in nodes.values() if preferred in dict(node.addresses)]
+        # If no Node is ready, the control plane may only have lost contact with them, so the name keeps all of them.
+        chosen = [node for node in candidates if node.is_ready] or candidates
+        return parse_targets((address for node in chosen for kind, address in node.addresses if kind == preferred), ())
 
     def _map_node(self, change: Change[object]) -> list[ObjectKey]:
         return self._services.keys_by_index(SOURCE_INDEX, "nodeport") if change.old != change.new else []
