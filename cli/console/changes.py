@@ -25,6 +25,7 @@ from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid,
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from operations.change.builder import ZoneImportError
+from operations.change.diff import format_values
 from operations.change.proposal import Proposal
 from operations.change.records import ADDRESSES, Change, ZoneEditor
 from operations.change.rejection import rephrase
@@ -62,7 +63,7 @@ from operations.zones import lifecycle
 from operations.zones.approval import propose_approval
 from operations.zones.creation import CreateZone, describe_network
 from operations.zones.eviction import describe_eviction, evictions_of, parse_eviction, propose_eviction
-from operations.zones.history import RollBack, format_content, propose_rollback
+from operations.zones.history import RollBack, propose_rollback
 from operations.zones.orphans import propose_orphan_removal
 from operations.zones.secondary import with_primaries
 from operations.zones.split import with_parents_records
@@ -123,7 +124,7 @@ def record_lines(record: Record | None) -> list[str]:
         return []
     comment = [f"; {record.comment}"] if record.comment else []
     choice = [] if record.ptr_choice == PtrChoice.AUTO else [f"; automatic PTR: {record.ptr_choice}"]
-    return [*format_content(record.type, record.manifest["spec"]), *comment, *choice]
+    return [*format_values(record, omits_comment=True), *comment, *choice]
 
 
 async def create_zone(request: Request) -> Page | Redirect:

@@ -13,6 +13,7 @@ from operations.output.escaping import escape_line
 from operations.output.ordering import name_order
 from operations.read.routing import flatten_options
 from operations.read.store import Record
+from zonemodel.zonefile.codec import single_line
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +66,9 @@ def compare_changes(changes: Iterable[Change]) -> list[Row]:
     """Return a row with the old and new values for each change, sorted by name. Changes without effect get no row."""
     rows = []
     for change in changes:
-        old, new = _served_values(change.old, change.glue), _served_values(change.new, change.glue)
+        has_remark = _edits_comment(change)
+        old = _served_values(change.old, change.glue, omits_comment=has_remark)
+        new = _served_values(change.new, change.glue, omits_comment=has_remark)
         rows.append(Row(change.record.fqdn, change.record.type, old, new, list(_remarks(change))))
     return _in_dns_order(rows)
 
@@ -98,20 +101,27 @@ def _in_dns_order(rows: Iterable[Row]) -> list[Row]:
     return sorted(changed, key=lambda row: (name_order(row.name), bool(row.new)))
 
 
-def _served_values(record: Record | None, glue: Record | None) -> list[str]:
+def _served_values(record: Record | None, glue: Record | None, *, omits_comment: bool) -> list[str]:
+    values = format_values(record, omits_comment=omits_comment)
     if record is None or record.disabled:
-        return format_values(record) + format_values(glue)
-    return format_values(record)
+        return values + format_values(glue)
+    return values
 
 
-def format_values(record: Record | None) -> list[str]:
-    """Return the TTL and value of each record, followed by its routing and any provider options."""
+def format_values(record: Record | None, *, omits_comment: bool = False) -> list[str]:
+    """Return the TTL and value of each record, followed by its routing and any provider options.
+
+    Set `omits_comment` if the caller shows the comment itself. The provider's copy, which may be cut, is then left out.
+    """
     if record is None:
         return []
     options = {name: value for name, value in record.options.items() if name != ROUTING}
     shown_with_values = {"alias.dnsName", "proxied"}
     if record.has_automatic_ttl:
         shown_with_values.add("ttl")
+    published_comment = str(options.get("comment", "")).removesuffix("…")
+    if omits_comment and single_line(record.comment).startswith(single_line(published_comment)):
+        shown_with_values.add("comment")
     others = [
         escape_line(f"option {path} {text}") for path, text in flatten_options(options) if path not in shown_with_values
     ]
@@ -119,11 +129,15 @@ def format_values(record: Record | None) -> list[str]:
     return [f"{record.ttl_text} {value}{record.marks}" for value in values]
 
 
+def _edits_comment(change: Change) -> bool:
+    return change.new is not None and change.new.comment != (change.old.comment if change.old else "")
+
+
 def _remarks(change: Change) -> Iterator[str]:
     old, new = change.old, change.new
     if new is None:
         return
-    if new.comment != (old.comment if old else ""):
+    if _edits_comment(change):
         yield f"; {new.comment}" if new.comment else "has no comment"
     if new.ptr_choice != (old.ptr_choice if old else PtrChoice.AUTO):
         yield f"automatic PTR: {new.ptr_choice}"

@@ -98,7 +98,7 @@ def user(request: pytest.FixtureRequest) -> Iterator[User]:
 def test_comment_follows_edits_and_rollbacks(user: User) -> None:
     user.set("A", "192.0.2.1")
     without_comment = user.revision()
-    assert "option comment the shop" in user.set("A", "--comment", "the shop", "--dry-run")
+    assert user.set("A", "--comment", "the shop", "--dry-run").count("the shop") == 1
     assert user.dashboard() == [("A", None)]
     user.set("A", "--comment", "the shop")
     assert (user.dashboard(), user.listed_comment()) == ([("A", "the shop")], "the shop")
