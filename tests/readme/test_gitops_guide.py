@@ -85,6 +85,17 @@ def test_file_keeps_a_name_until_its_line_is_removed(shell: Shell) -> None:
     wait_for_address(shell, "shop", INGRESS_ADDRESS)
 
 
+def test_job_imports_a_private_address_into_a_public_zone_without_asking(shell: Shell) -> None:
+    shell.ok(IMPORT)
+    shell.ok("dns-api zone set example.com --reachable-from internet --yes")
+    commit(shell, "intranet A 10.0.0.7")
+
+    without_name = shell.run(IMPORT.replace(" --name example.com", ""))
+    assert (without_name.returncode != 0, address_of(shell, "intranet")) == (True, "")
+    shell.ok(IMPORT)
+    assert address_of(shell, "intranet") == "10.0.0.7"
+
+
 def test_job_fails_until_a_blocked_deletion_is_confirmed(shell: Shell) -> None:
     commit(shell, *(f"host{number} A 192.0.2.1" for number in range(12)))
     shell.ok(IMPORT)
