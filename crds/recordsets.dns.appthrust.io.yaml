@@ -470,6 +470,7 @@ spec:
                 - Submitted
                 - TrackingBlocked
                 - Shared
+                - OtherOwner
             default:
               observedGeneration: 0
             x-kubernetes-map-type: atomic

@@ -1088,6 +1088,7 @@ spec:
                       - Submitted
                       - TrackingBlocked
                       - Shared
+                      - OtherOwner
                     provider:
                       type: object
                       description: Provider-specific status of the records.

@@ -28,6 +28,9 @@ HEALTH_TYPES: Final = (STALLED, RECONCILING)
 INVALID_SPEC: Final = "InvalidSpec"
 """The condition reason for an invalid object that was stored because the installation has no admission webhook."""
 
+GUARD_MESSAGE: Final = "Blocked by the change guard of the ZoneClass. See the Zone's status to confirm the change."
+"""The message of the Accepted condition of a RecordSet whose edit or deletion the change guard blocks."""
+
 ORDINARY_CHANGE_S: Final = 90.0
 """How many seconds a change may be in progress before statuses, Events and `dns-api doctor` report the delay.
 
@@ -69,10 +72,12 @@ class Cause(StrEnum):
     TRACKING_BLOCKED = "TrackingBlocked"
     """The change is blocked by a problem with the zone's ownership entries, not by the RecordSet.
 
-    Unlike the other causes, this cause can accompany any condition reason.
+    This cause can accompany any condition reason.
     """
     SHARED = "Shared"
     """The RecordSet's records are live, but a second owner ID lists them too. The reason is ProviderConflict."""
+    OTHER_OWNER = "OtherOwner"
+    """The records in the way have ownership entries of another owner ID, so a takeover cannot get them."""
 
 
 # The cause is a separate status field, because `metav1.Condition`, the format of conditions, has no field for it.

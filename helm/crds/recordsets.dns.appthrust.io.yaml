@@ -473,6 +473,7 @@ spec:
                 - Submitted
                 - TrackingBlocked
                 - Shared
+                - OtherOwner
             default:
               observedGeneration: 0
             x-kubernetes-map-type: atomic

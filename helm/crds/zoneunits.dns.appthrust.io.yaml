@@ -1091,6 +1091,7 @@ spec:
                       - Submitted
                       - TrackingBlocked
                       - Shared
+                      - OtherOwner
                     provider:
                       type: object
                       description: Provider-specific status of the records.

@@ -46,6 +46,7 @@ SHARED = condition_false(Reason.PROVIDER_CONFLICT, f"{SHARED_RECORDS}: 'other' m
 AMBIGUOUS = condition_false(
     Reason.PROVIDER_CONFLICT, f"{TRACKING_BLOCKED}, because of a doubt.", Cause.TRACKING_BLOCKED
 )
+OTHER_OWNERS = condition_false(Reason.PROVIDER_CONFLICT, "A www belongs to 'other'.", Cause.OTHER_OWNER)
 AT_QUOTA = ownership_error_condition(QuotaError("the zone is full"))
 
 
@@ -100,6 +101,7 @@ def decide(programmed: ConditionResult) -> set[str]:
         "request is refused": Plan(cast("Any", None), NO_RECORDS, blocked=programmed).is_rejected,
         "hostname is frozen": hostname.state is HostnameState.FROZEN,
         "hostname names tracking": hostname.message == f"{TRACKING_BLOCKED}.",
+        "hostname needs a release": "release" in (hostname.fix or ""),
         "special advice": find_action(manifest, programmed.reason) != load_runbook()[programmed.reason][1],
     }
     assert find_cause(manifest, programmed.reason) is programmed.cause
@@ -118,9 +120,10 @@ CONFLICT = {*FAILURE, "name is contested", "gives way", "request is refused"}
         (SUBMITTED, {"only progress", "move has copied it"}, {"only progress"}),
         (SHARED, CONFLICT - {"name is contested"} | {"hostname is frozen", "special advice"}, CONFLICT),
         (AMBIGUOUS, {*TRACKING, "name is contested"}, CONFLICT),
+        (OTHER_OWNERS, {*CONFLICT, "hostname needs a release"}, CONFLICT),
         (AT_QUOTA, TRACKING, {*FAILURE, "request is refused"}),
     ],
-    ids=["queued", "submitted", "shared", "ambiguous", "quota"],
+    ids=["queued", "submitted", "shared", "ambiguous", "other owner", "quota"],
 )
 def test_rewording_changes_no_decision(
     programmed: ConditionResult, with_cause: set[str], without_cause: set[str]

@@ -21,6 +21,7 @@ from itertools import islice
 from typing import Final
 
 from controllers.api.condition import (
+    GUARD_MESSAGE,
     ConditionResult,
     ConditionType,
     Reason,
@@ -57,10 +58,7 @@ _CONTENT_FIELDS: Final = tuple(
     and name not in {"observed_generation", "allowed", "may_adopt", "deletion_requested", "declared"}
 )
 
-BLOCKED_BY_GUARD: Final = condition_unknown(
-    Reason.RECONCILING,
-    "Blocked by the change guard of the ZoneClass. See the Zone's status to confirm the change.",
-)
+BLOCKED_BY_GUARD: Final = condition_unknown(Reason.RECONCILING, GUARD_MESSAGE)
 BLOCKED_BY_PROTECTION: Final = condition_unknown(
     Reason.RECONCILING,
     "The deletion protection of the ZoneClass keeps the records published. See the Zone's status to "

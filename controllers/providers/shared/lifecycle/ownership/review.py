@@ -13,6 +13,7 @@ from functools import cached_property
 from typing import Final
 
 from controllers.api.condition import Cause, Reason, condition_false
+from controllers.api.endpoint import CONVERTED_TYPES
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.replacement import find_replacements
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
@@ -24,6 +25,7 @@ from kube.objects import ObjectKey
 from ownership.errors import FormatError
 from ownership.naming import is_ownership_name
 from ownership.policy import Members, format_owners
+from zonemodel.records import RecordType
 
 CHECKING_OWNERS: Final = condition_false(
     Reason.PROVIDER_CHANGE_PENDING, "Checking whether another owner shares the records."
@@ -79,7 +81,11 @@ class Review:
         if not owners:
             return plan
         message = f"{plan.blocked.message} The name has records of {format_owners(owners)}."
-        return plan.block(replace(plan.blocked, message=message))
+        # Another owner's TXT record is in the way of a CNAME, but not of an address.
+        excluding = RecordType if plan.item.source.type is RecordType.CNAME else CONVERTED_TYPES
+        is_in_the_way = any(self.ownership.view.foreign_entries((plan.item.name, kind)) for kind in excluding)
+        cause = plan.blocked.cause or (Cause.OTHER_OWNER if is_in_the_way else None)
+        return plan.block(replace(plan.blocked, message=message, cause=cause))
 
     @cached_property
     def _retyped(self) -> set[ObjectKey]:
@@ -166,7 +172,7 @@ class Review:
         if not owners:
             return plan
         if plan.adopts:
-            return self._wait(plan, self._describe_other_owners(item, existing))
+            return self._wait(plan, self._describe_other_owners(item, existing), Cause.OTHER_OWNER)
         self.opposed.add(plan.key)
         message = f"{format_owners(owners)} must make the same change to {_describe(item)}, or release it."
         return self._wait(plan, f"{SHARED_RECORDS}: {message}", Cause.SHARED)
@@ -182,7 +188,7 @@ class Review:
         policy = ownership.policy_of(item)
         unlisted = ownership.desired_members(item) - {entry.member for entry in policy.own}
         if policy.owners_of(unlisted):
-            return self._wait(plan, self._describe_other_owners(item, unlisted))
+            return self._wait(plan, self._describe_other_owners(item, unlisted), Cause.OTHER_OWNER)
         return plan
 
     def _explain_conflict(self, plan: Plan) -> Plan:
@@ -193,7 +199,7 @@ class Review:
         ownership, key = self.ownership, plan.item.name_and_type
         units, policy = ownership.unlisted_units(plan, plan.foreign), ownership.policy(key)
         if policy.owners_of(merge(units)):
-            return self._wait(plan, self._describe_other_owners(plan.item, merge(units)))
+            return self._wait(plan, self._describe_other_owners(plan.item, merge(units)), Cause.OTHER_OWNER)
         if doubt := ownership.view.find_doubt(key):
             return self._wait_for_doubt(plan, doubt)
         return plan
