@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
-from controllers.api.condition import ConditionType
+from controllers.api.condition import GUARD_MESSAGE, ConditionType
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
 from controllers.api.group import CONFIRM_CHANGE, ZONES
 from kube.client import Client
@@ -145,8 +145,6 @@ async def propose_approval(client: Client, zone: StoredZone, records: Sequence[R
 
 
 async def _build_approval(client: Client, zone: StoredZone, records: Sequence[Record]) -> Approve:
-    from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD  # Slow to import.
-
     published = {}
     with suppress(Forbidden):
         for unit in await list_units(client, zone.key):
@@ -156,7 +154,7 @@ async def _build_approval(client: Client, zone: StoredZone, records: Sequence[Re
     for each in records:
         item, accepted = published.get(each.key), each.conditions.find(ConditionType.ACCEPTED)
         is_outdated = item and item["observedGeneration"] != each.meta.generation
-        is_blocked = accepted is not None and accepted.message == BLOCKED_BY_GUARD.message
+        is_blocked = accepted is not None and accepted.message == GUARD_MESSAGE
         declared = format_content(each.type, each.manifest["spec"])
         if each.status is ObjectStatus.DELETING:
             blocked.append(Row(each.fqdn, each.type, declared, []))

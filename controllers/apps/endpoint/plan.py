@@ -196,6 +196,19 @@ class HostnamePlan:
         """Return the plan marked as failed. An earlier failure takes precedence."""
         return self if self.failure is not None else replace(self, failure=EndpointFailure(reason, message))
 
+    def find_refusal(self, source: ObjectKey, inputs: HostnameInputs) -> EndpointFailure | None:
+        """Return why the plan leaves out a record type that one source has requested, if it does."""
+        if self.zone is None or not self.refused:
+            return None
+        (request,) = (each for each in inputs.placer.requests if each.endpoint == source)
+        requested = {each.type for each in request.spec.records}
+        for target in inputs.placement(self.zone).verdicts[source].targets:
+            if target.type is TargetType.HOSTNAME:
+                requested.update(CONVERTED_TYPES)  # The provider's conversion chooses between a CNAME and aliases.
+            else:
+                requested.add(RecordType.AAAA if ":" in target.value else RecordType.A)
+        return next((replace(each, is_partial=True) for kind, each in self.refused.items() if kind in requested), None)
+
 
 Plans = Sequence[HostnamePlan]
 """The plans of one hostname, with one plan for each Zone that publishes the hostname.
@@ -340,20 +353,6 @@ def _existing_types(zone: Zone, inputs: HostnameInputs) -> set[RecordType]:
     }
 
 
-def find_refusal(plan: HostnamePlan, source: ObjectKey, inputs: HostnameInputs) -> EndpointFailure | None:
-    """Return why a plan leaves out a record type that one source has requested, or None if it leaves out none."""
-    if plan.zone is None or not plan.refused:
-        return None
-    (request,) = (each for each in inputs.placer.requests if each.endpoint == source)
-    requested = {each.type for each in request.spec.records}
-    for target in inputs.placement(plan.zone).verdicts[source].targets:
-        if target.type is TargetType.HOSTNAME:
-            requested.update(CONVERTED_TYPES)  # The provider's conversion chooses between a CNAME and aliases.
-        else:
-            requested.add(RecordType.AAAA if ":" in target.value else RecordType.A)
-    return next((replace(each, is_partial=True) for kind, each in plan.refused.items() if kind in requested), None)
-
-
 def report_unused_targets(plan: HostnamePlan, source: ObjectKey, inputs: HostnameInputs) -> HostnamePlan:
     """Mark the plan as failed for the status of one source, if the plan lacks some of its targets or records.
 
@@ -375,7 +374,7 @@ def report_unused_targets(plan: HostnamePlan, source: ObjectKey, inputs: Hostnam
     if verdict.awaits_handover:
         return plan.with_failure(EndpointReason.AWAITING_HANDOVER, verdict.message)
     if placement.spec is None or set(verdict.targets).issubset(placement.spec.targets or ()):
-        return replace(plan, failure=plan.failure or find_refusal(plan, source, inputs))
+        return replace(plan, failure=plan.failure or plan.find_refusal(source, inputs))
     other = next(key.name for key, each in placement.verdicts.items() if key != source and each.targets)
     message = f"The targets cannot be merged with those of EndpointRecordSet {other}. Remove the hostname from one."
     return plan.with_failure(EndpointReason.TARGET_CONFLICT, message)

@@ -106,14 +106,6 @@ class Pod:
 
 
 @dataclass(frozen=True, slots=True)
-class Node:
-    """The Node fields that affect DNS. `addresses` are pairs of a type and an address."""
-
-    addresses: Sequence[tuple[str, str]] = ()
-    is_ready: bool = False
-
-
-@dataclass(frozen=True, slots=True)
 class Backend:
     """An endpoint in an EndpointSlice."""
 
@@ -180,12 +172,12 @@ def _parse_pod(obj: Mapping[str, Any]) -> Pod:
     return Pod(meta.namespace, meta.labels, spec.get("hostname", ""), spec.get("nodeName", ""), targets, health)
 
 
-def _parse_node(obj: Mapping[str, Any]) -> Node:
-    """Parse a Node. A cordoned Node has no addresses."""
+def _parse_node(obj: Mapping[str, Any]) -> tuple[list[tuple[str, str]], bool]:
+    """Return the (type, address) pairs of a Node, and whether it is ready. A cordoned Node has no addresses."""
     if (obj.get("spec") or {}).get("unschedulable"):
-        return Node()
+        return [], False
     status = obj.get("status") or {}
-    return Node([(each["type"], each["address"]) for each in status.get("addresses") or ()], _is_ready(status))
+    return [(each["type"], each["address"]) for each in status.get("addresses") or ()], _is_ready(status)
 
 
 def _parse_slice(obj: Mapping[str, Any]) -> list[Backend]:
@@ -383,21 +375,21 @@ class ServicePlanner:
         """
         if not self._nodes.synced.is_set():
             return Targets(errors=("This API server has no Nodes. Set the target annotation instead",))
-        nodes = {key.name: node for key, node in self._nodes.items()}
+        nodes = {key.name: addresses for key, (addresses, _) in self._nodes.items()}
+        ready = {key.name for key, (_, is_ready) in self._nodes.items() if is_ready}
         if service.local_traffic:
             pods = self._pods.by_index(NAMESPACE_INDEX, service.meta.namespace)
             running = [pod for pod in pods if pod.health is not PodHealth.NOT_RUNNING]
             pods = [pod for pod in running if pod.node in nodes and service.selects(pod)]
-            pods = [pod for pod in pods if nodes[pod.node].is_ready] or pods
+            pods = [pod for pod in pods if pod.node in ready] or pods
             best = max((pod.health for pod in pods), default=PodHealth.NOT_RUNNING)
             nodes = {pod.node: nodes[pod.node] for pod in pods if pod.health == best}
         # Choose the type of address first, so that a public name does not get internal addresses when a Node fails.
-        has_external = any("ExternalIP" in dict(node.addresses) for node in nodes.values())
-        preferred = "ExternalIP" if has_external else "InternalIP"
-        candidates = [node for node in nodes.values() if preferred in dict(node.addresses)]
+        preferred = "ExternalIP" if "ExternalIP" in dict(chain.from_iterable(nodes.values())) else "InternalIP"
+        candidates = {name for name, addresses in nodes.items() if preferred in dict(addresses)}
         # If no Node is ready, the control plane may only have lost contact with them, so the name keeps all of them.
-        chosen = [node for node in candidates if node.is_ready] or candidates
-        return parse_targets((address for node in chosen for kind, address in node.addresses if kind == preferred), ())
+        chosen = sorted(candidates & ready or candidates)
+        return parse_targets((address for name in chosen for kind, address in nodes[name] if kind == preferred), ())
 
     def _map_node(self, change: Change[object]) -> list[ObjectKey]:
         return self._services.keys_by_index(SOURCE_INDEX, "nodeport") if change.old != change.new else []

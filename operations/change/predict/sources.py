@@ -20,12 +20,7 @@ from controllers.apps.endpoint.conversion_client import (
 from controllers.apps.endpoint.decide import decide
 from controllers.apps.endpoint.freezing import FrozenRecordSet
 from controllers.apps.endpoint.inputs import EndpointInformers, HostnameKey, gather
-from controllers.apps.endpoint.plan import (
-    EndpointConversionRequest,
-    GeneratedRecordSet,
-    find_refusal,
-    plan_without_zone,
-)
+from controllers.apps.endpoint.plan import EndpointConversionRequest, GeneratedRecordSet, plan_without_zone
 from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.status.state import find_skipped, is_outside_zones
 from controllers.apps.endpoint.watches import AffectedHostnames
@@ -185,7 +180,7 @@ def _add_problems(prediction: SourcePrediction, endpoint: EndpointRecordSet, dec
         # If no Zone publishes the hostname, find the reason for this particular source. Two sources with the same
         # hostname can be left out for different reasons.
         failure = plan.failure if plan.zone else plan_without_zone(endpoint.key, decision.inputs).failure
-        failure = failure or find_refusal(plan, endpoint.key, decision.inputs)
+        failure = failure or plan.find_refusal(endpoint.key, decision.inputs)
         if failure is not None:
             _add_failure(prediction, decision.inputs.hostname, source, failure, plan.zone.key if plan.zone else None)
 
