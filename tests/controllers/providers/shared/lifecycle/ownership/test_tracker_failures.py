@@ -19,6 +19,7 @@ from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.lifecycle.store import OWNER_IDS_KEY, read_stored_zone
 from ownership.entry import WITHDRAWN_KEY, build_entry
 from ownership.errors import FormatError, QuotaError, RejectedError
+from ownership.member import Member, MemberType
 from ownership.naming import MARKER_LABEL, OwnerID
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
@@ -348,12 +349,37 @@ def test_conflict_names_an_owner_only_if_an_entry_lists_the_record(owners: list[
     assert ("belongs to 'other'" in message, "has records of" in message) == (bool(owners), False)
 
 
+THEIR_ADDRESS, THEIR_MAIL = Member(MemberType.A, ADDRESS), Member(MemberType.MX, "10 mx.example.net")
+
+
+@pytest.mark.parametrize(
+    ("requested", "has_address", "theirs", "cause"),
+    [
+        pytest.param(a("www", OTHER_ADDRESS), True, THEIR_ADDRESS, Cause.OTHER_OWNER, id="same type"),
+        pytest.param(a(), False, THEIR_ADDRESS, Cause.OTHER_OWNER, id="entry without a record"),
+        pytest.param(cname(), True, THEIR_ADDRESS, Cause.OTHER_OWNER, id="CNAME beside their address"),
+        pytest.param(cname(), True, THEIR_MAIL, Cause.OTHER_OWNER, id="CNAME beside their MX"),
+        pytest.param(a("www", OTHER_ADDRESS), True, THEIR_MAIL, None, id="unowned address beside their MX"),
+    ],
+)
+def test_cause_is_another_owner_only_if_its_entry_is_in_the_way(
+    requested: Item, has_address: bool, theirs: Member, cause: Cause | None
+) -> None:
+    cluster = tracked()
+    if has_address:
+        cluster.service.records.append(Record("foreign"))
+    publish_as(cluster, OTHER, build_entry(OTHER, WWW, theirs))
+    cluster.apply(requested)
+    assert (cluster.condition().reason, cluster.cause()) == (Reason.PROVIDER_CONFLICT, cause)
+
+
 def test_adoption_cannot_change_a_record_that_its_owner_wants_to_change() -> None:
     cluster = tracked()
     cluster.service.records.append(Record("theirs"))
     publish_as(cluster, OTHER, entry(OTHER, **{WITHDRAWN_KEY: "true"}))
     cluster.apply(a("www", ADDRESS, OTHER_ADDRESS, adoption={"may_update": True}))
     assert (values(cluster), "must release it first" in cluster.condition().message) == ([ADDRESS], True)
+    assert cluster.cause() is Cause.OTHER_OWNER
 
 
 def test_marker_does_not_block_a_further_value() -> None:
