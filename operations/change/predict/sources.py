@@ -180,6 +180,7 @@ def _add_problems(prediction: SourcePrediction, endpoint: EndpointRecordSet, dec
         # If no Zone publishes the hostname, find the reason for this particular source. Two sources with the same
         # hostname can be left out for different reasons.
         failure = plan.failure if plan.zone else plan_without_zone(endpoint.key, decision.inputs).failure
+        failure = failure or plan.find_refusal(endpoint.key, decision.inputs)
         if failure is not None:
             _add_failure(prediction, decision.inputs.hostname, source, failure, plan.zone.key if plan.zone else None)
 
