@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -344,18 +345,18 @@ def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
 
     plan = run_change(flags, propose, attempts=MAX_ATTEMPTS)
     named = plan.proposal.changes[0]
-    flags.report(f"{named.record} {_describe_state(named, plan, flags)}")
+    flags.report(f"{named.record} {_describe_state(named, record, plan, flags)}")
 
 
 async def _read_editor(reader: Reader, zone: StoredZone, flags: WriteFlags, *, force: bool) -> ZoneEditor:
     records = await list_records(reader.client, [zone], reader.namespace, await reader.list_record_sets([zone.key]))
     zone_class = await read_zone_class(reader.client, zone)
     namespace = record_namespace(flags.namespace, reader.namespace, zone)
-    glue = glue_of(zone_class, zone.domain)
+    glue = glue_of(zone_class, zone.domain, str(zone.key))
     return ZoneEditor(zone, records, namespace, glue=glue, force=force, default_ttl_s=default_ttl_s(zone_class))
 
 
-def _describe_state(change: Change, plan: Plan, flags: WriteFlags) -> str:
+def _describe_state(change: Change, typed: RecordArguments, plan: Plan, flags: WriteFlags) -> str:
     """Say what has become of the record that the user named."""
     is_override = change.old is None and change.glue is not None and change.glue.is_overridable
     if not plan.sections and not is_override:
@@ -367,7 +368,11 @@ def _describe_state(change: Change, plan: Plan, flags: WriteFlags) -> str:
     if change.new is None:
         return "is deleted"
     if change.new.disabled:
-        return f"is disabled; serve it with `dns-api record set {change.record} --enable`"
+        zone_key = plan.proposal.effects[0].zone.key
+        enable = f"dns-api record set {shlex.quote(change.record.fqdn)} {typed.kind} --enable --zone {zone_key}"
+        if change.record.key.namespace != zone_key.namespace:
+            enable += f" -n {change.record.key.namespace}"
+        return f"is disabled; serve it with `{enable}`"
     return "is saved, but hidden" if plan.has(Severity.HIDDEN) else "is served"
 
 

@@ -7,6 +7,7 @@ controller has seen the CNAME, so that the provider can swap the two records wit
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -32,6 +33,7 @@ from operations.change.proxy import require_supported, with_ttl_and_proxy
 from operations.change.rejection import explain_rejection
 from operations.output.errors import CommandError, StalePlanError
 from operations.output.progress import ProgressCallback, counted, ignore_progress
+from operations.read.apex import is_hosted
 from operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
 from operations.read.glue import Glue
 from operations.read.objects import StoredZone, at_active_place, parse_conditions, parse_meta
@@ -40,7 +42,7 @@ from operations.read.store import ObjectStatus, Record, StoredRecordSet, require
 from operations.read.values import InputError, Ttl, parse_value
 from operations.read.waiting import wait_for
 from zonemodel.hostname import hostnames_of
-from zonemodel.name import APEX, OwnerName, owner_fqdn
+from zonemodel.name import APEX, OwnerName, is_at_or_below, owner_fqdn
 from zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
 from zonemodel.records.model import name_text
 from zonemodel.records.rdata import canonical_rdata
@@ -232,6 +234,7 @@ class ZoneEditor:
         proxied: bool | None = None,
     ) -> list[Change]:
         """Return the changes that add `values` to the record set at a name and type, and keep its existing values."""
+        self._refuse_setting(name, kind, values, "--add")
         old = self.find_served(name, kind)
         kept = old.values if old and not old.is_gap_filler else ()
         changes = self.set(name, kind, [*values, *kept], ttl, routing, proxied=proxied)
@@ -260,7 +263,7 @@ class ZoneEditor:
         If `ttl` or `proxied` is None, the name keeps that setting, even if its type changes.
         """
         require_writable(self._zone)
-        self._refuse_setting(name, kind)
+        self._refuse_setting(name, kind, values)
         require_supported(self._zone.spec.provider.name, kind, ttl, proxied=proxied)
         old = self.find(name, kind)
         body = self._build_body(name, kind, values, old)
@@ -412,15 +415,26 @@ class ZoneEditor:
             raise InputError("name", f"{self._domain} has no such alias at {name}", cli_fix="see `dns-api record list`")
         return list(map(self.remove, aliases))
 
-    def _refuse_setting(self, name: OwnerName, kind: RecordType) -> None:
-        if (name, kind) == (APEX, RecordType.NS):
-            command = f"dns-api zone set {self._domain} --name-server NAME"
-            raise InputError(
-                "name",
-                "the zone's own NS records are a setting",
-                "change its name servers",
-                cli_fix=f"change them with `{command}`",
-            )
+    def _refuse_setting(self, name: OwnerName, kind: RecordType, values: Sequence[str] = (), mode: str = "") -> None:
+        """Refuse an edit of the apex NS records, and recommend the `zone set` command that has the same effect.
+
+        `mode` is `--add` or `--remove`. Without it, that command replaces all name servers.
+        """
+        if (name, kind) != (APEX, RecordType.NS):
+            return
+        require_writable(self._zone)
+        if not is_hosted(self._zone):
+            raise InputError("name", "the zone's own NS records belong to its provider", "change them there")
+        options = [mode] if mode else []
+        for value in values:
+            host = name_text(parse_value(kind, value, self._domain))
+            has_glue = any(each.fqdn == host for each in self._glue.values())
+            needs_address = mode != "--remove" and is_at_or_below(host, self._domain) and not has_glue
+            options += ["--name-server", f"{host}=ADDRESS" if needs_address else host]
+        fix = f"change them with `dns-api zone set {self._zone.key} {shlex.join(options)}`"
+        if not values:
+            fix = "see `dns-api zone set --help`"
+        raise InputError("name", "the zone's own NS records are a setting", "change its name servers", cli_fix=fix)
 
     def excluded_by(self, name: OwnerName, kind: RecordType) -> list[Record]:
         """Return the records of other types that cannot exist together with a record of this name and type."""
@@ -461,7 +475,7 @@ class ZoneEditor:
 
     def delete(self, name: OwnerName, kind: RecordType, values: Sequence[str] = ()) -> list[Change]:
         """Return the changes that delete `values` from a record set. Without `values`, delete the whole record set."""
-        self._refuse_setting(name, kind)
+        self._refuse_setting(name, kind, values, "--remove")
         if (old := self.find_served(name, kind)) is None:
             scope = " that you can read" if not self._zone.is_readable else ""
             raise InputError(

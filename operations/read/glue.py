@@ -51,7 +51,7 @@ def retains_records(zone_class: ZoneClass | None) -> bool:
 
 
 async def read_glue(client: Client, zone: StoredZone) -> Glue:
-    return glue_of(await read_zone_class(client, zone), zone.domain)
+    return glue_of(await read_zone_class(client, zone), zone.domain, str(zone.key))
 
 
 def header_of(zone_class: ZoneClass | None, domain: Fqdn) -> ZoneHeader | None:
@@ -62,17 +62,18 @@ def header_of(zone_class: ZoneClass | None, domain: Fqdn) -> ZoneHeader | None:
     return None if isinstance(parameters, tuple) else build_header(parameters, domain)
 
 
-def glue_of(zone_class: ZoneClass | None, domain: Fqdn) -> Glue:
+def glue_of(zone_class: ZoneClass | None, domain: Fqdn, zone_key: str = "ZONE") -> Glue:
     header = header_of(zone_class, domain)
-    return build_glue(header, zone_class.key) if zone_class and header else {}
+    return build_glue(header, zone_class.key, zone_key) if zone_class and header else {}
 
 
-def build_glue(header: ZoneHeader, zone_class: ObjectKey) -> Glue:
+def build_glue(header: ZoneHeader, zone_class: ObjectKey, zone_key: str = "ZONE") -> Glue:
+    """Return the name servers' address records. `zone_key` names the Zone in the advice for an edit of one."""
     owner = Owner(
         f"ZoneClass {zone_class}",
         "change the name servers in the zone's settings",
         is_source=True,
-        cli_hint=f"change it with `dns-api zone set {header.domain_name} --name-server`",
+        cli_hint=f"change it with `dns-api zone set {zone_key} --add --name-server NAME=ADDRESS[,...]`",
     )
     glue: dict[tuple[str, str], Record] = {}
     for server in header.name_servers:
