@@ -114,9 +114,9 @@ def rollover_command(
     connection = flags.connect()
 
     async def start(client: Client) -> int:
-        status = dnssec_status((await _get_signed(client, zone, connection.namespace, flags)).manifest)
-        tag = await start_rollover(client, zone, status, role)
-        typer.echo(f"requested a rollover of {role} {tag}; follow it with `dns-api dnssec status`")
+        signed = await _get_signed(client, zone, connection.namespace, flags)
+        tag = await start_rollover(client, zone, dnssec_status(signed.manifest), role)
+        typer.echo(f"requested a rollover of {role} {tag}; follow it with `dns-api dnssec status {signed.key}`")
         return 0
 
     run_with_client(connection, start)
@@ -127,9 +127,11 @@ def reset_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags
     connection = flags.connect()
 
     async def reset(client: Client) -> int:
-        status = dnssec_status((await _get_signed(client, zone, connection.namespace, flags)).manifest)
+        signed = await _get_signed(client, zone, connection.namespace, flags)
+        status = dnssec_status(signed.manifest)
         if RESTORE_HINT not in status["nextAction"] or not status["keys"] or "/" not in status["secret"]:
-            raise CommandError(f"Zone {zone} has not lost its keys; to replace them, use `dns-api dnssec rollover`")
+            fix = f"to replace them, run `dns-api dnssec rollover {signed.key}`"
+            raise CommandError(f"Zone {zone} has not lost its keys; {fix}")
         await mark_keys(client, status["secret"], ABANDON_ANNOTATION, status["keys"])
         typer.echo("requested new keys; remove the zone's DS records from the parent to continue")
         return 0
@@ -145,8 +147,8 @@ def confirm_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFla
     connection = flags.connect()
 
     async def confirm(client: Client) -> int:
-        status = dnssec_status((await _get_signed(client, zone, connection.namespace, flags)).manifest)
-        await confirm_no_ds(client, zone, status)
+        signed = await _get_signed(client, zone, connection.namespace, flags)
+        await confirm_no_ds(client, signed.key, dnssec_status(signed.manifest))
         typer.echo(
             "confirmed; the zone becomes unsigned after cached keys expire, unless the parent returns a DS record"
         )

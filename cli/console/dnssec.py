@@ -43,7 +43,7 @@ async def _act(request: Request, zone: StoredZone, status: Mapping[str, Any]) ->
         disposition = f"attachment; filename={request.path['zone']}-keys.zip"
         return web.Response(body=archive, content_type="application/zip", headers={"Content-Disposition": disposition})
     if "no-ds" in request.form:
-        await confirm_no_ds(client, domain, status)
+        await confirm_no_ds(client, zone.key, status)
         return Redirect(path, "Confirmed. The zone becomes unsigned after cached keys expire.")
     role = Role.KSK if request.field("rollover") == Role.KSK else Role.ZSK
     if request.field("rollover") != role:

@@ -156,8 +156,8 @@ def convert_command(
         return proposal
 
     proposal = run_change(flags, propose).proposal
-    domain = proposal.effects[0].zone.domain
+    zone = proposal.effects[0].zone
     verb = "would convert" if flags.dry_run else "converted"
-    flags.report(f"{verb} {domain} to a primary zone with {pluralize(len(proposal.manifests), 'record set')}")
+    flags.report(f"{verb} {zone.domain} to a primary zone with {pluralize(len(proposal.manifests), 'record set')}")
     if not flags.dry_run:
-        flags.report(f"to change its name servers, run `dns-api zone set {domain} --name-server NAME`")
+        flags.report(f"to change its name servers, run `dns-api zone set {zone.key} --name-server NAME`")

@@ -82,7 +82,7 @@ STATUS_COLUMNS = (
     PrinterColumn("Message", f"{NOT_TRUE}.message", wide=True),
 )
 PROVIDER = PrinterColumn("Provider", ".spec.provider.name")
-_MOVE_MESSAGE = "is immutable; to move the zone, add an entry to spec.moves or run `dns-api zone move`"
+_MOVE_MESSAGE = "is immutable; to move the zone, add an entry to spec.moves or run `dns-api zone move ZONE`"
 
 KINDS = (
     KindDefinition(

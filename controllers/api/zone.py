@@ -433,7 +433,7 @@ def is_following(secondary: Secondary | None) -> bool:
     return secondary is not None and not secondary.force_conversion
 
 
-def describe_read_only(domain: str, secondary: Secondary | None, *, is_catalog: bool) -> str | None:
+def describe_read_only(domain: str, secondary: Secondary | None, *, is_catalog: bool, key: str = "ZONE") -> str | None:
     """Return a message that explains why a catalog or secondary zone does not publish RecordSets, or else None."""
     if is_catalog:
         return f"{domain} is a catalog zone, whose records are generated from the zones of its server group"
@@ -441,7 +441,7 @@ def describe_read_only(domain: str, secondary: Secondary | None, *, is_catalog: 
         return None
     return (
         f"{domain} is a secondary zone; change its records on the primary {', '.join(secondary.primaries)}, "
-        f"or run `dns-api zone convert {domain}`"
+        f"or run `dns-api zone convert {key}`"
     )
 
 

@@ -315,7 +315,7 @@ def _describe_taken(view: StoredZone, domain: str, records: str, *, is_frozen: b
         return f"the new zone {domain} takes {records} out of Zone {view.key.name} once it is delegated"
     return (
         f"the new zone {domain} is in another view, so {records} in Zone {name} will be frozen: the records keep "
-        "their present values until that Zone's owner deletes them with `dns-api zone confirm`"
+        f"their present values until that Zone's owner deletes them with `dns-api zone confirm {view.key}`"
     )
 
 

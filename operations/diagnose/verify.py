@@ -189,7 +189,7 @@ async def _get_zone(client: Client, request: VerifyRequest) -> StoredZone:
         raise CommandError(f"Zone {key} does not exist") from error
     if zone.spec.read_only_reason:
         problem = f"{zone.domain} is a secondary or catalog zone, so it has no RecordSets to verify"
-        raise CommandError(f"{problem}; `dns-api record list {zone.domain}` shows its records")
+        raise CommandError(f"{problem}; `dns-api record list {key}` shows its records")
     if is_private(zone.provider_data) and not request.servers:
         problem = f"Zone {key} is a private zone, so it has no name servers to ask"
         raise CommandError(f"{problem}; `dns-api record list {key}` shows whether its provider has the records")

@@ -302,7 +302,12 @@ async def _require_existing(client: Client, request: ZoneRequest) -> None:
         )
     if not await find_zone(client, request.domain, request.namespace, request.name, request.server_group):
         problem = f"the source has no SOA record, and the zone {request.domain} does not exist in {request.namespace}"
-        raise CommandError(f"{problem}; run `dns-api zone create {request.domain}` first")
+        create = f"dns-api zone create {request.domain} {request.placement_flags}"
+        if request.zone_class:
+            create += f" --zone-class {request.zone_class}"
+        if request.provider:
+            create += f" --provider {request.provider.name}"
+        raise CommandError(f"{problem}; run `{create}` first")
 
 
 async def _find_destination(client: Client, request: ZoneRequest, options: ImportOptions) -> _Destination:
@@ -320,7 +325,8 @@ async def _find_destination(client: Client, request: ZoneRequest, options: Impor
         if request.provider != RFC2136:
             raise
         if source is None:
-            connect = f"dns-api zone create {request.domain} --provider rfc2136 --primary ADDRESS --tsig-keys FILE"
+            create = f"dns-api zone create {request.domain} {request.placement_flags}"
+            connect = f"{create} --provider rfc2136 --primary ADDRESS --tsig-keys FILE"
             fix = f"import with --axfr and --tsig-keys, or first run `{connect}`"
             raise CommandError(f"no server is connected for {request.domain}; {fix}") from None
         request = replace(request, connection=source)

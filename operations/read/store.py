@@ -21,7 +21,7 @@ from controllers.api.group import DESCRIPTION, HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.managed_by import find_tool
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
-from controllers.api.zone import BlockCause
+from controllers.api.zone import BlockCause, describe_read_only
 from controllers.api.zone_sources import format_source
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
@@ -268,7 +268,9 @@ def _is_disabled(obj: Mapping[str, Any]) -> bool:
 
 def require_writable(zone: StoredZone) -> None:
     """Raise CommandError for a secondary or catalog zone, which does not publish RecordSets."""
-    if reason := zone.spec.read_only_reason:
+    if reason := describe_read_only(
+        zone.domain, zone.spec.secondary, is_catalog=bool(zone.spec.catalog), key=str(zone.key)
+    ):
         raise CommandError(reason)
 
 
@@ -577,7 +579,8 @@ async def infer_zones(reader: Reader, text: str, kind: RecordType | None = None)
     domains = [each.domain for each in zones]
     if not domains:
         argument = "NETWORK/PREFIX" if name.endswith(REVERSE_SUFFIXES) else "DOMAIN"
-        hint = f"give the full name, set --zone, or run `dns-api zone create {argument}`"
+        scope = f" -n {namespace}" if namespace not in ("", "default") else ""
+        hint = f"give the full name, set --zone, or run `dns-api zone create {argument}{scope}`"
         raise InputError("name", f"no Zone contains {name}", cli_fix=f"{hint}{await _access_hint(reader.client)}")
     return _prefer_own([each for each in zones if each.domain == max(domains, key=len)], namespace)
 

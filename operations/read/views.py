@@ -59,8 +59,8 @@ async def wait_for_included_records(client: Client, zone: StoredZone, timeout_s:
             while (problems := await _check_included_records(client, zone.manifest)) is None:  # noqa: ASYNC110 - polls the API
                 await asyncio.sleep(POLL_INTERVAL_S)
             return problems
-    key = zone.key
-    raise CommandError(f"the change is saved but has not taken effect; see `dns-api describe zone {key.name}`")
+    describe = f"dns-api describe zone {zone.key.name} -n {zone.key.namespace}"
+    raise CommandError(f"the change is saved but has not taken effect; see `{describe}`")
 
 
 async def _check_included_records(client: Client, manifest: Manifest) -> list[str] | None:

@@ -32,6 +32,7 @@ from operations.read.search import Address, Network, address_of_name, networks_i
 from operations.read.setting import NAME_SERVERS, normalize
 from operations.read.store import ObjectStatus, Record, list_records, relative_name
 from operations.read.values import InputError
+from operations.read.views import server_group_of
 from operations.zones.settings import EditClass, HeaderChange, plan_zone, propose_settings
 from zonemodel.name import is_at_or_below
 from zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
@@ -247,11 +248,13 @@ class _Planner:
         found = [each for each in self._zones.values() if is_in_view(each) and contains(each)]
         if not found:
             network = ip_network((address, 24 if address.version == 4 else 64), strict=False)
-            fix = f"run `dns-api zone create {network}` and repeat this"
+            create = f"dns-api zone create {network} -n {source.key.namespace}"
+            if group := server_group_of(source):
+                create += f" --server-group {group}"
             raise CommandError(
                 f"{address} has no reverse zone with the same provider and name servers",
                 f"create the zone {network} and repeat this",
-                cli_fix=fix,
+                cli_fix=f"run `{create}` and repeat this",
             )
         zone = max(found, key=lambda each: (len(each.domain), each is source))
         if is_secondary_or_catalog(zone):

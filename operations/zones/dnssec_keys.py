@@ -33,13 +33,13 @@ def awaits_ds_removal(status: Mapping[str, Any]) -> bool:
     return bool(status["phase"] == "Disabling" or "confirm-no-ds" in status["nextAction"])
 
 
-async def confirm_no_ds(client: Client, zone: str, status: Mapping[str, Any]) -> None:
+async def confirm_no_ds(client: Client, key: ObjectKey, status: Mapping[str, Any]) -> None:
     """Record that nothing refers to the zone's keys. Raises CommandError unless the manager waits for that."""
     if not awaits_ds_removal(status):
         raise CommandError(
-            f"Zone {zone} is in phase {status['phase']}",
+            f"Zone {key} is in phase {status['phase']}",
             "stop signing first",
-            cli_fix=f"run `dns-api dnssec disable {zone}` first",
+            cli_fix=f"run `dns-api dnssec disable {key}` first",
         )
     await mark_keys(client, status["secret"], NO_DS_ANNOTATION, status["keys"])
 

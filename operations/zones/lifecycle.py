@@ -102,6 +102,12 @@ class ZoneRequest:
         return self.name or zone_object_name(Fqdn(self.domain + suffix))
 
     @property
+    def placement_flags(self) -> str:
+        """The flags with which `zone create` gives a Zone this request's namespace, name and server group."""
+        flags = {"-n": self.namespace, "--name": self.name, "--server-group": self.server_group}
+        return " ".join(f"{flag} {value}" for flag, value in flags.items() if value)
+
+    @property
     def class_key(self) -> ObjectKey:
         """The class that the user named, or else the one that would be created."""
         namespace, _, name = (self.zone_class or self.zone_name).rpartition("/")
@@ -340,7 +346,7 @@ async def _build_with_imported_class(client: Client, request: ZoneRequest) -> li
 
 async def _build_with_new_class(client: Client, request: ZoneRequest, classes: Sequence[ZoneClass]) -> list[Manifest]:
     if request.provider and request.provider.name != BINDING.provider.name:
-        raise _no_class_error(request.provider.name, request.domain)
+        raise _no_class_error(request.provider.name, request)
     if request.apex.parameters["nameServers"]:
         return _build(request, request.class_key, BINDING.provider, dict(request.apex.parameters))
     servers = [parse_name_server(each, request.domain) for each in request.name_servers]
@@ -361,16 +367,17 @@ async def _build_with_new_class(client: Client, request: ZoneRequest, classes: S
         raise CommandError(f"invalid name server: {error.__cause__}") from error
 
 
-def _no_class_error(provider_name: str, domain: str) -> NoZoneClassError:
+def _no_class_error(provider_name: str, request: ZoneRequest) -> NoZoneClassError:
     from operations.read.zone_access import find_cloud_access  # Slow to import.
 
     fix = "create one"
     if cloud := find_cloud_access(provider_name):
         flag = f"--provider {provider_name.partition('.')[0]}"
-        fix = f"run `dns-api zone create {domain} {flag}` or `dns-api zone move {domain} {flag}` with your {cloud.title} credentials"
+        create = f"dns-api zone create {request.domain} {request.placement_flags} {flag}"
+        fix = f"run `{create}` or `dns-api zone move ZONE {flag}` with your {cloud.title} credentials"
     cli_fix = "set --primary and --tsig-keys" if provider_name == RFC2136.name else fix
     return NoZoneClassError(
-        f"no ZoneClass of {provider_name} that you can read allows {domain}",
+        f"no ZoneClass of {provider_name} that you can read allows {request.domain}",
         f"{fix}, or name a ZoneClass as NAMESPACE/NAME",
         cli_fix=f"{cli_fix}, or set --zone-class NAMESPACE/NAME",
     )

@@ -229,13 +229,12 @@ def _require_supported(zone: StoredZone, edits: Edits) -> None:
         if setting is DNSSEC and zone.spec.catalog:
             raise InputError(setting.name, "a catalog zone is never signed; name one of its members instead")
         if is_up_to_primary(setting, zone):
-            domain = zone.domain
             fix = f"change the setting {setting.label!r} on its primary, or"
             raise InputError(
                 setting.name,
-                f"{domain} is a secondary zone",
+                f"{zone.domain} is a secondary zone",
                 f"{fix} convert it to a primary zone",
-                cli_fix=f"{fix} run `dns-api zone convert {domain}`",
+                cli_fix=f"{fix} run `dns-api zone convert {zone.key}`",
             )
 
 

@@ -30,9 +30,8 @@ async def propose_sources(reader: Reader, step: PatchZone) -> Proposal:
     try:
         removals, notes = await _predict_removals(reader, step.result)
     except Forbidden:
-        warning = (
-            "you cannot list all sources; any names that this leaves out stay published until `dns-api zone confirm`"
-        )
+        confirm = f"dns-api zone confirm {step.zone.key}"
+        warning = f"you cannot list all sources; any names that this leaves out stay published until `{confirm}`"
         return replace(proposal, warnings=[warning])
     notes += [
         f"To confirm this in a manifest instead, annotate Zone {each.zone.key} with {CONFIRM_CHANGE}: {each.confirmation}"

@@ -140,7 +140,8 @@ async def _release(client: Client, zone: StoredZone, timeout_s: float) -> None:
     if await wait_for(client, ZONES, [zone.manifest], DeletionGoal().evaluate, timeout_s):
         key = zone.key
         await client.patch_merge(ZONES, {"metadata": {"annotations": {UNDELETE: None}}}, **key._asdict())
-        raise CommandError(f"the manager did not release Zone {key}; see `dns-api describe zone/{key.name}`")
+        describe = f"dns-api describe zone {key.name} -n {key.namespace}"
+        raise CommandError(f"the manager did not release Zone {key}; see `{describe}`")
 
 
 async def _create_with_history(client: Client, manifest: Manifest, histories: Sequence[Manifest]) -> None:

@@ -361,7 +361,7 @@ class _Step:
 
         memory.backlog.update(self.zone, memory.active, memory.standby)
         ownership = read_destination_ownership(memory.active, memory.standby, memory.backlog)
-        problems += find_orphan_obstacles(ownership)
+        problems += find_orphan_obstacles(self.zone.key, ownership)
         # The core controller does not wait for a move that has ended, so the status changes before a place is created.
         is_announced = self._phase not in (None, MovePhase.FINISHED, MovePhase.CANCELLED)
         may_start = is_announced and not problems and not is_in_place

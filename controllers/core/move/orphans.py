@@ -9,6 +9,7 @@ from controllers.api.ownership import OwnershipStatus, format_orphans
 from controllers.api.zone_unit import ownership_of
 from controllers.core.move.progress import Backlog
 from controllers.core.state.parts import MergedZoneUnit
+from kube.objects import ObjectKey
 from kube.text import pluralize
 
 
@@ -23,14 +24,14 @@ def read_destination_ownership(
     return OwnershipStatus(owner_id=ownership.owner_id, problem=ownership.problem)
 
 
-def find_orphan_obstacles(ownership: OwnershipStatus | None) -> Iterator[str]:
+def find_orphan_obstacles(key: ObjectKey, ownership: OwnershipStatus | None) -> Iterator[str]:
     """Yield the problem of a destination that has orphans. Retained ones count too, because they are served."""
     if ownership is None or not ownership.orphan_count:
         return
     removal = "delete them at its provider"
     if ownership.removal_token:
         removal = (
-            "remove them with `dns-api zone confirm --remove-orphans` or the annotation "
+            f"remove them with `dns-api zone confirm {key} --remove-orphans` or the annotation "
             f"{REMOVE_ORPHANS}: {ownership.removal_token}"
         )
     # The list comes last, because a long problem is cut off.

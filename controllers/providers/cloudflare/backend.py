@@ -162,10 +162,11 @@ class ZoneBackend(Backend):
         is_newer = since is not None and zone.created is not None and zone.created >= since - MAX_CLOCK_SKEW
         if is_newer and zone.type == FULL_ZONE_TYPE and not others:
             return ZoneSearch(new_token, created=self._to_remote(zone))
+        key = self.spec.ref.key
         conflict = (
             f"Cloudflare zone {zone.name} already exists. To adopt it, set spec.adoption.zoneID "
             f"(zoneID in the chart's values) to {zone.id}. To adopt its records too, "
-            f"run `dns-api zone import --cloudflare {zone.id} -n {self.spec.ref.namespace} --apply`."
+            f"run `dns-api zone import --cloudflare {zone.id} -n {key.namespace} --name {key.name} --apply`."
         )
         return ZoneSearch(new_token, conflict=conflict)
 

@@ -149,7 +149,7 @@ class HostedZoneBackend(Backend):
             if zone.caller_reference == creation_token:
                 return ZoneSearch(new_token, created=await self.get_zone(zone.id))  # listings omit the name servers
         if same_name and self.parameters.same_name_zone_policy is SameNamePolicy.DENY:
-            return ZoneSearch(new_token, conflict=_describe_existing(same_name[0], self.spec.ref.namespace))
+            return ZoneSearch(new_token, conflict=_describe_existing(same_name[0], self.spec.ref.key))
         if creation_token is None:
             return ZoneSearch(new_token, conflict=await self._check_not_tagged(same_name))
         return ZoneSearch(new_token)
@@ -283,11 +283,11 @@ class HostedZoneBackend(Backend):
         return f"{OPERATIONS[operation]} of hosted zone {zone_id} for {self.spec.domain_name}"
 
 
-def _describe_existing(zone: HostedZone, namespace: str) -> str:
+def _describe_existing(zone: HostedZone, key: ObjectKey) -> str:
     return (
         f"The AWS account already has a public hosted zone with this name. To adopt it, set spec.adoption.hostedZoneId "
-        f"(zoneID in the chart's values) to {zone.id}. "
-        f"To adopt its records too, run `dns-api zone import --route53 {zone.id} -n {namespace} --apply`."
+        f"(zoneID in the chart's values) to {zone.id}. To adopt its records too, "
+        f"run `dns-api zone import --route53 {zone.id} -n {key.namespace} --name {key.name} --apply`."
     )
 
 

@@ -71,7 +71,7 @@
       severity: warning
     annotations:
       summary: A change is blocked until it is confirmed, or names that a Zone no longer selects are still published.
-      description: Read the Zone's status.blockedChange. Correct the change or, if intended, run `dns-api zone confirm`.
+      description: Read the Zone's status.blockedChange. Correct the change or, if intended, run `dns-api zone confirm ZONE`.
   - alert: DnsApiOrphanedRecords
     # The range bridges a restart of the manager, which would otherwise start the day again.
     expr: max by (zone) (min_over_time(dns_api_orphaned_record_sets[10m])) > 0

@@ -54,7 +54,7 @@ def _check_ownership(subject: str, zone: StoredZone, class_spec: Manifest) -> It
     problem = f"ZoneClass {zone.class_key} does not track ownership, so a rebuilt cluster could not update its records"
     remedy = (
         "set the chart's zones[].ownerID, add `ownership: {mode: Snapshot, ownerID: ID}` to the class's spec.parameters, "
-        "or run `dns-api zone set ZONE --owner-id ID`; "
+        f"or run `dns-api zone set {zone.key} --owner-id ID`; "
         "choose an ID that no other cluster uses, and keep it when you rebuild this one"
     )
     if zone.spec.provider.name == _WEBHOOK:

@@ -45,9 +45,9 @@ def servers_have_addresses(seen: ZoneObservation) -> Iterator[Finding]:
         elif each.is_example:
             yield report(Status.NOTE, str(each), cause=EXAMPLE_SERVER)
         else:
-            yield report(
-                Status.NOTE, str(each), fix="to query it at a known address, run `dns-api verify ZONE --server ADDRESS`"
-            )
+            zone = short_name(seen.zone.key) if seen.zone else "ZONE"
+            fix = f"to query it at a known address, run `dns-api verify {zone} --server ADDRESS`"
+            yield report(Status.NOTE, str(each), fix=fix)
 
 
 def servers_have_current_zone(seen: ZoneObservation) -> Iterator[Finding]:
@@ -142,7 +142,7 @@ def _advise_repair(seen: ZoneObservation, zone: StoredZone, state: ServerState) 
         return f"{repair}, or {_advise_replacement(seen, name)}"
     joined = next((each for each in seen.joined if each.name == name and each.credential), None)
     if joined is not None and is_silent:  # Without a credential, it would still answer.
-        return f"start it and check its firewall, or retire it with `dns-api name-server remove {name}`"
+        return f"start it and check its firewall, or retire it with `dns-api name-server delete {name}`"
     if joined is not None:
         return (
             f"check that it reaches the API; if it lost its credential, run `{format_add_command(joined, rotate=True)}`"

@@ -11,7 +11,7 @@ from controllers.api.group import CORE_FINALIZER
 from controllers.providers.hosted.dnssec.keys import Role
 from controllers.providers.hosted.dnssec.secret import NO_DS_ANNOTATION, RETIRE_ANNOTATION
 from kube.client import Client
-from kube.objects import Manifest
+from kube.objects import Manifest, ObjectKey
 from operations.change.builder import head_from_parameters
 from operations.change.proposal import WriteContext
 from operations.output.errors import CommandError
@@ -263,8 +263,8 @@ async def test_keys_are_marked_in_their_secret(api: FakeApi, client: Client) -> 
     store(api, secret("keys", {"annotations": {RETIRE_ANNOTATION: "KSK-5 ZSK-9"}}))
     assert await start_rollover(client, "z", key_status("Secure", "Active"), Role.KSK) == 1
     with pytest.raises(CommandError, match="dnssec disable"):
-        await confirm_no_ds(client, "z", key_status("Secure", "Active"))
-    await confirm_no_ds(client, "z", key_status("Disabling", "Active"))
+        await confirm_no_ds(client, ObjectKey("team", "z"), key_status("Secure", "Active"))
+    await confirm_no_ds(client, ObjectKey("team", "z"), key_status("Disabling", "Active"))
     annotations = stored(api, "Secret")["keys"]["metadata"]["annotations"]
     assert annotations == {RETIRE_ANNOTATION: "KSK-1 ZSK-9", NO_DS_ANNOTATION: "KSK-1 ZSK-9"}
 

@@ -21,6 +21,7 @@ import structlog
 from controllers.api.condition import Reason, condition_false
 from controllers.api.delegation import CDS_FIELD, DELETE_DS, DNSKEYS_FIELD
 from controllers.api.group import SECRETS
+from controllers.api.move import zone_of_place
 from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.dnssec.clock import (
@@ -571,13 +572,18 @@ def _require_first_use(zone: ZoneKeys, inputs: ZoneInputs) -> None:
     if zone.requested(ABANDON_ANNOTATION):
         return
     if inputs.was_signed or zone.secret is not None:
-        raise KeyUnavailableError(f"Secret {zone.secret_key} is missing or has no valid {STATE_ENTRY}. {RESTORE_HINT}")
+        raise _lost_keys_error(zone, f"is missing or has no valid {STATE_ENTRY}")
 
 
 def _require_private_keys(zone: ZoneKeys) -> None:
     if zone.missing:
         ids = ", ".join(zone.missing)
-        raise KeyUnavailableError(f"Secret {zone.secret_key} has no usable private key for {ids}. {RESTORE_HINT}")
+        raise _lost_keys_error(zone, f"has no usable private key for {ids}")
+
+
+def _lost_keys_error(zone: ZoneKeys, problem: str) -> KeyUnavailableError:
+    reset = f"dns-api dnssec reset {zone_of_place(zone.key)}"
+    return KeyUnavailableError(f"Secret {zone.secret_key} {problem}. {RESTORE_HINT}, or run `{reset}`.")
 
 
 def _effective_policy(zone: ZoneKeys, configured: DnssecPolicy) -> DnssecPolicy:

@@ -23,7 +23,8 @@ STATE_ENTRY: Final = "state.json"
 STANDBY_ENTRY: Final = "standby.json"
 """A restored or imported state. It replaces the current one if the parent's DS records refer only to its keys,
 or if a zone that moves here is signed with them."""
-RESTORE_HINT: Final = "Restore it from a backup, or run `dns-api dnssec reset`."
+RESTORE_HINT: Final = "Restore it from a backup"
+"""The start of the advice for lost keys. `dns-api dnssec reset` looks for it in the Zone's status."""
 
 
 def secret_name(namespace: str, domain: str, group: str = DEFAULT_SERVER_GROUP) -> str:

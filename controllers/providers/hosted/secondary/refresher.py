@@ -220,7 +220,7 @@ async def fetch_latest(primary: Primary, current: ZoneCopy | None, *, has_expire
         serial = copy.serial
         if is_ahead(serial, current.serial):
             return copy
-    fix = "raise it on the primary, or run `dns-api zone retransfer`"
+    fix = "raise it on the primary, or run `dns-api zone retransfer ZONE`"
     raise PrimaryError(f"its serial {serial} is not greater than ours, {current.serial}; {fix}")
 
 

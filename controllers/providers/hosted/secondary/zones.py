@@ -30,7 +30,6 @@ from zonemodel.snapshot import Snapshot, name_server_addresses
 FIRST_TRANSFER: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Waiting for the first transfer.")
 REFRESHING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Refreshing the zone.")
 _MAX_NAMES_IN_MESSAGE: Final = 5
-_FORCE: Final = "To go ahead anyway, run `dns-api zone convert --accept-losses` or set spec.secondary.forceConversion."
 
 
 class SecondaryZones:
@@ -189,7 +188,9 @@ def _delay_conversion(
     if not obstacle:
         return None
     zone = _build_zone(state.copy, decision.header, view.manifest.spec.secondary) if state.copy is not None else None
-    message = f"The last transferred copy is still published. {obstacle} {_FORCE}"
+    convert = f"dns-api zone convert {view.parts[0].spec.zone.ref.key} --accept-losses"
+    fix = f"To go ahead anyway, run `{convert}` or set spec.secondary.forceConversion."
+    message = f"The last transferred copy is still published. {obstacle} {fix}"
     item_message = "Not published, because the conversion of the zone is incomplete. See the Zone's conditions."
     data = {"secondary": build_status(state).dump()}
     return Generation(zone, item_message, condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message), data)

@@ -29,6 +29,7 @@ from controllers.core.state.parts import MAX_PART_ITEMS, MergedZoneUnit
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.metrics import _pending_reason
 from controllers.core.zoneunit.projection import project_zone
+from kube.objects import ObjectKey
 from tests.controllers.core import build
 
 ORPHANS: dict[str, Any] = {
@@ -125,4 +126,7 @@ def test_destination_has_no_orphans_until_its_provider_has_seen_the_copies(copie
 
     assert ownership is not None
     assert bool(ownership.removal_token) is has_orphans
-    assert any("old.example.com A" in each for each in find_orphan_obstacles(ownership)) is has_orphans
+    assert (
+        any("old.example.com A" in each for each in find_orphan_obstacles(ObjectKey("team", "z"), ownership))
+        is has_orphans
+    )

@@ -194,7 +194,7 @@ async def test_lost_keys_are_replaced_only_after_a_reset(secure: Rig, lost: str)
     await secure.run()
     assert await secure.run(100 * DAY_S) == BROKEN
     assert (secure.ids, secure.reason, secure.api.writes) == (old, "ExternalResourceNotFound", writes)
-    assert secure.action.endswith(RESTORE_HINT)
+    assert f"{RESTORE_HINT}, or run `dns-api dnssec reset " in secure.action
     assert REGISTRY.get_sample_value("dns_api_dnssec_error", {"zone": str(KEY)}) == 1
 
     secure.annotate(ABANDON_ANNOTATION, old)
