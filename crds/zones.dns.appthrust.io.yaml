@@ -53,7 +53,7 @@ spec:
                     description: Name of the referenced object.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable; to move the zone, add an entry to spec.moves or run `dns-api zone move`
+                  message: is immutable; to move the zone, add an entry to spec.moves or run `dns-api zone move ZONE`
               provider:
                 type: object
                 description: Provider and version that this spec uses. The provider must match the ZoneClass's. Immutable.
@@ -66,7 +66,7 @@ spec:
                     description: Served version of the Provider, such as v1alpha1.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable; to move the zone, add an entry to spec.moves or run `dns-api zone move`
+                  message: is immutable; to move the zone, add an entry to spec.moves or run `dns-api zone move ZONE`
               adoption:
                 type: object
                 description: Existing zone to adopt from the provider. The Provider defines the schema.
@@ -659,9 +659,9 @@ spec:
             - rule: has(self.domainName) == has(oldSelf.domainName)
               message: domainName is immutable; to change it, create a new object and delete this one
             - rule: has(self.zoneClassRef) == has(oldSelf.zoneClassRef)
-              message: zoneClassRef is immutable; to move the zone, add an entry to spec.moves or run `dns-api zone move`
+              message: zoneClassRef is immutable; to move the zone, add an entry to spec.moves or run `dns-api zone move ZONE`
             - rule: has(self.provider) == has(oldSelf.provider)
-              message: provider is immutable; to move the zone, add an entry to spec.moves or run `dns-api zone move`
+              message: provider is immutable; to move the zone, add an entry to spec.moves or run `dns-api zone move ZONE`
           status:
             type: object
             description: Observed state of the Zone. Written by controllers.

@@ -63,7 +63,9 @@ class SecondaryZones:
         source = _build_source(main, spec, decision) if decision.action is PublishAction.SERVE else None
         now = self._wall_clock()  # Read first, so that `track` starts the refresh that the result may wait for.
         self._refresher.track(view.key, source, _notifications(view))
-        generation = follow_primary(main.spec.zone.domain_name, spec, state, decision.header, now)
+        generation = follow_primary(
+            main.spec.zone.ref.key, main.spec.zone.domain_name, spec, state, decision.header, now
+        )
         # An edit, such as a new primary or a request for a transfer, is not in effect before the refresh that it causes.
         # If Programmed became True now, it would stay True while the name servers load the new copy, because a brief
         # lag is not reported. A command would then stop waiting too early.
@@ -111,10 +113,10 @@ def _notifications(view: HostedView) -> frozenset[tuple[str, int]]:
 
 
 def follow_primary(
-    domain: str, spec: Secondary, state: RefreshState, header: ZoneHeader | None, now: datetime
+    key: ObjectKey, domain: str, spec: Secondary, state: RefreshState, header: ZoneHeader | None, now: datetime
 ) -> Generation:
     """Return the outcome for a secondary zone. `header` is the one that its ZoneClass would give it."""
-    item_message = f"Not published, because {describe_read_only(domain, spec, is_catalog=False)}."
+    item_message = f"Not published, because {describe_read_only(domain, spec, is_catalog=False, key=str(key))}."
     data = {"secondary": build_status(state).dump()}
     if state.copy is None or state.expires is None:
         return Generation(None, item_message, state.failure or FIRST_TRANSFER, data)

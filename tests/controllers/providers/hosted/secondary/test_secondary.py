@@ -416,7 +416,9 @@ def test_timers_are_bounded() -> None:
 def test_copy_is_served_until_it_expires(
     changes: dict[str, Any], age_s: int, expired: bool | None, message: str | None
 ) -> None:
-    result = follow_primary(DOMAIN, SPEC, replace(FRESH, **changes), HEADER, NOW + timedelta(seconds=age_s))
+    result = follow_primary(
+        ObjectKey("team", "copy"), DOMAIN, SPEC, replace(FRESH, **changes), HEADER, NOW + timedelta(seconds=age_s)
+    )
     assert (result.problem is None) if message is None else (result.problem and message in result.problem.message)
     assert result.wait_s == (1 if expired is False else None)
     if expired is None:
