@@ -373,7 +373,7 @@ def _no_class_error(provider_name: str, request: ZoneRequest) -> NoZoneClassErro
     fix = "create one"
     if cloud := find_cloud_access(provider_name):
         flag = f"--provider {provider_name.partition('.')[0]}"
-        create = f"dns-api zone create {request.domain} {request.placement_flags} {flag}"
+        create = f"dns-api zone create {request.domain} {flag} {request.placement_flags}"
         fix = f"run `{create}` or `dns-api zone move ZONE {flag}` with your {cloud.title} credentials"
     cli_fix = "set --primary and --tsig-keys" if provider_name == RFC2136.name else fix
     return NoZoneClassError(
