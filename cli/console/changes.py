@@ -43,10 +43,10 @@ from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
 from operations.read.routing import RoutingEdit
-from operations.read.setting import DEFAULT
 from operations.read.store import ObjectStatus, Record, has_frozen_names, record_namespace, relative_name
 from operations.read.values import (
     ALIAS,
+    DEFAULT,
     EXAMPLES,
     InputError,
     Ttl,

@@ -12,9 +12,8 @@ from kube.errors import Forbidden
 from operations.read.objects import StoredZone, servers_of
 from operations.read.reader import Reader
 from operations.read.selection import EVERYTHING, mentioning
-from operations.read.setting import DEFAULT
 from operations.read.store import short_name
-from operations.read.values import InputError
+from operations.read.values import DEFAULT, InputError
 
 FIELD: Final = "reachable-from"
 CHOICES: Final = {DEFAULT: None, "internet": ReachableFrom.INTERNET, "private-network": ReachableFrom.PRIVATE_NETWORK}

@@ -23,6 +23,8 @@ from zonemodel.zonefile.duration import parse_duration
 REVERSE_SUFFIXES: Final = (".in-addr.arpa", ".ip6.arpa")
 ALIAS: Final = "ALIAS"
 """The pseudo-type for A and AAAA records that follow another name."""
+DEFAULT: Final = "default"
+"""The word that resets a setting."""
 AUTO_TTL: Final = "auto"
 Ttl = int | Literal["auto"]
 """The TTL of a record in seconds, or AUTO_TTL to let the provider choose."""

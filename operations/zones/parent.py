@@ -43,9 +43,9 @@ from operations.read.objects import StoredZone, parse_conditions, publishes_to_i
 from operations.read.published import is_secondary_or_catalog
 from operations.read.reach import format_reach, parse_reach, warn_of_exposed_zones
 from operations.read.reader import Reader
-from operations.read.setting import DEFAULT, parse_seconds
+from operations.read.setting import parse_seconds
 from operations.read.store import describe_delegation, is_refused, list_records, short_name
-from operations.read.values import InputError
+from operations.read.values import DEFAULT, InputError
 from operations.read.views import server_group_of
 from operations.read.waiting import wait_for
 from zonemodel.name import is_at_or_below

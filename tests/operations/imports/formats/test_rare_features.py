@@ -366,7 +366,10 @@ def test_glue_has_the_type_of_its_address() -> None:
 
 def test_ownership_records_are_not_imported(tmp_path: Path) -> None:
     (source,) = read(tmp_path, {"a.zone": f'$ORIGIN z.test.\n{HEAD}{MARKER_LABEL}.www TXT "a"\n'}).zones
-    assert [each.reason for each in import_zone(source, IMPORT_TARGET).skipped] == [SkipReason.UNMANAGED]
+    result = import_zone(source, IMPORT_TARGET)
+    assert list(result.left_alone) == [(f"{MARKER_LABEL}.www.z.test", "TXT")]
+    assert result.skipped == ()
+    assert [each for each in result.manifests if MARKER_LABEL in str(each)] == []
 
 
 @pytest.mark.parametrize(("fields", "ttl_s"), [({}, 60), ({"ttl": 120}, 120)])
