@@ -24,6 +24,7 @@ from tests.simulation.tracked_zones import (
     THIRD,
     expose,
     ingress,
+    publications,
     records_at,
     run_second_site,
     wait_for_records,
@@ -32,6 +33,7 @@ from tests.simulation.zone_edits import SETTLE_S, blocked, classes, edit, restar
 from tests.simulator import faults
 from tests.simulator.cluster import INTERNAL_GROUP, Object
 from tests.simulator.site import OTHER_TEAM, PLATFORM, SHOP, Site, View, wait_until_programmed
+from tests.support.advice import follow_advice
 from tests.support.events import is_shown_for, is_shown_for_name
 from tests.support.objects import new_namespace
 
@@ -154,7 +156,8 @@ def test_frozen_name_keeps_its_holder_and_goes_with_its_source(site: Site) -> No
 @pytest.mark.usefixtures("second_owner")
 def test_one_confirmation_passes_the_change_guard_and_leaves_no_annotation(site: Site) -> None:
     edit(site, classes("alb"))
-    done = site.cluster.cli.run("zone", "confirm", ZONE, stdin="y\n")
+    (fix,) = {each["fix"] for each in publications(site.cluster) if each["state"] == "Frozen"}
+    done = follow_advice(site.cluster.cli, fix, "zone confirm")
     assert (done.code, done.stdout.count(OLD), "warning" in done.stderr) == (0, len(LABELS), False), done
     assert (published(site), blocked(site)) == (set(), None)
     assert CONFIRM_CHANGE not in stored_zone(site)["metadata"].get("annotations", {})
