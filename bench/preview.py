@@ -25,16 +25,16 @@ import sys, time
 from cli import main, startup
 
 startup.prepare_quick_command("zone")
-from operations.change import plan
+from operations.change import review
 
-async def timed(*args, predict=plan.predict_proposal, **options):
+async def timed(*args, predict=review.predict_proposal, **options):
     started_s = time.process_time()
     try:
         return await predict(*args, **options)
     finally:
         print("prediction", time.process_time() - started_s)
 
-plan.predict_proposal = timed
+review.predict_proposal = timed
 main.main()
 """
 

@@ -13,9 +13,9 @@ from cli.write_flags import WriteFlags
 from kube.client import Client
 from kube.text import pluralize
 from operations.change.diff import format_rows
-from operations.change.plan import Plan, apply, review
 from operations.change.proposal import Proposal, WriteContext
 from operations.change.records import split_replacements
+from operations.change.review import Plan, apply, review
 from operations.change.waiting import with_progress
 from operations.output.errors import StalePlanError
 from operations.output.escaping import escape_line

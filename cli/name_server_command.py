@@ -15,8 +15,8 @@ from cli.run.server import parse_server_group
 from controllers.providers.hosted.parameters import SERVER_DESCRIPTION, parse_address_port
 from kube.client import Client
 from operations.access.name_server import NewServer, find_credential, issue_credential, revoke_credential
-from operations.change.plan import Plan, apply, review
 from operations.change.proposal import WriteContext
+from operations.change.review import Plan, apply, review
 from operations.change.waiting import with_progress
 from operations.output.errors import CommandError
 from operations.output.notices import listen

@@ -39,7 +39,7 @@ from controllers.audit.resolver import AuditConfig
 from controllers.core.delegation.controller import DelegationReconciler
 from controllers.core.history.controller import HistoryRecorder
 from controllers.core.move.controller import MoveReconciler
-from controllers.core.preview.dry_run import find_rejection
+from controllers.core.preview.zone_diff import find_rejection
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.state.delegation_reports import DelegationReports
 from controllers.core.state.grant import evaluate_grants, has_grant

@@ -9,8 +9,8 @@ from typing import Final
 from cli.console.server import Page, Redirect, Request
 from kube.errors import KubeError
 from operations.change.concern import Severity
-from operations.change.plan import Outcome, apply, review
 from operations.change.proposal import Proposal, WriteContext
+from operations.change.review import Outcome, apply, review
 from operations.output.errors import NotInEffectError
 from operations.output.notices import Notice, listen
 from operations.read.objects import StoredZone

@@ -16,10 +16,10 @@ from kube.documents import Document, DocumentError, read_documents
 from kube.errors import Forbidden
 from kube.timestamp import format_now
 from operations.change.manifests import ApplyOptions
-from operations.change.predict.dry_run import DryRun
-from operations.change.predict.manifests import build_report, find_unserved, list_objects, list_related
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
+from operations.plan.report_builder import build_report, find_unserved, list_objects, list_related
+from operations.plan.simulated_apply import DryRun
 from operations.read.reader import CachingReader
 
 

@@ -22,9 +22,9 @@ from kube.client import Client
 from kube.objects import Manifest, ObjectKey
 from kube.ratelimit import map_concurrently
 from operations.change.concern import Severity
-from operations.change.plan import Plan
 from operations.change.proposal import Proposal
 from operations.change.records import ADDRESSES, Change, ZoneEditor
+from operations.change.review import Plan
 from operations.change.steps import propose_edit
 from operations.diagnose.audit import DISMISSIBLE, parse_causes, set_dismissed
 from operations.output.errors import CommandError

@@ -16,8 +16,8 @@ from cli.progress import show_progress
 from controllers.api.meta import NamespacedRef
 from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
-from operations.change.plan import Plan, apply, review
 from operations.change.proposal import WriteContext
+from operations.change.review import Plan, apply, review
 from operations.diagnose.comparison import Comparison
 from operations.diagnose.verify import VerifyRequest
 from operations.imports.apply import ImportOptions, ProposedImport, propose_import, verify_import

@@ -10,8 +10,8 @@ from cli.change import ask_always, run_change
 from cli.write_flags import WriteFlags
 from cli.zone.arguments import ZoneArgument
 from controllers.api.zone import Eviction
-from operations.change.plan import Plan
 from operations.change.proposal import Proposal
+from operations.change.review import Plan
 from operations.output.errors import CommandError
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader

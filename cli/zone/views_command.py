@@ -14,8 +14,8 @@ from cli.write_flags import ForceOption, WriteFlags
 from cli.zone.arguments import ZoneArgument
 from kube.client import Client
 from kube.objects import Manifest
-from operations.change.plan import Plan
 from operations.change.proposal import Proposal
+from operations.change.review import Plan
 from operations.change.steps import PatchZone
 from operations.change.waiting import unless_blocked
 from operations.output.notices import warn

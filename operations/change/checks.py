@@ -26,7 +26,7 @@ from kube.errors import Forbidden
 from kube.text import format_list
 from operations.change.concern import Concern, Severity
 from operations.change.occlusion import ZoneAfterChanges, find_answered_below, find_wildcard_above
-from operations.change.prediction import Prediction
+from operations.change.predict.result import Prediction
 from operations.change.proposal import Effect, Fate
 from operations.change.records import ADDRESSES, Change, split_replacements
 from operations.read.apex import is_hosted, read_copied_records

@@ -1,6 +1,6 @@
 """The description of a change that an operation, such as a rollback, wants to make.
 
-Building a proposal writes nothing and runs no checks. `plan.review` checks the proposal, and `plan.apply` writes it.
+Building a proposal writes nothing and runs no checks. The `review` module checks the proposal, and then applies it.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ class WriteContext:
 class Step(ABC):
     """One unit of a proposal: a group of writes, such as the RecordSets of an import or a patch of a Zone.
 
-    `plan.review` validates each step without changing anything. Only `plan.apply` makes the step's writes.
+    The review validates each step without changing anything. Only `review.apply` makes the step's writes.
     """
 
     @property

@@ -20,7 +20,7 @@ from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.change.checks import Evidence, run_checks
 from operations.change.concern import Concern
 from operations.change.manifests import Write
-from operations.change.prediction import Prediction
+from operations.change.predict.result import Prediction
 from operations.change.proposal import Effect, Fate
 from operations.change.records import Change
 from operations.output.errors import CommandError

@@ -20,7 +20,7 @@ from kube.client import Client
 from kube.objects import Manifest
 from kube.text import format_list
 from operations.change.checks import find_joined_text
-from operations.change.prediction import predict_move
+from operations.change.predict.moves import predict_move
 from operations.change.proposal import Effect, Proposal, Step
 from operations.change.records import Change, ZoneEditor
 from operations.change.steps import PatchZone, WriteRecords

@@ -17,7 +17,7 @@ from kube.client import Client
 from kube.errors import Forbidden, Invalid, NotFound
 from kube.objects import Manifest, ObjectKey
 from kube.ratelimit import map_concurrently
-from operations.change.prediction import predict_changes
+from operations.change.predict.record_edits import predict_changes
 from operations.change.proposal import Effect, Proposal
 from operations.change.records import ADDRESSES, MAX_CONCURRENT_WRITES, Change, ZoneEditor, check_changes
 from operations.change.steps import WriteRecords

@@ -31,7 +31,7 @@ from kube.errors import Forbidden, NotFound
 from kube.objects import Manifest, ObjectKey, ObjectMeta
 from kube.text import pluralize
 from operations.change.diff import format_values
-from operations.change.prediction import predict_changes
+from operations.change.predict.record_edits import predict_changes
 from operations.change.proposal import Effect, Proposal, Wait, WriteContext
 from operations.change.records import Change, check_changes, with_suitable_provider
 from operations.change.steps import WriteRecords, split_phases

@@ -44,15 +44,15 @@ async def propose_sources(reader: Reader, step: PatchZone) -> Proposal:
 async def _predict_removals(reader: Reader, edited: StoredZone) -> tuple[list[ConfirmRemoval], list[str]]:
     """Return the removals, and how to avoid those that another view causes."""
     # These are slow to import, and most commands do not predict.
-    from operations.change.predict.dry_run import parse_state, with_written
     from operations.change.predict.scope import read_zone_scope
+    from operations.change.predict.state import parse_state, with_written
 
     scope = await read_zone_scope(reader, [edited], [edited.manifest])
     if scope.is_partial:
         raise Forbidden("The related objects cannot be listed.")
     if not scope.can_affect_sources:
         return [], []
-    from operations.change.predict.source_changes import Sources  # Loads the manager.
+    from operations.change.predict.affected_sources import Sources  # Loads the manager.
 
     objects = {ref: {ObjectKey.parse(each): each for each in scope.objects[ref]} for ref in (ZONES, RECORD_SETS)}
     before = parse_state(scope.objects)

@@ -26,8 +26,8 @@ from kube.client import Client
 from kube.errors import Forbidden, Unavailable
 from kube.objects import ObjectKey, ResourceRef
 from operations.change.diff import format_values
-from operations.change.plan import apply, review
 from operations.change.proposal import Proposal, WriteContext
+from operations.change.review import apply, review
 from operations.output.errors import CommandError
 from operations.read.reader import Reader
 from operations.zones.history import History, propose_rollback, read_history

@@ -12,7 +12,7 @@ import pytest
 from cli.console.command import VIEWS
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import DESCRIPTION, RECORD_SETS
-from operations.change.prediction import Prediction
+from operations.change.predict.result import Prediction
 from operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS
 from operations.output.errors import CommandError
 from tests.product.harness import is_programmed
@@ -128,7 +128,7 @@ def test_rejected_name_is_taken_back(site: Site, monkeypatch: pytest.MonkeyPatch
     async def deny(*_: object) -> Prediction:  # A tenant cannot read the grants.
         return Prediction(is_denied=True)
 
-    monkeypatch.setattr("operations.change.predict.proposal.predict_changes", deny)
+    monkeypatch.setattr("operations.change.predict.predictor.predict_changes", deny)
     cluster, view = site.cluster, site.public
     old = publish(view, "cart", author=SHOP)
     for name in ("not.granted", FOREIGN):

@@ -1,1 +1,1 @@
-"""Offline previews of a change, for commands such as `dns-api plan`. No controller imports this package."""
+"""Offline composition of a change. The commands' predictor and the update gateway share it, so it is a part of the core."""

@@ -1,1 +1,1 @@
-"""Read-only preview of the changes that manifests would make."""
+"""The prediction of a change's effects, which all commands share. Start with `predictor`."""

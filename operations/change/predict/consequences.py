@@ -20,19 +20,19 @@ from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.core.delegation.plan import PUBLIC_PARENT
-from controllers.core.preview.dry_run import ClusterState, DryRunPlan, make_plan
+from controllers.core.preview.zone_diff import ClusterState, DryRunPlan, make_plan
 from controllers.core.state.inputs import class_key_of, zone_key_of
 from kube.objects import ObjectKey
 from kube.text import format_list
-from operations.change.predict.derived import Followers, plan_derived_records
-from operations.change.predict.served import UNKNOWN_SERVER, assume_served, with_conditions
+from operations.change.predict.assumed_status import UNKNOWN_SERVER, assume_served, with_conditions
+from operations.change.predict.derived_records import Followers, plan_derived_records
 from operations.read.store import Record
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, with_ancestors
 from zonemodel.records import RecordType
 
 if TYPE_CHECKING:  # Slow to import, and many installations have no sources.
     from controllers.apps.endpoint.freezing import FrozenRecordSet
-    from operations.change.predict.source_changes import Sources
+    from operations.change.predict.affected_sources import Sources
 
 MAX_ROUNDS: Final = 8
 """The longest chain takes six rounds: a child zone's names, its delegation, the parent's names, copies and PTR records."""

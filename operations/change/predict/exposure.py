@@ -17,7 +17,7 @@ from controllers.api.server_group import group_of_class, group_of_zone
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import Servers, is_moving_to_cloud, may_widen_audience
-from controllers.core.preview.dry_run import ClusterState
+from controllers.core.preview.zone_diff import ClusterState
 from controllers.core.state.inputs import class_key_of, zone_key_of
 from kube.objects import ObjectKey
 from kube.text import format_list

@@ -8,12 +8,12 @@ from typing import Final
 
 from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.zone import Zone
-from controllers.core.preview.dry_run import ClusterState
+from controllers.core.preview.zone_diff import ClusterState
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import Manifest, ObjectKey
-from operations.change.predict.dry_run import parse_state
+from operations.change.predict.state import parse_state
 from operations.imports.external_dns.values import declared_objects
 from operations.output.errors import CommandError
 

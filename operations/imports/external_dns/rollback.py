@@ -20,7 +20,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet
-from controllers.core.preview.dry_run import ClusterState
+from controllers.core.preview.zone_diff import ClusterState
 from controllers.providers.shared.account import Account, ExternalDnsFlags, ListedZone, SettingError
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Listing, RemoteRecord
@@ -31,7 +31,7 @@ from controllers.providers.shared.ownership import ImportRegistry
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import ResourceNotServed
-from operations.change.predict.dry_run import parse_state
+from operations.change.predict.state import parse_state
 from operations.imports.external_dns.trial import open_account
 from operations.output.errors import CommandError
 from ownership.entry import RETAINED_KEY

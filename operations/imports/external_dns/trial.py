@@ -24,7 +24,7 @@ from controllers.apps.registry import AppsConfig
 from controllers.apps.source.annotations import PREFIXES
 from controllers.apps.source.istio import ISTIO_GATEWAY_SOURCE, VIRTUAL_SERVICE_SOURCE, find_balancer_namespaces
 from controllers.apps.source.traefik import TRAEFIK_SOURCE
-from controllers.core.preview.dry_run import ClusterState, ZoneDiff, make_plan
+from controllers.core.preview.zone_diff import ClusterState, ZoneDiff, make_plan
 from controllers.core.webhook.claims import require_selector
 from controllers.core.webhook.zone_sources import validate_sources
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, SettingError
@@ -42,8 +42,8 @@ from kube.client import Client
 from kube.objects import Manifest, ObjectKey
 from kube.text import format_list
 from kube.timestamp import format_now
-from operations.change.predict.dry_run import parse_state
-from operations.change.predict.sources import SourcePrediction, predict_endpoints, predict_record_sets
+from operations.change.predict.source_records import SourcePrediction, predict_endpoints, predict_record_sets
+from operations.change.predict.state import parse_state
 from operations.imports.external_dns.flags import Gap
 from operations.imports.external_dns.installed import EXISTING_ZONES, find_replaced, read_installed
 from operations.imports.external_dns.instances import Instance

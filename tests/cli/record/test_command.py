@@ -18,7 +18,7 @@ from kube import system
 from kube.client import Client
 from kube.config import connect
 from kube.errors import Forbidden, KubeError, Unavailable
-from operations.change.predict.dry_run import PARSERS
+from operations.change.predict.state import PARSERS
 from operations.change.records import ZoneEditor, apply_changes, wait_for_changes
 from operations.output.errors import StalePlanError
 from operations.read.store import get_zone, list_records

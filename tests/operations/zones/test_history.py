@@ -13,7 +13,7 @@ from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_history import RecordChange
 from kube.client import Client
 from kube.objects import Manifest, ObjectKey
-from operations.change.prediction import Prediction
+from operations.change.predict.result import Prediction
 from operations.change.proposal import Proposal
 from operations.output.errors import CommandError
 from operations.read.reader import Reader

@@ -8,7 +8,7 @@ from typing import Any
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone, ZoneStatus
 from controllers.api.zone_unit import ZoneUnit
-from controllers.core.preview.dry_run import ClusterState
+from controllers.core.preview.zone_diff import ClusterState
 from controllers.core.state.authority import ZoneDirectory, domain_keys
 from controllers.core.state.inputs import class_key_of, zone_key_of
 from controllers.core.zoneunit.compose import compose

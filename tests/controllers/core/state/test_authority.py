@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
-from controllers.core.preview.dry_run import make_plan
+from controllers.core.preview.zone_diff import make_plan
 from tests.controllers.core import build
 from tests.controllers.core.state.nested_zones import (
     CHILD,

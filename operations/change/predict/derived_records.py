@@ -19,13 +19,13 @@ from controllers.apps.include.plan import Tenancy, ZoneState, find_include_probl
 from controllers.apps.include.wildcard import with_stand_ins
 from controllers.apps.reverse.plan import Lookups, ReversePlanner
 from controllers.core.delegation.plan import plan_delegations
-from controllers.core.preview.dry_run import ClusterState, DryRunPlan
+from controllers.core.preview.zone_diff import ClusterState, DryRunPlan
 from controllers.core.state import family
 from controllers.core.state.inputs import child_keys_of, class_key_of, zone_key_of
 from controllers.generated.derived import DerivedPlan, DerivedWrite, plan_removal
 from kube.objects import ObjectKey
 from kube.timestamp import format_now
-from operations.change.predict.served import units_by_zone
+from operations.change.predict.assumed_status import units_by_zone
 from zonemodel.name import ancestors
 
 

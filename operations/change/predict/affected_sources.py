@@ -18,12 +18,12 @@ from controllers.apps.endpoint.resources import validate_endpoint
 from controllers.apps.endpoint.selection import domain_suffixes
 from controllers.apps.registry import SOURCES, AppsConfig
 from controllers.apps.shared.hostnames import read_skipped_hostnames, split_list
-from controllers.core.preview.dry_run import ClusterState
+from controllers.core.preview.zone_diff import ClusterState
 from kube.client import Client
 from kube.documents import Document
 from kube.errors import NotFound, ResourceNotServed
 from kube.objects import Manifest, ObjectKey, ResourceRef
-from operations.change.predict.sources import Endpoints, SourcePrediction, predict_endpoints, predict_record_sets
+from operations.change.predict.source_records import Endpoints, SourcePrediction, predict_endpoints, predict_record_sets
 from operations.output.errors import CommandError
 from operations.read.switches import read_switches
 

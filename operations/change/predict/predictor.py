@@ -1,4 +1,19 @@
-"""Choose how much to predict about a proposal. A prediction is slow, and most edits of records need none."""
+"""The predictor's entry point: what will the manager do once a proposal is written?
+
+A prediction runs the manager's own rules in the command. Its steps are these modules, in order:
+
+1. `scope` reads the objects that the change can affect, and `state` parses them.
+2. `record_edits` or `zone_edits` makes the change in a copy of that state.
+3. `controllers.core.preview.zone_diff` composes each zone before and after the change, as the core controller does.
+4. `consequences` repeats the following until nothing more is written:
+   - `assumed_status` gives the objects the status that they have once the providers have succeeded.
+   - `derived_records` plans the included records, PTR records and delegations.
+   - `affected_sources` finds the Ingresses and other sources to plan again, and `source_records` plans their records.
+5. `exposure` compares the two outcomes, to find private data that becomes public.
+
+The answer is a `result.Prediction`. `dns-api plan` has manifests instead of a proposal, so `operations.plan` replaces
+the second step. A prediction is slow, and most edits of records need none, so this module chooses how much to predict.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +23,8 @@ from dataclasses import replace
 from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.zone_sources import is_private_address
 from kube.errors import Forbidden
-from operations.change.prediction import Prediction, predict_changes, with_creation
+from operations.change.predict.record_edits import predict_changes, with_creation
+from operations.change.predict.result import Prediction
 from operations.change.proposal import Effect, Fate, Proposal
 from operations.change.records import Change
 from operations.read.objects import StoredZone, publishes_to_internet
@@ -37,7 +53,7 @@ async def predict_proposal(
     scope = await read_zone_scope(reader, zones, list(map(with_creation, written)), record_sets)
     if not scope.has_consequences and not _gives_records_to_public_zone(proposal, scope.written_zones):
         return replace(records, is_partial=scope.is_partial)
-    from operations.change.predict.zones import predict_zone_changes  # Slower still.
+    from operations.change.predict.zone_edits import predict_zone_changes  # Slower still.
 
     found = await predict_zone_changes(reader, proposal, scope)
     return replace(found, rejections=records.rejections, is_denied=records.is_denied)

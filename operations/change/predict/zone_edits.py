@@ -6,15 +6,16 @@ from dataclasses import replace
 from typing import Final
 
 from controllers.api.group import RECORD_SETS
-from controllers.core.preview.dry_run import make_plan
+from controllers.core.preview.zone_diff import make_plan
 from kube.errors import Forbidden
 from kube.objects import ObjectKey
+from operations.change.predict.assumed_status import with_finished_moves, without_zone
 from operations.change.predict.consequences import MAX_ROUNDS, format_changes, predict_consequences
-from operations.change.predict.dry_run import parse_state, with_written
 from operations.change.predict.exposure import find_exposures
+from operations.change.predict.record_edits import as_stored
+from operations.change.predict.result import Prediction, summarize_plan
 from operations.change.predict.scope import ZoneScope
-from operations.change.predict.served import with_finished_moves, without_zone
-from operations.change.prediction import Prediction, as_stored, summarize_plan
+from operations.change.predict.state import parse_state, with_written
 from operations.change.proposal import Fate, Proposal
 from operations.output.notices import inform
 from operations.read.objects import servers_of
@@ -38,7 +39,7 @@ async def predict_zone_changes(reader: Reader, proposal: Proposal, scope: ZoneSc
 
     sources, is_partial = None, scope.is_partial
     if scope.can_affect_sources:
-        from operations.change.predict.source_changes import Sources  # Slow to import.
+        from operations.change.predict.affected_sources import Sources  # Slow to import.
 
         try:
             sources = await Sources.read(reader.client, before, after, scope.endpoints)

@@ -15,7 +15,7 @@ from functools import cached_property, partial
 from operations.change.checks import Evidence, run_checks
 from operations.change.concern import Concern, Severity
 from operations.change.diff import Section
-from operations.change.predict.proposal import predict_proposal
+from operations.change.predict.predictor import predict_proposal
 from operations.change.proposal import Proposal, Wait, WriteContext
 from operations.change.records import Change
 from operations.change.waiting import wait_for_all

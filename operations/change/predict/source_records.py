@@ -27,7 +27,7 @@ from controllers.apps.endpoint.watches import AffectedHostnames
 from controllers.apps.registry import AppsConfig, attach_enabled_sources
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
-from controllers.core.preview.dry_run import ClusterState
+from controllers.core.preview.zone_diff import ClusterState
 from controllers.core.state.inputs import CoreInformers
 from controllers.core.state.withdrawal_informers import WithdrawalInformers
 from controllers.manager import build_app_context
@@ -36,7 +36,7 @@ from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
 from kube.objects import Manifest, ObjectKey
 from kube.timestamp import format_now
-from operations.change.predict.derived import as_deleted
+from operations.change.predict.derived_records import as_deleted
 from operations.output.errors import CommandError
 from operations.output.notices import warn
 from operations.read.store import describe_source

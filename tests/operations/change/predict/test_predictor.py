@@ -9,7 +9,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from kube.errors import Forbidden
-from operations.change.predict.proposal import _may_reach_public_zone
+from operations.change.predict.predictor import _may_reach_public_zone
 from operations.change.proposal import Effect
 from operations.change.records import Change
 from operations.read.objects import StoredZone

@@ -10,7 +10,7 @@ import pytest
 
 from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalWaiver
-from controllers.core.preview.dry_run import (
+from controllers.core.preview.zone_diff import (
     AddressIndex,
     ClusterState,
     PlanAction,

@@ -8,32 +8,23 @@ run creates.
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from functools import cache
-from typing import Any, Final
+from typing import Final
 
 from controllers.api.crd import KINDS, build_crd
-from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.group import NAMESPACES, PROVIDERS, ZONES
 from controllers.api.meta import ApiObject
-from controllers.api.provider import Provider, parse_provider
-from controllers.api.record_set import parse_record_set
-from controllers.api.record_withdrawal import (
-    RECORD_WITHDRAWAL_WAIVERS,
-    RECORD_WITHDRAWALS,
-    parse_record_withdrawal,
-    parse_record_withdrawal_waiver,
-)
-from controllers.api.zone import Zone, parse_zone
-from controllers.api.zone_class import parse_zone_class
-from controllers.api.zone_unit import parse_zone_unit
-from controllers.core.preview.dry_run import ClusterState, FieldChange, diff_fields
+from controllers.api.provider import Provider
+from controllers.api.zone import Zone
+from controllers.core.preview.zone_diff import ClusterState, FieldChange, diff_fields
 from controllers.core.webhook.handler import AdmissionHandlers, AdmissionHook
 from kube.documents import Document, DocumentError
 from kube.errors import Conflict, StatusCause
 from kube.objects import Manifest, ObjectKey, ObjectMeta, ResourceRef
 from operations.change.manifests import FIELD_MANAGER, ApplyOptions, Write, format_object_name
+from operations.change.predict.state import PARSERS, Objects, ParsedObjects
 from operations.output.errors import format_api_error
 from standalone.apiserver.metadata.object_meta import update_generation
 from standalone.apiserver.metadata.validation import validate_object_meta
@@ -79,20 +70,6 @@ def merge_errors(first: Iterable[str], second: Iterable[str]) -> list[str]:
     return errors + [error for error in dict.fromkeys(second) if error.partition(": ")[0] not in fields]
 
 
-Objects = dict[ResourceRef, dict[ObjectKey, Manifest]]
-
-PARSERS: Final[Mapping[ResourceRef, Callable[[Mapping[str, Any]], Any]]] = {
-    NAMESPACES: ObjectMeta.parse,
-    PROVIDERS: parse_provider,
-    ZONE_CLASSES: parse_zone_class,
-    ZONES: parse_zone,
-    RECORD_SETS: parse_record_set,
-    RECORD_WITHDRAWALS: parse_record_withdrawal,
-    RECORD_WITHDRAWAL_WAIVERS: parse_record_withdrawal_waiver,
-    ZONE_UNITS: parse_zone_unit,
-}
-"""Parsers for the kinds that affect a plan, in apply order."""
-
 _REFS: Final = {(ref.api_version.rpartition("/")[0], ref.kind): ref for ref in PARSERS}
 
 
@@ -114,46 +91,6 @@ class IgnoredManifest:
     document: Document
 
 
-@dataclass(slots=True)
-class _ParsedObjects:
-    by_resource: dict[ResourceRef, dict[ObjectKey, Any]] = field(default_factory=lambda: {ref: {} for ref in PARSERS})
-
-    def snapshot(self) -> ClusterState:
-        objects = self.by_resource
-        return ClusterState(
-            providers=dict(objects[PROVIDERS]),
-            zone_classes=dict(objects[ZONE_CLASSES]),
-            zones=dict(objects[ZONES]),
-            record_sets=dict(objects[RECORD_SETS]),
-            zone_units=dict(objects[ZONE_UNITS]),
-            namespaces=dict(objects[NAMESPACES]),
-            withdrawals=dict(objects[RECORD_WITHDRAWALS]),
-            waivers=dict(objects[RECORD_WITHDRAWAL_WAIVERS]),
-        )
-
-
-def parse_state(objects: Mapping[ResourceRef, Iterable[Manifest]]) -> ClusterState:
-    """Parse listed objects into a ClusterState. Skip malformed objects, as the controllers do."""
-    parsed = _ParsedObjects()
-    for ref, listed in objects.items():
-        for obj in listed:
-            with suppress(ValueError):
-                parsed.by_resource[ref][ObjectKey.parse(obj)] = PARSERS[ref](obj)
-    return parsed.snapshot()
-
-
-def with_written(state: ClusterState, written: Sequence[Manifest]) -> ClusterState:
-    """Return `state` with the ZoneClasses, Zones and RecordSets that are `written`."""
-    kinds = (ZONE_CLASSES, ZONES, RECORD_SETS)
-    new = parse_state({ref: [each for each in written if each["kind"] == ref.kind] for ref in kinds})
-    return replace(
-        state,
-        zone_classes={**state.zone_classes, **new.zone_classes},
-        zones={**state.zones, **new.zones},
-        record_sets={**state.record_sets, **new.record_sets},
-    )
-
-
 class DryRun:
     """One simulated `dns-api apply`, with the cluster state `before` and `after` the apply.
 
@@ -170,7 +107,7 @@ class DryRun:
         self._objects = {ref: dict(objects.get(ref, {})) for ref in PARSERS}
         self._settings = settings
         self._now = now
-        self._parsed = _ParsedObjects()
+        self._parsed = ParsedObjects()
         self.writes: dict[tuple[ResourceRef, ObjectKey], Write] = {}
         self.unreadable: list[tuple[ResourceRef, str]] = []
         for ref, found in self._objects.items():

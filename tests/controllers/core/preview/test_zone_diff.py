@@ -14,7 +14,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
-from controllers.core.preview.dry_run import (
+from controllers.core.preview.zone_diff import (
     Assumption,
     ClusterState,
     DryRunPlan,

@@ -1,48 +1,24 @@
-"""Predict whether the manager will accept a change and which records follow, by running the manager's own rules in the command.
-
-`dns-api plan` uses the same code.
-"""
+"""Predict whether the manager will accept edits of records, and which records follow from them."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from controllers.api.group import RECORD_SETS
 from kube.errors import Forbidden
 from kube.objects import Manifest, ObjectKey
 from kube.timestamp import format_now
+from operations.change.predict.result import Prediction, summarize_plan
 from operations.change.records import Change, find_overridden_copies
 from operations.read.manifests import zone_ref_key
 from operations.read.reader import Reader
 from operations.read.store import ObjectStatus, summarize_status
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import RecordType
 
 if TYPE_CHECKING:
-    from controllers.core.preview.dry_run import ClusterState, DryRunPlan
-
-
-@dataclass(frozen=True, slots=True)
-class Prediction:
-    """How the manager is expected to respond to a change.
-
-    Attributes:
-        rejections: A message for each RecordSet that would not be accepted. The message starts with the name and type.
-        guarded: The domains in which the change guard would block the change.
-        derived: The lines that describe the changes to derived records.
-        exposures: A warning for each public Zone that gets private addresses or names without being asked to.
-        is_partial: Whether `derived` and `exposures` can be incomplete, because the user may not list related objects.
-        is_denied: Whether no prediction was possible, because the user may not read the necessary objects.
-    """
-
-    rejections: Mapping[ObjectKey, str] = field(default_factory=dict)
-    guarded: Sequence[str] = ()
-    derived: Sequence[str] = ()
-    exposures: Sequence[str] = ()
-    is_partial: bool = False
-    is_denied: bool = False
+    from controllers.core.preview.zone_diff import ClusterState
 
 
 async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Prediction:
@@ -53,13 +29,13 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
     if not changes:
         return Prediction()
     # These are slow to import, and most commands do not predict.
-    from controllers.core.preview.dry_run import make_plan
+    from controllers.core.preview.zone_diff import make_plan
     from operations.change.predict.consequences import format_changes, predict_consequences
-    from operations.change.predict.derived import Followers
-    from operations.change.predict.dry_run import parse_state
+    from operations.change.predict.derived_records import Followers
     from operations.change.predict.exposure import find_exposures
-    from operations.change.predict.name_servers import reject_name_server_redirects
+    from operations.change.predict.name_server_redirects import reject_name_server_redirects
     from operations.change.predict.scope import read_scope
+    from operations.change.predict.state import parse_state
 
     try:
         objects = await read_scope(
@@ -93,8 +69,8 @@ def _lasting_rejections(
     A webhook provider cannot swap a CNAME and an A record in one step. The new RecordSet is in conflict until the old
     RecordSet is gone, and is accepted afterwards. That temporary conflict must not stop the change.
     """
-    from controllers.core.preview.dry_run import make_plan
-    from operations.change.predict.served import without_record_sets
+    from controllers.core.preview.zone_diff import make_plan
+    from operations.change.predict.assumed_status import without_record_sets
 
     deleted = {each.record.key for each in changes if not each.new}
     labels = set(map(str, deleted))
@@ -105,35 +81,6 @@ def _lasting_rejections(
     later = summarize_plan(plan).rejections
     lasting = {key: message for key, message in rejections.items() if key not in waiting}
     return lasting | {key: message for key, message in later.items() if key in waiting}
-
-
-def summarize_plan(plan: DryRunPlan) -> Prediction:
-    """Return the RecordSets that a dry run found rejected, and the domains in which the change guard would block."""
-    rejections = {}
-    for zone in plan.zones:
-        for each in zone.record_sets:
-            if each.result and each.result.status == "False":
-                name = owner_fqdn(OwnerName(each.owner), Fqdn(str(zone.domain_name)))
-                rejections[each.key] = f"{name} {each.type}: {each.result.reason}: {each.result.message}"
-    guarded = [str(zone.domain_name) for zone in plan.zones if zone.guard_result]
-    return Prediction(rejections, guarded)
-
-
-async def predict_move(reader: Reader, zone: ObjectKey, written: Sequence[Manifest]) -> Sequence[str] | None:
-    """Return the reasons why the manager would refuse to move a Zone, once the objects in `written` are stored.
-
-    Return None if the user may not list the objects that this prediction needs.
-    """
-    from controllers.core.preview.dry_run import make_plan
-    from operations.change.predict.dry_run import PARSERS, parse_state, with_written
-
-    try:
-        before = {ref: await reader.list_objects(ref) for ref in PARSERS}
-    except Forbidden:
-        return None
-    state = parse_state(before)
-    plan = make_plan(state, with_written(state, list(map(with_creation, written))), named_zones=[zone])
-    return next(each.move_obstacles for each in plan.zones if each.key == zone)
 
 
 def _select_related(stored: Sequence[Manifest], changes: Sequence[Change]) -> list[Manifest]:

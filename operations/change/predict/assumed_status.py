@@ -26,7 +26,7 @@ from controllers.api.zone_unit import (
     part_name,
     select_active,
 )
-from controllers.core.preview.dry_run import ClusterState, DryRunPlan, PlanAction, ZoneDiff
+from controllers.core.preview.zone_diff import ClusterState, DryRunPlan, PlanAction, ZoneDiff
 from controllers.core.state.inputs import child_keys_of, class_key_of, zone_key_of
 from kube.objects import ObjectKey
 from operations.read.glue import header_of

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from controllers.core.preview.dry_run import ClusterState, DryRunPlan, PlanAction, RecordSetDiff, ZoneDiff
+from controllers.core.preview.zone_diff import ClusterState, DryRunPlan, PlanAction, RecordSetDiff, ZoneDiff
 from controllers.providers.hosted.zoneunit.name_servers import CNAME_AT_NAME_SERVER, redirecting_keys
 from operations.read.glue import glue_of
 from zonemodel.name import Fqdn

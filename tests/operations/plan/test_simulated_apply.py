@@ -6,12 +6,13 @@ import copy
 from typing import Any
 
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONES
-from controllers.core.preview.dry_run import FieldChange
+from controllers.core.preview.zone_diff import FieldChange
 from controllers.providers.hosted.contract import provider_manifest
 from kube.documents import Document, DocumentError
 from kube.objects import ObjectKey
 from operations.change.manifests import ApplyOptions
-from operations.change.predict.dry_run import AdmittedManifest, DryRun, Objects
+from operations.change.predict.state import Objects
+from operations.plan.simulated_apply import AdmittedManifest, DryRun
 from tests.support.objects import record_set, zone
 
 NOW = "2026-11-30T12:00:00Z"

@@ -12,7 +12,7 @@ from typing import Any, Final
 from controllers.api.condition import ConditionResult, ConditionStatus
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
-from controllers.core.preview.dry_run import (
+from controllers.core.preview.zone_diff import (
     DryRunPlan,
     FieldChange,
     PlanAction,
@@ -26,7 +26,7 @@ from kube.objects import ObjectKey
 from kube.text import format_list
 from operations.change.concern import Concern, Severity
 from operations.change.predict.consequences import DerivedChange, format_changes
-from operations.change.predict.dry_run import AdmittedManifest, IgnoredManifest
+from operations.plan.simulated_apply import AdmittedManifest, IgnoredManifest
 from operations.read.store import Record
 
 SYMBOLS: Final = {PlanAction.CREATE: "+", PlanAction.CHANGE: "~", PlanAction.DELETE: "-", PlanAction.NONE: "="}

@@ -11,7 +11,7 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_set import parse_record_set
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
-from controllers.core.preview.dry_run import ClusterState, DryRunPlan, PlanAction, make_plan
+from controllers.core.preview.zone_diff import ClusterState, DryRunPlan, PlanAction, make_plan
 from kube.client import Client
 from kube.discovery import Discovery
 from kube.documents import Document, DocumentError
@@ -19,19 +19,20 @@ from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import Manifest, ObjectKey, ResourceRef
 from kube.ratelimit import map_concurrently
 from operations.change.predict.consequences import MAX_ROUNDS, predict_consequences
-from operations.change.predict.dry_run import PARSERS, AdmittedManifest, DryRun, IgnoredManifest, Objects
 from operations.change.predict.exposure import find_exposures
-from operations.change.predict.name_servers import reject_name_server_redirects
-from operations.change.predict.report import PlanReport, Rejection
-from operations.change.predict.review import review_plan
+from operations.change.predict.name_server_redirects import reject_name_server_redirects
 from operations.change.predict.scope import read_scope
+from operations.change.predict.state import PARSERS, Objects
+from operations.plan.concerns import review_plan
+from operations.plan.report import PlanReport, Rejection
+from operations.plan.simulated_apply import AdmittedManifest, DryRun, IgnoredManifest
 from operations.read.glue import glue_of
 from operations.read.reader import Reader
 from operations.read.store import Record
 from zonemodel.name import Fqdn
 
 if TYPE_CHECKING:
-    from operations.change.predict.source_changes import Sources
+    from operations.change.predict.affected_sources import Sources
 
 
 async def list_objects(reader: Reader, *, allow_filtered: bool = False) -> Objects:
@@ -187,7 +188,7 @@ async def _follow_sources(
     changed = {each.ref for each in admitted if each.created or each.changes}
     if not others and changed.isdisjoint({ZONES, ZONE_CLASSES, NAMESPACES}):
         return _SourceEffects(after, others)
-    from operations.change.predict.source_changes import Sources  # Slow to import.
+    from operations.change.predict.affected_sources import Sources  # Slow to import.
 
     documents = [each.document for each in others]
     try:

@@ -8,13 +8,13 @@ from dataclasses import replace
 from controllers.api.condition import ConditionResult, ConditionStatus, Reason, condition_false
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.record_set import RecordSet
-from controllers.core.preview.dry_run import ClusterState, DryRunPlan, PlanAction, RecordSetDiff
+from controllers.core.preview.zone_diff import ClusterState, DryRunPlan, PlanAction, RecordSetDiff
 from kube.objects import Manifest, ObjectKey
 from operations.change.concern import Concern
 from operations.change.manifests import Write
-from operations.change.predict.dry_run import DryRun
-from operations.change.prediction import summarize_plan
+from operations.change.predict.result import summarize_plan
 from operations.change.writes import check_writes
+from operations.plan.simulated_apply import DryRun
 from operations.read.reader import Reader
 
 

@@ -1,0 +1,1 @@
+"""What only `dns-api plan` needs: a simulated apply of manifests, and the report on its predicted effects."""
