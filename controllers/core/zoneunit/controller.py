@@ -292,7 +292,7 @@ class CoreReconciler:
     def find_rejection(self, key: ObjectKey, changed: Sequence[RecordSet]) -> tuple[ConditionStatus, str] | None:
         """Return the Accepted status and message of a `changed` RecordSet that would not be accepted, or None.
 
-        This is a trial composition that writes nothing. It is faster than `dry_run.find_rejection`, because the zone's
+        This is a trial composition that writes nothing. It is faster than `zone_diff.find_rejection`, because the zone's
         cache lets it skip the RecordSets that are up to date.
         """
         cache = self._caches[key].fork() if key in self._caches else CompositionCache()
