@@ -23,7 +23,7 @@ from operations.change.predict.exposure import find_exposures
 from operations.change.predict.name_server_redirects import reject_name_server_redirects
 from operations.change.predict.scope import read_scope
 from operations.change.predict.state import PARSERS, Objects
-from operations.plan.concerns import review_plan
+from operations.plan.manifest_checks import review_plan
 from operations.plan.report import PlanReport, Rejection
 from operations.plan.simulated_apply import AdmittedManifest, DryRun, IgnoredManifest
 from operations.read.glue import glue_of
