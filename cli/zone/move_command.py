@@ -20,7 +20,7 @@ from operations.move.report import MoveReport, report_move
 from operations.output.escaping import escape_line
 from operations.read.objects import StoredZone
 from operations.read.reader import CachingReader, Reader
-from operations.read.store import format_keys, get_zone
+from operations.read.store import get_zone
 from operations.zones.cloud import with_cloud_account
 from operations.zones.lifecycle import ZoneRequest, parse_provider
 from operations.zones.secondary import with_primaries
@@ -108,7 +108,7 @@ def _show_status(name: str, flags: WriteFlags) -> None:
         reader = CachingReader(client, connection.namespace)
         zone = await _find_zone(reader, name, flags)
         report = await report_move(reader, zone)
-        command = f"dns-api zone move {format_keys([zone.key], connection.namespace)[0]}"
+        command = f"dns-api zone move {zone.key}"
         for line in _format_report(report, command):
             flags.report(line)
         is_unready = report.is_open and not report.is_ready

@@ -11,7 +11,7 @@ from controllers.api.zone_tree import is_visible
 from operations.read.objects import StoredZone
 from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import is_partial
-from operations.read.store import Record, short_name
+from operations.read.store import Record
 from zonemodel.name import Fqdn, NameTree, OwnerName, ancestors, owner_fqdn, relative_to
 from zonemodel.spelling import find_similar_name
 
@@ -75,7 +75,7 @@ class ZoneRecords:
 
     def command(self, verb: str, *arguments: str) -> str:
         """Return a `dns-api record` command for this Zone, in backticks."""
-        return f"`{shlex.join(['dns-api', 'record', verb, *arguments, '--zone', short_name(self.key)])}`"
+        return f"`{shlex.join(['dns-api', 'record', verb, *arguments, '--zone', str(self.key)])}`"
 
 
 class Directory:

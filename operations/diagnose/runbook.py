@@ -13,7 +13,7 @@ from controllers.api.condition import Cause, ConditionType, Reason
 from kube.objects import ObjectKey
 from operations.read.conditions import find_unmentioned_block
 from operations.read.objects import StoredZone, parse_conditions
-from operations.read.store import Record, blocks_record_changes, has_frozen_names, short_name, summarize_status
+from operations.read.store import Record, blocks_record_changes, has_frozen_names, summarize_status
 
 _OWNERSHIP_ACTIONS: Final = {
     Cause.TRACKING_BLOCKED: (
@@ -39,7 +39,7 @@ def load_runbook() -> dict[str, tuple[str, str]]:
 def find_action(obj: Mapping[str, Any], reason: str) -> str | None:
     """Return the recommended action for an object's condition with this reason, or None if that is not documented."""
     if reason == Reason.PROVIDER_CHANGE_PENDING and has_frozen_names(obj):
-        confirm = f"dns-api zone confirm {short_name(ObjectKey.parse(obj))}"
+        confirm = f"dns-api zone confirm {ObjectKey.parse(obj)}"
         return f"If the records must stay, change spec.sources as described. To delete them, run `{confirm}`."
     cause = find_cause(obj, reason)
     if cause in _OWNERSHIP_ACTIONS:
@@ -65,7 +65,7 @@ def explain_reason(obj: Mapping[str, Any], reason: str) -> tuple[str, str]:
 
 def explain_status(obj: StoredZone | Record, zone: StoredZone) -> tuple[str, str]:
     """Return why a Zone or RecordSet is not live, and the fix, as clauses."""
-    review = f"review it with `dns-api zone confirm {short_name(zone.key)}`"
+    review = f"review it with `dns-api zone confirm {zone.key}`"
     has_failed = bool(find_unmentioned_block(obj.manifest))
     if blocks_record_changes(zone.manifest) and not has_failed:
         return "a change to the zone needs confirmation", review

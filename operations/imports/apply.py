@@ -315,7 +315,7 @@ async def _require_existing(client: Client, request: ZoneRequest) -> None:
             create += f" --zone-class {request.zone_class}"
         if request.provider:
             create += f" --provider {request.provider.name}"
-        raise CommandError(f"{problem}; run `{create}` first")
+        raise CommandError(f"{problem}; choose another namespace with -n, or run `{create}` first")
 
 
 async def _find_destination(client: Client, request: ZoneRequest, options: ImportOptions) -> _Destination:

@@ -65,7 +65,7 @@ async def propose_start(
     new = destination.side
     await require_provider(client, new.zone.spec.provider.name)
     if reason := explain_contradiction(new.zone.spec.provider.name, zone.spec.reachable_from):
-        fix = f"to make it public, first run `dns-api zone set {short_name(zone.key)} --reachable-from default`"
+        fix = f"to make it public, first run `dns-api zone set {zone.key} --reachable-from default`"
         raise CommandError(f"zone {zone.domain} is declared to be on a private network, but {reason}; {fix}")
     _require_own_name_servers(new, outside.records)
     await _require_valid_signatures(outside, old, new)
@@ -80,7 +80,7 @@ async def propose_start(
     warnings = [*find_lost_settings(old, new), *await _compare_contents(outside, old, destination)]
     warnings += find_joined_text(outside.records, new.zone.spec.provider.name)
     if servers_of(zone).is_public and not Servers.of_zone_in(new.zone, new.zone_class).is_public:
-        command = f"dns-api zone set {short_name(zone.key)} --reachable-from internet"
+        command = f"dns-api zone set {zone.key} --reachable-from internet"
         warnings.append(f"at {new.location}, the zone is protected from private addresses only if you run `{command}`")
     switched = (zone.spec.moves or ())[: count_switched(zone.spec, zone.status)]
     patch = {"moves": [each.dump() for each in (*switched, move)], **_keep_parent(old, new)}

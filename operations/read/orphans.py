@@ -8,7 +8,6 @@ from controllers.api.ownership import OwnershipStatus, format_orphans
 from kube.text import pluralize
 from operations.output.escaping import escape_line
 from operations.read.objects import StoredZone
-from operations.read.store import short_name
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +43,7 @@ class TrackedPlace:
     def orphans_fix(self) -> str:
         removal = "delete them at the provider"
         if self.ownership.removal_token:
-            removal = f"remove them with `dns-api zone confirm {short_name(self.zone.key)} --remove-orphans`"
+            removal = f"remove them with `dns-api zone confirm {self.zone.key} --remove-orphans`"
         release = f"dns-api ownership release --owner {self.ownership.owner_id} --name NAME"
         return escape_line(
             f"Declare them again, {removal}, or keep them without an owner with `{release}` and the flags that "

@@ -46,7 +46,7 @@ def describe_exposed_zone(private: StoredZone, public: StoredZone) -> tuple[str,
     """Return the problem and the fix for a result of `find_exposed_zones`."""
     name = short_name(private.key)
     problem = f"the name servers of the public Zone {short_name(public.key)} also answer for the private Zone {name}"
-    declare = f"if it is public too, run `dns-api zone set {name} --reachable-from internet`"
+    declare = f"if it is public too, run `dns-api zone set {private.key} --reachable-from internet`"
     return problem, f"to hide Zone {name}, create or move it with --server-group; {declare}"
 
 

@@ -50,8 +50,10 @@ def build_delegation(zone: StoredZone, apex: Sequence[ApexRecord], records: Sequ
         zone
     ):  # A catalog is not delegated, and the delegation of a secondary zone is up to its primary.
         return None
-    if zone.spec.reachable_from is not None and servers_of(zone).is_private:
-        return None  # A zone that is private only by default may be a trial that is about to become public.
+    # A zone that is private only by default may be a trial that is about to become public, unless it is a second view.
+    is_private_on_purpose = zone.spec.reachable_from is not None or zone.spec.include is not None
+    if is_private_on_purpose and servers_of(zone).is_private:
+        return None
     domain = zone.domain
     names = [value.removesuffix(".") for each in apex if each.type == "NS" for value in each.values]
     if not names:

@@ -615,6 +615,7 @@ def format_keys(keys: Sequence[ObjectKey], own_namespace: str = "default") -> li
 
 
 def short_name(key: ObjectKey) -> str:
+    """Name an object in a sentence. A command needs the whole key, because its reader may be in another namespace."""
     return format_keys([key])[0]
 
 

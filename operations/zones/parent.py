@@ -44,7 +44,7 @@ from operations.read.published import is_secondary_or_catalog
 from operations.read.reach import format_reach, parse_reach, warn_of_exposed_zones
 from operations.read.reader import Reader
 from operations.read.setting import parse_seconds
-from operations.read.store import describe_delegation, is_refused, list_records, short_name
+from operations.read.store import describe_delegation, is_refused, list_records
 from operations.read.values import DEFAULT, InputError
 from operations.read.views import server_group_of
 from operations.read.waiting import wait_for
@@ -147,9 +147,9 @@ async def choose_delegation(
 
 def _advise(child: _Child, parent: StoredZone) -> str:
     """Return the ways to end a risk that `_Child.explain_risk` has found."""
-    command = f"dns-api zone set {short_name(child.zone.key)}"
+    command = f"dns-api zone set {child.zone.key}"
     if parent.is_readable and not publishes_to_internet(parent):
-        declare = f"dns-api zone set {short_name(parent.key)} --reachable-from internet"
+        declare = f"dns-api zone set {parent.key} --reachable-from internet"
         return f"if that zone is public, run `{declare}`; to delegate anyway, run `{command} --delegate`"
     if child.local_glue and publishes_to_internet(parent):
         return "give the zone name servers that the Internet can reach, and then turn delegation on"

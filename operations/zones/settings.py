@@ -46,7 +46,7 @@ from operations.read.setting import (
     normalize,
     validate_hosted,
 )
-from operations.read.store import Owner, Record, dnssec_status, find_owner, list_records, short_name
+from operations.read.store import Owner, Record, dnssec_status, find_owner, list_records
 from operations.read.values import InputError
 from operations.read.views import server_group_of
 from operations.read.waiting import wait_for
@@ -142,7 +142,7 @@ class EditClass(Step):
     def warnings(self) -> Iterator[str]:
         yield from (note for each in self.zones for note in each.notes)
         for each in (each for each in self.zones if each.is_left_private):
-            reset = f"dns-api zone set {short_name(each.zone.key)} --reachable-from default"
+            reset = f"dns-api zone set {each.zone.key} --reachable-from default"
             yield f"{each.domain} stays private; if the Internet can reach its new name servers, run `{reset}`"
         if self.others:
             yield f"this also changes {self.others}, because ZoneClass {self.key} holds the settings of all of them"

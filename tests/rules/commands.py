@@ -30,7 +30,7 @@ _PROSE_VERBS: Final = frozenset(
 )
 """Words that follow the product's name in a sentence. Any other word must be a command."""
 _DOMAIN_FIELD: Final = re.compile(r"domain|fqdn|origin|apex", re.IGNORECASE)
-_BARE_NAME_FIELD: Final = re.compile(r"\{[\w.]*\b(key|meta|ref)\.name\}")
+_BARE_NAME_FIELD: Final = re.compile(r"\{[\w.]*\b(key|meta|ref)\.name\}|short_name|format_keys")
 _ZONE_METAVAR: Final = re.compile(r"\b(ZONE|OTHER)\b")
 _PROVIDER_ZONE_OPTIONS: Final = ("--cloudflare", "--route53", "--webhook")
 """These name a zone at a provider, and not a Zone."""

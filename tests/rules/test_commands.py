@@ -35,6 +35,7 @@ def test_parser_accepts_every_command_that_the_product_prints() -> None:
         ('f"run `dns-api dnssec enable {request.domain}`"', "is a domain"),
         ('f"run `dns-api record set {name} A --enable --zone {self._domain}`"', "is a domain"),
         ('f"see `dns-api dnssec status {zone.key.name}`"', "without its namespace"),
+        ('f"see `dns-api dnssec status {short_name(zone.key)}`"', "without its namespace"),
         ('f"run `dns-api zone create {request.domain}` first"', "add -n"),
         ('command = f"dns-api zone set {key}"\nfix = f"run `{command} --delegated`"', "No such option"),
         ('command = f"dns-api zone set {key}"\ncommand += " --delegated"', "No such option"),

@@ -130,6 +130,10 @@ BLOCKED: Final = (
     f"record delete nas A --zone {LAN} --no-wait",
 )
 BLOCKED_DELETIONS: Final = (f"-{LAN} nas.shop.test A 192.168.1.5", f"-{LAN} till.shop.test A 192.168.1.6")
+CREATE_LAB: Final = (
+    "zone create lab.cloud.test -n platform --name lab --provider hosted "
+    "--name-server ns1.lab.cloud.test=192.168.1.53 --name-server ns1.example.net"
+)
 LIST_LAN: Final = f"record list {LAN}"
 
 ADVICE: Final = (
@@ -456,6 +460,52 @@ ADVICE: Final = (
             "zone set default/lan --reachable-from private-network",
         ],
         zone="default/lan",
+    ),
+    Advice(
+        "wrong delegation",
+        "trace lab.shop.test SOA --zone platform/lab",
+        "record set",
+        [f"+{LAN} lab.shop.test NS ns1.example.net.", f"-{LAN} lab.shop.test NS wrong.example.net."],
+        given=[*CHILD_VIEWS, f"record add lab NS wrong.example.net. --zone {LAN}"],
+    ),
+    Advice(
+        "private name server below a public zone: delegate anyway",
+        CREATE_LAB,
+        "--delegate",
+        [
+            "+route53 lab.cloud.test NS ns1.example.net.",
+            "+route53 lab.cloud.test NS ns1.lab.cloud.test.",
+            "+route53 ns1.lab.cloud.test A 192.168.1.53",
+        ],
+        zone="platform/lab",
+        check=("record list platform/cloud", "192.168.1.53"),
+    ),
+    Advice(
+        "private name server below a public zone: keep private",
+        CREATE_LAB,
+        "private-network",
+        zone="platform/lab",
+        check=("get zone lab -n platform -o yaml", "reachableFrom: PrivateNetwork"),
+    ),
+    Advice(
+        "deleted Zone that was adopted",
+        "describe zone aws -n platform",
+        "--keep-records",
+        given=[
+            declare_zone_that_route53_has,
+            TwoViews.settle,
+            adopt_zone_at_route53,
+            TwoViews.settle,
+            "record add www A 203.0.113.7 --zone platform/aws",
+            "delete zone aws -n platform --no-wait",
+        ],
+        zone="platform/aws",
+    ),
+    Advice(
+        "move of a private zone to a public cloud",
+        f"zone move {LAN} --provider route53 --dry-run",
+        "--reachable-from default",
+        given=[f"zone set {LAN} --reachable-from private-network"],
     ),
 )
 

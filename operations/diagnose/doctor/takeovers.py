@@ -18,7 +18,6 @@ from operations.diagnose.finding import Finding
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
 from operations.read.scan import scan_all
-from operations.read.store import short_name
 
 MAX_LISTED: Final = 10
 _UNITS_PER_PAGE: Final = 5
@@ -59,6 +58,6 @@ def _describe(zone: StoredZone, used: Sequence[str]) -> Finding:
     flags = " ".join(f"--take-over '{each}'" for each in used[:MAX_LISTED])
     fix = (
         "Remove them from `takeovers` in the chart's values or the Zone's manifest. The records stay. "
-        f"If the Zone has neither, run `dns-api zone set {short_name(zone.key)} --remove {flags}`."
+        f"If the Zone has neither, run `dns-api zone set {zone.key} --remove {flags}`."
     )
     return warning("takeovers", f"zones/{zone.key}", message, fix)

@@ -18,7 +18,7 @@ from operations.diagnose.observation import NEGATIVE, Answers, Chain, Lookup, da
 from operations.diagnose.runbook import explain_status
 from operations.diagnose.zone_servers import is_example_name
 from operations.read.apex import is_hosted
-from operations.read.store import ObjectStatus, Record, short_name
+from operations.read.store import ObjectStatus, Record
 
 MAX_LISTED: Final = 4
 
@@ -183,7 +183,7 @@ def _is_predictable(zone: ZoneRecords, record: Record, name: str) -> bool:
 
 
 def _advise_drift(zone: ZoneRecords) -> str:
-    listing = f"`dns-api verify {short_name(zone.key)} --differences` lists all differences"
+    listing = f"`dns-api verify {zone.key} --differences` lists all differences"
     if is_hosted(zone.zone):
         return f"have that server load the current zone; {listing}"
     if traits_of(zone.zone.spec.provider.name).is_written_by_hand:

@@ -17,7 +17,7 @@ from operations.diagnose.observation import Authority, Referral, ZoneObservation
 from operations.diagnose.zone_servers import is_example_name, published_names
 from operations.read.conditions import pending_reasons
 from operations.read.objects import StoredZone, parse_conditions, servers_of
-from operations.read.store import ObjectStatus, describe_delegation, short_name
+from operations.read.store import ObjectStatus, describe_delegation
 from operations.read.views import server_group_of
 
 MAX_LISTED: Final = 4
@@ -180,7 +180,7 @@ def advise_delegation(seen: ZoneObservation, parent: Authority, culprit: str = "
 
 
 def _advise_first_delegation(seen: ZoneObservation, zone: StoredZone, parent: Servers) -> str:
-    command = f"dns-api zone set {short_name(zone.key)}"
+    command = f"dns-api zone set {zone.key}"
     if not parent.is_public:
         return f"run `{command} --delegate`"
     keep_private = f"if only your network uses the zone, run `{command} --reachable-from private-network`"

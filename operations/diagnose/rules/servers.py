@@ -19,7 +19,7 @@ from operations.read.apex import is_hosted
 from operations.read.name_servers import NameServerInfo, format_add_command
 from operations.read.objects import StoredZone
 from operations.read.published import is_secondary_or_catalog
-from operations.read.store import Record, short_name
+from operations.read.store import Record
 from operations.read.views import server_group_of
 
 CHECK: Final = "servers"
@@ -45,7 +45,7 @@ def servers_have_addresses(seen: ZoneObservation) -> Iterator[Finding]:
         elif each.is_example:
             yield report(Status.NOTE, str(each), cause=EXAMPLE_SERVER)
         else:
-            zone = short_name(seen.zone.key) if seen.zone else "ZONE"
+            zone = seen.zone.key if seen.zone else "ZONE"
             fix = f"to query it at a known address, run `dns-api verify {zone} --server ADDRESS`"
             yield report(Status.NOTE, str(each), fix=fix)
 
@@ -158,7 +158,7 @@ def _advise_replacement(seen: ZoneObservation, name: str) -> str:
     zone = seen.zone
     if zone is None or not is_hosted(zone) or is_secondary_or_catalog(zone):
         return "remove it from the zone's NS records at the primary server or provider"
-    command = f"dns-api zone set {short_name(zone.key)}"
+    command = f"dns-api zone set {zone.key}"
     if len(seen.own.hosts) > 1:
         return f"remove it with `{command} --remove --name-server {shlex.quote(name)}`"
     entry = shlex.quote(f"{name}={_usable_host(seen.own)}")

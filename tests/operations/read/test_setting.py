@@ -219,6 +219,23 @@ def test_registrar_gets_the_glue_that_is_served_and_the_ds_record() -> None:
 
 
 @pytest.mark.parametrize(
+    ("spec", "reach", "has_instructions"),
+    [
+        ({}, "PrivateNetwork", True),
+        ({"reachableFrom": "PrivateNetwork"}, "PrivateNetwork", False),
+        ({"include": {"name": "public"}}, "PrivateNetwork", False),
+        ({"include": {"name": "public"}, "reachableFrom": "Internet"}, "Internet", True),
+    ],
+)
+def test_zone_that_is_private_on_purpose_is_not_sent_to_the_registrar(
+    spec: dict[str, object], reach: str, has_instructions: bool
+) -> None:
+    zone = StoredZone.parse(ZONE | {"spec": ZONE["spec"] | spec, "status": {"reachableFrom": reach}})
+    apex = build_apex_records(zone, head_from_parameters(SPEC["parameters"], DOMAIN), 1, [])
+    assert (build_delegation(zone, apex, []) is not None) == has_instructions
+
+
+@pytest.mark.parametrize(
     ("text", "zones"),
     [
         ("10.1.4.0/22", [f"{octet}.1.10.in-addr.arpa" for octet in (4, 5, 6, 7)]),

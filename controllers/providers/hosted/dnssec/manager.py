@@ -189,7 +189,7 @@ class KeyManager:
 
         zone = self._zones.get(inputs.key)
         if zone is None or zone.secret_key != secret_key:  # A Zone can be recreated with another domain.
-            zone = self._zones[inputs.key] = ZoneKeys(inputs.key, inputs.domain, secret_key)
+            zone = self._zones[inputs.key] = ZoneKeys(inputs.key, inputs.domain, secret_key, inputs.group)
         zone.load(secret, ring or KeyRing(()))
         zone.is_moving = inputs.is_moving
         zone.problem = ""

@@ -41,6 +41,7 @@ class ZoneKeys:
 
     Attributes:
         key: The zone's first ZoneUnit.
+        group: The zone's server group. Each group's view of a domain has its own keys.
         private: The usable private keys, by their entry in the Secret.
         signing: The instructions for the publisher.
         problem: Something that needs the operator's attention but does not prevent signing.
@@ -53,6 +54,7 @@ class ZoneKeys:
     key: ObjectKey
     domain: str
     secret_key: ObjectKey
+    group: str = ""
     secret: KeySecret | None = None
     ring: KeyRing = field(default_factory=lambda: KeyRing(()))
     private: dict[str, GenericPrivateKey] = field(default_factory=dict, repr=False)
@@ -112,10 +114,14 @@ class ZoneKeys:
         message = self._describe_ds_mismatch() if self.ring.keys else self._describe_foreign_ds()
         return condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message)
 
+    def _format_import(self) -> str:
+        group = f" --server-group {self.group}" if self.group else ""
+        return f"`dns-api dnssec import --namespace {self.key.namespace}{group} K*.key`"
+
     def _describe_foreign_ds(self) -> str:
         return (
             f"The parent has DS records for {self.domain}, but their keys are not here, so no keys were generated and "
-            "the zone is unsigned. Run `dns-api dnssec import` or `dns-api restore` to add those keys, or remove the DS "
+            f"the zone is unsigned. Run {self._format_import()} or `dns-api restore` to add those keys, or remove the DS "
             f"records. To sign with new keys in spite of them, run `dns-api dnssec generate {zone_of_place(self.key)}`."
         )
 
@@ -124,7 +130,7 @@ class ZoneKeys:
         last_resort = f"replace them with {offered}" if offered else "remove them"
         return (
             f"The parent's DS records for {self.domain} match no key, so validation fails. Restore a backup that has "
-            f"their keys, run `dns-api dnssec import`, or {last_resort}. "
+            f"their keys, run {self._format_import()}, or {last_resort}. "
             "Do not replace them while other name servers sign the domain."
         )
 
