@@ -585,4 +585,4 @@ async def test_deleting_a_record_set_as_an_object_gets_the_same_checks(site: Sit
 def test_only_the_review_makes_a_plan_and_only_apply_writes_a_step() -> None:
     sources = [each for package in ("cli", "operations") for each in (ROOT / package).rglob("*.py")]
     pattern = re.compile(r"\bPlan\(|\w\.write\((context|WriteContext)")
-    assert [each.name for each in sources if pattern.search(each.read_text())] == ["plan.py"]
+    assert [each.name for each in sources if pattern.search(each.read_text())] == ["review.py"]
