@@ -377,19 +377,21 @@ class ServicePlanner:
             return Targets(errors=("This API server has no Nodes. Set the target annotation instead",))
         nodes = {key.name: addresses for key, (addresses, _) in self._nodes.items()}
         ready = {key.name for key, (_, is_ready) in self._nodes.items() if is_ready}
+        pods: list[Pod] = []
         if service.local_traffic:
-            pods = self._pods.by_index(NAMESPACE_INDEX, service.meta.namespace)
-            running = [pod for pod in pods if pod.health is not PodHealth.NOT_RUNNING]
-            pods = [pod for pod in running if pod.node in nodes and service.selects(pod)]
-            pods = [pod for pod in pods if pod.node in ready] or pods
-            best = max((pod.health for pod in pods), default=PodHealth.NOT_RUNNING)
-            nodes = {pod.node: nodes[pod.node] for pod in pods if pod.health == best}
+            in_namespace = self._pods.by_index(NAMESPACE_INDEX, service.meta.namespace)
+            pods = [pod for pod in in_namespace if pod.health is not PodHealth.NOT_RUNNING and service.selects(pod)]
+            nodes = {pod.node: nodes[pod.node] for pod in pods if pod.node in nodes}
         # Choose the type of address first, so that a public name does not get internal addresses when a Node fails.
         preferred = "ExternalIP" if "ExternalIP" in dict(chain.from_iterable(nodes.values())) else "InternalIP"
         candidates = {name for name, addresses in nodes.items() if preferred in dict(addresses)}
         # If no Node is ready, the control plane may only have lost contact with them, so the name keeps all of them.
-        chosen = sorted(candidates & ready or candidates)
-        return parse_targets((address for name in chosen for kind, address in nodes[name] if kind == preferred), ())
+        chosen = candidates & ready or candidates
+        if pods := [pod for pod in pods if pod.node in chosen]:
+            best = max(pod.health for pod in pods)
+            chosen = {pod.node for pod in pods if pod.health == best}
+        addresses = (address for name in sorted(chosen) for kind, address in nodes[name] if kind == preferred)
+        return parse_targets(addresses, ())
 
     def _map_node(self, change: Change[object]) -> list[ObjectKey]:
         return self._services.keys_by_index(SOURCE_INDEX, "nodeport") if change.old != change.new else []

@@ -48,6 +48,10 @@ def planner() -> ServicePlanner:
         pytest.param(["True", "Unknown"], {1: True, 2: True}, "192.0.2.1", id="local"),
         pytest.param(["True", "Unknown"], {2: True}, "192.0.2.2", id="local, no Pod on a ready Node"),
         pytest.param(["True", "Unknown"], {1: False, 2: True}, "192.0.2.1", id="local, stale status of a Pod"),
+        pytest.param(["Unknown", "internal"], {1: True, 2: True}, "192.0.2.1", id="local, no fallback to internal"),
+        pytest.param(["True", "internal"], {1: False, 2: True}, "192.0.2.1", id="local, failing Pod"),
+        pytest.param(["True", "internal"], {2: True}, "10.0.0.2", id="local, Pods only on internal Nodes"),
+        pytest.param(["Unknown", "cordoned"], {1: False, 2: True}, "192.0.2.1", id="local, cordoned Node"),
     ],
 )
 def test_nodes_that_are_not_ready_count_only_if_none_is(
