@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
 import pytest
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from controllers.api.group import RECORD_SETS
 from tests.simulation.hostnames import create, events, run_route53_site
 from tests.simulation.orphans import SETTLE_S, run_tracked_zone
 from tests.simulation.tracked_zones import (
@@ -22,12 +25,13 @@ from tests.simulation.tracked_zones import (
     wait_for_records,
 )
 from tests.simulator.cluster import Features, Object, run_cluster
-from tests.simulator.site import PLATFORM, SHOP, Site, create_namespaces
+from tests.simulator.site import PLATFORM, SHOP, Site, View, create_namespaces
 from tests.support.advice import find_commands
 from tests.support.objects import to_yaml
 
 pytestmark = pytest.mark.slow
 
+FOR_ALL: Final[Object] = {"namespaces": {"from": "All"}}
 RETRY_S: Final = 3600.0
 """The longest delay before a RecordSet that Route 53 has rejected is tried again."""
 
@@ -102,20 +106,39 @@ def test_change_under_the_guard_is_published_after_the_advised_confirmation(targ
         assert [records_at(site, each) for each in labels] == [{record}] * len(labels)
 
 
-def test_refused_type_is_predicted_and_reported_until_it_is_granted(tmp_path: Path) -> None:
+@contextmanager
+def run_granting_site(*grants: Object) -> Iterator[Site]:
     with run_cluster(Features(providers=("route53",), sources=frozenset({"ingress", "dnsendpoint"}))) as cluster:
         create_namespaces(cluster)
         site = Site(cluster, "example", "route53")
         site.create()
-        for_all: Object = {"namespaces": {"from": "All"}}
-        cluster.apply(site.public.zone(allowedRecordSets=[for_all]))
-        entry = {"dnsName": f"www.{site.domain}", "recordType": "TXT", "targets": ["verified"]}
-        endpoint = {
-            "apiVersion": "externaldns.k8s.io/v1alpha1",
-            "kind": "DNSEndpoint",
-            "metadata": {"namespace": SHOP, "name": "proof"},
-            "spec": {"endpoints": [entry]},
-        }
+        cluster.apply(site.public.zone(allowedRecordSets=list(grants)))
+        yield site
+
+
+def grant(*types: str) -> Object:
+    return FOR_ALL | {"records": [{"name": {"pattern": ".*"}, "types": list(types)}]}
+
+
+def dns_endpoint(site: Site, label: str, **targets: str) -> Object:
+    name = f"{label}.{site.domain}"
+    entries = [{"dnsName": name, "recordType": kind, "targets": [target]} for kind, target in targets.items()]
+    return {
+        "apiVersion": "externaldns.k8s.io/v1alpha1",
+        "kind": "DNSEndpoint",
+        "metadata": {"namespace": SHOP, "name": "proof"},
+        "spec": {"endpoints": entries},
+    }
+
+
+def names_with_address(site: Site) -> set[str]:
+    return {each["spec"]["name"] for each in site.cluster.list(RECORD_SETS) if each["spec"]["type"] == "A"}
+
+
+def test_refused_type_is_predicted_and_reported_until_it_is_granted(tmp_path: Path) -> None:
+    with run_granting_site(FOR_ALL) as site:
+        cluster = site.cluster
+        endpoint = dns_endpoint(site, "www", TXT="verified")
         expose(site, "www", OLD)
         wait_for_records(site, "www", f"A {OLD}")
 
@@ -134,8 +157,54 @@ def test_refused_type_is_predicted_and_reported_until_it_is_granted(tmp_path: Pa
         assert (refusal["reason"], "type TXT" in refusal["message"]) == ("HostnameRefused", True)
         assert sorted(each["status"]["state"] for each in cluster.list(ENDPOINT_RECORD_SETS)) == ["Live", "Refused"]
 
-        for_text = for_all | {"records": [{"name": {"pattern": "www"}, "types": ["TXT"]}]}
-        cluster.apply(site.public.zone(allowedRecordSets=[for_all, for_text]))
+        for_text = FOR_ALL | {"records": [{"name": {"pattern": "www"}, "types": ["TXT"]}]}
+        cluster.apply(site.public.zone(allowedRecordSets=[FOR_ALL, for_text]))
         wait_for_records(site, "www", f"A {NEW}", 'TXT "verified"')
         cluster.world.sleep(2 * SETTLE_S)
         assert {each["state"] for each in publications(cluster)} == {"Live"}
+
+
+def test_recreated_ingress_keeps_its_hostname_beside_a_refused_record() -> None:
+    with run_granting_site(FOR_ALL) as site:
+        expose(site, "www", OLD)
+        create(site, dns_endpoint(site, "www", TXT="verified"))
+        wait_for_records(site, "www", f"A {OLD}")
+        expose(site, "www", NEW, namespace="rival")
+        site.cluster.world.sleep(2 * SETTLE_S)
+
+        site.cluster.delete(ingress("www"))
+        site.cluster.world.sleep(2)
+        expose(site, "www", OLD)
+        site.cluster.world.sleep(2 * SETTLE_S)
+        assert records_at(site, "www") == {f"A {OLD}"}
+
+        site.cluster.delete(ingress("www"))
+        wait_for_records(site, "www", f"A {NEW}")
+
+
+@pytest.mark.parametrize("in_child", [("A",), ("A", "TXT")])
+def test_address_leaves_the_parent_zone_with_its_ingress_beside_a_refused_record(in_child: tuple[str, ...]) -> None:
+    with run_granting_site(grant("A")) as site:
+        cluster = site.cluster
+        expose(site, "www.eu", OLD)
+        create(site, dns_endpoint(site, "www.eu", TXT="verified"))
+        cluster.world.sleep(2 * SETTLE_S)
+        child = View(cluster, "eu", f"eu.{site.domain}", "route53")
+        cluster.apply(child.zone_class(), child.zone(allowedRecordSets=[grant(*in_child)]))
+        cluster.world.sleep(2 * SETTLE_S)
+        assert names_with_address(site) >= {"www", "www.eu"}
+
+        cluster.delete(ingress("www.eu"))
+        cluster.world.sleep(4 * SETTLE_S)
+        assert names_with_address(site).isdisjoint({"www", "www.eu"})
+
+
+def test_revoked_records_stay_when_their_source_changes_to_a_refused_type() -> None:
+    with run_granting_site(grant("A", "TXT")) as site:
+        create(site, dns_endpoint(site, "www", A=OLD, TXT="verified"))
+        wait_for_records(site, "www", f"A {OLD}", 'TXT "verified"')
+        site.cluster.apply(site.public.zone(allowedRecordSets=[]))
+        site.cluster.world.sleep(2 * SETTLE_S)
+        create(site, dns_endpoint(site, "www", MX="10 mail.example.net"))
+        assert settled_publication(site)["state"] == "Frozen"
+        assert records_at(site, "www") == {f"A {OLD}", 'TXT "verified"'}

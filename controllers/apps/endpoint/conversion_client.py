@@ -56,7 +56,7 @@ class EndpointFailure:
     reason: EndpointReason
     message: str
     is_partial: bool = False
-    """Whether only one record type is refused, while the hostname's other records still follow their sources."""
+    """Whether only new record types are refused, so that any other records still follow their sources."""
 
 
 EndpointConversionResult = tuple[Fragment, ...] | EndpointFailure

@@ -25,7 +25,7 @@ from controllers.api.source_history import find_settings, is_removal_confirmed, 
 from controllers.api.zone import Zone, is_usable
 from controllers.api.zone_sources import SourceSettings, ZoneSources
 from controllers.apps.endpoint.inputs import HostnameInputs
-from controllers.apps.endpoint.plan import Plans, is_replaced
+from controllers.apps.endpoint.plan import Plans, is_replaced, is_unwanted
 from controllers.apps.endpoint.selection import PUBLISHED, Placement, deciding_zones
 from kube.objects import ObjectKey
 from zonemodel.records import RecordType
@@ -120,7 +120,7 @@ def _is_removed(
         return True  # The hostname moves to a child Zone in another view, which this Zone's clients cannot reach.
     is_deciding = any(each.zone.key == zone.key for each in inputs.placements())
     if is_deciding or not is_replaced(existing, zone, plans, inputs):
-        return inputs.is_unwanted(existing)
+        return is_unwanted(existing, inputs)
     # A child Zone now serves the hostname. That is an ordinary move, unless the earlier settings had `coverChildZones`
     # for that child. In that case, the child is in another view, so this Zone's clients would lose the hostname.
     return earlier is not None and _would_decide(_with_sources(zone, earlier.sources), inputs)

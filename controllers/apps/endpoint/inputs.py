@@ -28,7 +28,7 @@ from controllers.api.provider import ProviderVersion
 from controllers.api.record_set import RecordSet, accepted_reason
 from controllers.api.source_history import current_settings
 from controllers.api.ttl import default_ttl_s
-from controllers.api.zone import Zone, find_zone_rejection, is_usable
+from controllers.api.zone import Zone, find_zone_rejection
 from controllers.api.zone_sources import SourceSettings
 from controllers.api.zone_tree import Servers
 from controllers.apps.endpoint.selection import (
@@ -252,16 +252,6 @@ class HostnameInputs:
         endpoints = self.informers.endpoints.by_index(HOSTNAME_INDEX, (namespace, self.hostname))
         oldest_first = sorted(endpoints, key=lambda each: (each.meta.creation_timestamp, each.key))
         return self._placer_of(namespace, oldest_first).place(zone, self.zones_for_domain(zone.spec.domain_name))
-
-    def is_unwanted(self, record_set: RecordSet) -> bool:
-        """Return whether this namespace certainly needs no records for the hostname in a RecordSet's Zone.
-
-        That is so if no source lists the hostname, or if the Zone is usable and leaves out all sources that list it.
-        """
-        if not self.sources:
-            return True
-        zone = self.zone_for(record_set)
-        return zone is not None and is_usable(zone) and self.placement(zone).is_vacant
 
     def zones_for_domain(self, domain: str) -> list[Zone]:
         """Return the Zones that are allowed to use a domain. The result is cached for this reconcile.

@@ -316,10 +316,14 @@ def _plan_fragments(
     zone = request.zone
     # Parsing record data is expensive. Check the grants first, so that a namespace without a grant cannot cause that
     # work.
-    refused = {each.type: failure for each in fragments if (failure := _check_grant(zone, each, inputs))}
+    refused = {
+        each.type: failure for each in fragments if (failure := _check_grant(zone, each.name, each.type, inputs))
+    }
     granted = [each for each in fragments if each.type not in refused]
-    if refused and _refusal_fails_plan(set(refused), {each.type for each in granted}, _existing_types(zone, inputs)):
-        return HostnamePlan(zone, failure=next(iter(refused.values())))
+    if refused and _refusal_fails_plan(set(refused), {each.type for each in granted}, zone, inputs):
+        # A Zone without RecordSets for the hostname has nothing to freeze, even if another view publishes the hostname.
+        freezes_nothing = not _existing_record_sets(zone, inputs)
+        return HostnamePlan(zone, failure=replace(next(iter(refused.values())), is_partial=freezes_nothing))
     try:
         bodies = _parse_literal_records([each for each in request.spec.records if each.type not in refused], inputs)
     except ValueError as error:
@@ -335,9 +339,14 @@ def _plan_fragments(
     return HostnamePlan(zone, tuple(desired), refused=refused)
 
 
-def _refusal_fails_plan(refused: set[RecordType], granted: set[RecordType], existing: set[RecordType]) -> bool:
+def _refusal_fails_plan(refused: set[RecordType], granted: set[RecordType], zone: Zone, inputs: HostnameInputs) -> bool:
     """Return whether a plan must fail instead of leaving out the refused types. A failed plan deletes nothing."""
-    is_revoked = not refused.isdisjoint(existing)
+    record_sets = _existing_record_sets(zone, inputs)
+    existing = {each.spec.type for each in record_sets}
+    # A revoked grant deletes nothing, even if the sources now request only another type that is refused too.
+    in_zone = (each.spec for each in record_sets if record_key(each)[0] == zone.key)
+    has_lost_grant = any(_check_grant(zone, each.name, each.type, inputs) for each in in_zone)
+    is_revoked = has_lost_grant or not refused.isdisjoint(existing)
     # Suppose that a source changes from an address to a CNAME that is not granted. The A record must stay.
     has_refused_target = not refused.isdisjoint(CONVERTED_TYPES) and granted.isdisjoint(CONVERTED_TYPES)
     loses_target = has_refused_target and not existing.isdisjoint(CONVERTED_TYPES)
@@ -345,12 +354,31 @@ def _refusal_fails_plan(refused: set[RecordType], granted: set[RecordType], exis
     return is_revoked or loses_target or has_no_records
 
 
-def _existing_types(zone: Zone, inputs: HostnameInputs) -> set[RecordType]:
-    """Return the types of the hostname's RecordSets in a Zone, and in the Zones that the hostname is moving out of."""
+def _existing_record_sets(zone: Zone, inputs: HostnameInputs) -> list[RecordSet]:
+    """Return the hostname's RecordSets in a Zone, and in the Zones that the hostname is moving out of."""
     other_views = {each.zone.key for each in inputs.placements()} - {zone.key}
-    return {
-        each.spec.type for each in inputs.record_sets if not each.deleting and record_key(each)[0] not in other_views
-    }
+    return [each for each in inputs.record_sets if not each.deleting and record_key(each)[0] not in other_views]
+
+
+def is_unwanted(existing: RecordSet, inputs: HostnameInputs) -> bool:
+    """Return whether this namespace certainly needs no records for the hostname in a RecordSet's Zone.
+
+    That is so if no source lists the hostname, or if the Zone is usable and leaves out all sources that list it. It is
+    also so if the sources request only new literal records that the Zone refuses. Suppose that an Ingress is deleted,
+    and that a DNSEndpoint with a refused TXT record remains. The A record must go as if the Ingress had been alone.
+    """
+    if not inputs.sources:
+        return True
+    zone = inputs.zone_for(existing)
+    if zone is None or not is_usable(zone):
+        return False
+    placement = inputs.placement(zone)
+    if placement.spec is None or placement.spec.targets or placement.blocked_by is not None:
+        return placement.is_vacant
+    requested = {each.type for each in placement.spec.records}
+    name = relative_name(inputs.hostname, zone)
+    refused = {kind for kind in requested if _check_grant(zone, name, kind, inputs)}
+    return bool(refused) and refused == requested and not _refusal_fails_plan(refused, set(), zone, inputs)
 
 
 def report_unused_targets(plan: HostnamePlan, source: ObjectKey, inputs: HostnameInputs) -> HostnamePlan:
@@ -488,7 +516,7 @@ def _explain_verdicts(placements: Sequence[Placement], endpoint: ObjectKey) -> H
 
 
 def _check_grant(
-    zone: Zone, fragment: Fragment, inputs: HostnameInputs, *, adopts: bool = False
+    zone: Zone, name: str, kind: RecordType, inputs: HostnameInputs, *, adopts: bool = False
 ) -> EndpointFailure | None:
     """Return a failure unless the Zone grants the record to both the source's namespace and the RecordSet's namespace.
 
@@ -501,9 +529,9 @@ def _check_grant(
         if labels is None:
             message = f"The labels of namespace {namespace} are not known yet."
             return EndpointFailure(EndpointReason.NAMESPACE_NOT_RESOLVED, message)
-        result = inputs.context.evaluate_grant(zone, labels, fragment.name, fragment.type, adopts=adopts)
+        result = inputs.context.evaluate_grant(zone, labels, name, kind, adopts=adopts)
         if not result.accepted:
-            message = f"Namespace {namespace}, type {fragment.type}: {result.message}"
+            message = f"Namespace {namespace}, type {kind}: {result.message}"
             return EndpointFailure(EndpointReason.NOT_ALLOWED_BY_ZONE, message)
     return None
 
@@ -605,7 +633,7 @@ def _new_name(zone: Zone, fragment: Fragment, inputs: HostnameInputs) -> str:
 
 def _adoption(zone: Zone, fragment: Fragment, inputs: HostnameInputs) -> dict[str, Any] | None:
     adoption = generated_adoption(zone, inputs.provider_version(zone.spec.provider))
-    if adoption is not None and _check_grant(zone, fragment, inputs, adopts=True):
+    if adoption is not None and _check_grant(zone, fragment.name, fragment.type, inputs, adopts=True):
         # The grant does not allow adoption. Request the record without adoption, which still succeeds if the name is
         # unused at the provider.
         return None

@@ -11,7 +11,7 @@ Suppose that an Ingress in namespace `shop` has published `www`:
   source takes over the hostname. After that no rule applies, and the RecordSet is deleted.
 
 Only in the second case is the RecordSet also *unwanted*: no source lists the hostname, or the Zone leaves out all
-sources that do.
+sources that do, or refuses all of their records as new literal types.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from controllers.api.group import KEEP_RECORDS
 from controllers.api.record_set import RecordSet
 from controllers.apps.endpoint.freezing import FrozenRecordSet, find_frozen
 from controllers.apps.endpoint.inputs import HostnameInputs, owner_key, record_key
-from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, Plans, is_replaced
+from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, Plans, is_replaced, is_unwanted
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from kube.objects import ObjectKey
 from zonemodel.name import ancestors
@@ -132,7 +132,7 @@ def deletion_delay(existing: RecordSet, decision: Decision) -> Keep | None:
     When an Ingress is replaced by a route, for example, the Ingress may be deleted just before the route appears. The
     delay does not apply when a source only changes the record type, such as from A to CNAME.
     """
-    if decision.delay_s and decision.inputs.is_unwanted(existing):
+    if decision.delay_s and is_unwanted(existing, decision.inputs):
         return Keep("Another source may take the hostname over.", decision.delay_s)
     return None
 
@@ -220,7 +220,7 @@ def _starts_delay(existing: RecordSet, inputs: HostnameInputs) -> bool:
     those records would free the hostname for other namespaces.
     """
     zone = inputs.zone_for(existing)
-    if zone is None or zone.deleting or not inputs.is_unwanted(existing):
+    if zone is None or zone.deleting or not is_unwanted(existing, inputs):
         return False
     # Look at all of the namespace's RecordSets at this name. Just after a change from A to CNAME, the CNAME is not
     # published yet, but the ZoneUnit still has the terminating A. If none is published, the namespace was only waiting
@@ -237,7 +237,7 @@ def _lacks_successor(existing: RecordSet, decision: Decision) -> bool:
         # Do not wait for a replacement in a terminating Zone. There may never be one, and a tenant's RecordSet would
         # then block the deletion of the Zone.
         return False
-    return not inputs.is_unwanted(existing) and not is_replaced(existing, zone, decision.plans, inputs)
+    return not is_unwanted(existing, inputs) and not is_replaced(existing, zone, decision.plans, inputs)
 
 
 def _planned_domains(plans: Plans) -> set[str]:

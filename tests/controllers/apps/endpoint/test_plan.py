@@ -158,6 +158,8 @@ def test_new_type_without_a_grant_is_reported_only_to_its_source(
         pytest.param("A", ["2001:db8::1", "192.0.2.1"], [{}], "Refused", [], id="second address family"),
         pytest.param("TXT", ["192.0.2.1", "TXT"], [TXT], "Refused", [], id="first address"),
         pytest.param("A", ["TXT", "192.0.2.1"], [{}, TXT], "Frozen", [], id="revoked"),
+        pytest.param("MX", ["HTTPS"], [{}, TXT], "Frozen", [], id="all revoked, and changed to a refused type"),
+        pytest.param("A", ["HTTPS"], [{}, TXT], "Frozen", [], id="one revoked, and changed to a refused type"),
     ],
 )
 def test_refusal_deletes_only_records_that_no_source_requests(
@@ -191,6 +193,36 @@ def test_type_is_new_unless_the_plan_would_replace_it(other_domain: str, metadat
     caches.record_set(spec=TXT | in_other, **metadata)
     (plan,) = (each for each in caches.decide().plans if each.zone and each.zone.meta.name == "zone")
     assert plan.resolved is is_resolved
+
+
+@pytest.mark.parametrize(
+    ("granted", "requests", "deleted"),
+    [
+        pytest.param("A", ["TXT"], [], id="only a refused record remains"),
+        pytest.param("A TXT", ["TXT", "HTTPS"], ["A"], id="a granted record keeps the hostname"),
+        pytest.param("A CNAME", ["TXT", "lb.example.net"], ["A"], id="change of type"),
+    ],
+)
+def test_deletion_is_delayed_if_only_refused_records_remain(
+    granted: str, requests: list[str], deleted: list[str]
+) -> None:
+    caches = request_as_tenant(granted, *requests)
+    caches.record_set(spec=IN_GRANTING_ZONE)
+    assert [each.spec.type for each in caches.decide(delay_s=5).deleted] == deleted
+
+
+@pytest.mark.parametrize(
+    ("in_parent", "in_child", "deleted"),
+    [("A", "A", ["A"]), ("A", "A TXT", ["A"]), ("A", "MX", ["A"]), ("MX", "A", [])],
+)
+def test_address_leaves_the_parent_with_its_source_unless_it_is_revoked(
+    in_parent: str, in_child: str, deleted: list[str]
+) -> None:
+    caches = request_as_tenant(in_child, "TXT")
+    add_granting_zone(caches, in_parent, "parent", domainName="test")
+    caches.record_set(spec={"zoneRef": {"namespace": "platform", "name": "parent"}, "name": "app.example"})
+    assert [each.spec.type for each in caches.decide().deleted] == deleted
+    assert caches.plan().resolved, "A grant that the parent has revoked must not freeze the hostname in the child."
 
 
 def test_second_capability_is_a_conflict(caches: Views) -> None:
