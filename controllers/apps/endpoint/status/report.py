@@ -297,7 +297,9 @@ def _own_plan(source: ObjectKey, decision: Decision) -> HostnamePlan:
     own = [report_unused_targets(each, source, inputs) for each in placed]
     if not own:
         return plan_without_zone(source, inputs)
-    failed = next((each for each in own if not each.resolved), None)
+    # A view that only refuses a new record type must not hide that the plan has failed in another view.
+    unresolved = (each for each in own if not each.resolved)
+    failed = min(unresolved, key=lambda each: each.failure is not None and each.failure.is_partial, default=None)
     failure = failed.failure if failed is not None else None
     if failed is not None and failed.zone is not None and failure is not None and len(own) > 1:
         failure = replace(failure, message=f"Zone {failed.zone.key}: {failure.message}")

@@ -21,6 +21,7 @@ from controllers.apps.endpoint.plan import (
     report_unused_targets,
 )
 from controllers.apps.endpoint.status.report import RECORDS_RETAINED_MESSAGE
+from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
 from tests.controllers.apps.endpoint.views import Views, as_targets, provider, weighted
@@ -28,6 +29,7 @@ from tests.controllers.core import build
 
 Fields = dict[str, Any]
 CONFLICT = status("Accepted", "False", "RecordSetConflict")
+GUARDED = status("Accepted", BLOCKED_BY_GUARD.status, BLOCKED_BY_GUARD.reason)
 REJECTED = status("Accepted", "False", "InvalidZoneClassRef")
 DELEGATED = status("Delegated", "True", "Delegated")
 CNAME: Fields = {"type": "CNAME", "a": None, "cname": {"target": "lb.example.net"}}
@@ -223,6 +225,38 @@ def test_address_leaves_the_parent_with_its_source_unless_it_is_revoked(
     caches.record_set(spec={"zoneRef": {"namespace": "platform", "name": "parent"}, "name": "app.example"})
     assert [each.spec.type for each in caches.decide().deleted] == deleted
     assert caches.plan().resolved, "A grant that the parent has revoked must not freeze the hostname in the child."
+
+
+@pytest.mark.parametrize(
+    ("accepted", "message", "expected"),
+    [
+        pytest.param(CONFLICT, "", ("Refused", "RecordSetConflict"), id="conflict"),
+        pytest.param(GUARDED, BLOCKED_BY_GUARD.message, ("Frozen", BLOCKED_BY_GUARD.reason), id="change guard"),
+        pytest.param(GUARDED, "", ("Refused", "NotAllowedByZone"), id="waiting"),
+    ],
+)
+def test_refused_type_does_not_hide_a_problem_of_the_other_records(
+    accepted: Fields, message: str, expected: tuple[str, str]
+) -> None:
+    caches = request_as_tenant("A", "TXT", "192.0.2.1")
+    (desired,) = caches.plan().desired
+    reported = accepted | {"conditions": [accepted["conditions"][0] | {"message": message}]}
+    metadata: Fields = {"labels": desired.labels, "annotations": desired.annotations}
+    caches.record_set(spec=desired.spec.dump(), status=reported, published=accepted is not CONFLICT, **metadata)
+    state = caches.report("0").hostnames[0].publication
+    assert (state.state, state.reason) == expected
+
+
+@pytest.mark.parametrize("view", ["lan", "zone-lan"], ids=["first view", "second view"])
+@pytest.mark.parametrize(("granted_in_view", "state"), [("TXT", "Refused"), ("A", "Frozen")])
+def test_refused_type_is_frozen_only_if_a_view_has_revoked_it(view: str, granted_in_view: str, state: str) -> None:
+    caches = request_as_tenant("A", "TXT")
+    add_granting_zone(caches, "A", sources={"select": [{}]})
+    add_granting_zone(caches, granted_in_view, view, sources={"select": [{}]})
+    caches.record_set(spec=TXT | {"zoneRef": {"namespace": "platform", "name": view}})
+    (hostname,) = caches.report("0").hostnames
+    assert hostname.publication.state == state
+    assert (RECORDS_RETAINED_MESSAGE in hostname.conditions[0].message) is (state == "Frozen")
 
 
 def test_second_capability_is_a_conflict(caches: Views) -> None:
