@@ -21,6 +21,7 @@ from controllers.apps.endpoint.plan import (
     report_unused_targets,
 )
 from controllers.apps.endpoint.status.report import RECORDS_RETAINED_MESSAGE
+from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
 from tests.controllers.apps.endpoint.views import Views, as_targets, provider, weighted
@@ -28,6 +29,7 @@ from tests.controllers.core import build
 
 Fields = dict[str, Any]
 CONFLICT = status("Accepted", "False", "RecordSetConflict")
+GUARDED = status("Accepted", BLOCKED_BY_GUARD.status, BLOCKED_BY_GUARD.reason)
 REJECTED = status("Accepted", "False", "InvalidZoneClassRef")
 DELEGATED = status("Delegated", "True", "Delegated")
 CNAME: Fields = {"type": "CNAME", "a": None, "cname": {"target": "lb.example.net"}}
@@ -158,6 +160,8 @@ def test_new_type_without_a_grant_is_reported_only_to_its_source(
         pytest.param("A", ["2001:db8::1", "192.0.2.1"], [{}], "Refused", [], id="second address family"),
         pytest.param("TXT", ["192.0.2.1", "TXT"], [TXT], "Refused", [], id="first address"),
         pytest.param("A", ["TXT", "192.0.2.1"], [{}, TXT], "Frozen", [], id="revoked"),
+        pytest.param("MX", ["HTTPS"], [{}, TXT], "Frozen", [], id="all revoked, and changed to a refused type"),
+        pytest.param("A", ["HTTPS"], [{}, TXT], "Frozen", [], id="one revoked, and changed to a refused type"),
     ],
 )
 def test_refusal_deletes_only_records_that_no_source_requests(
@@ -191,6 +195,68 @@ def test_type_is_new_unless_the_plan_would_replace_it(other_domain: str, metadat
     caches.record_set(spec=TXT | in_other, **metadata)
     (plan,) = (each for each in caches.decide().plans if each.zone and each.zone.meta.name == "zone")
     assert plan.resolved is is_resolved
+
+
+@pytest.mark.parametrize(
+    ("granted", "requests", "deleted"),
+    [
+        pytest.param("A", ["TXT"], [], id="only a refused record remains"),
+        pytest.param("A TXT", ["TXT", "HTTPS"], ["A"], id="a granted record keeps the hostname"),
+        pytest.param("A CNAME", ["TXT", "lb.example.net"], ["A"], id="change of type"),
+    ],
+)
+def test_deletion_is_delayed_if_only_refused_records_remain(
+    granted: str, requests: list[str], deleted: list[str]
+) -> None:
+    caches = request_as_tenant(granted, *requests)
+    caches.record_set(spec=IN_GRANTING_ZONE)
+    assert [each.spec.type for each in caches.decide(delay_s=5).deleted] == deleted
+
+
+@pytest.mark.parametrize(
+    ("in_parent", "in_child", "deleted"),
+    [("A", "A", ["A"]), ("A", "A TXT", ["A"]), ("A", "MX", ["A"]), ("MX", "A", [])],
+)
+def test_address_leaves_the_parent_with_its_source_unless_it_is_revoked(
+    in_parent: str, in_child: str, deleted: list[str]
+) -> None:
+    caches = request_as_tenant(in_child, "TXT")
+    add_granting_zone(caches, in_parent, "parent", domainName="test")
+    caches.record_set(spec={"zoneRef": {"namespace": "platform", "name": "parent"}, "name": "app.example"})
+    assert [each.spec.type for each in caches.decide().deleted] == deleted
+    assert caches.plan().resolved, "A grant that the parent has revoked must not freeze the hostname in the child."
+
+
+@pytest.mark.parametrize(
+    ("accepted", "message", "expected"),
+    [
+        pytest.param(CONFLICT, "", ("Refused", "RecordSetConflict"), id="conflict"),
+        pytest.param(GUARDED, BLOCKED_BY_GUARD.message, ("Frozen", BLOCKED_BY_GUARD.reason), id="change guard"),
+        pytest.param(GUARDED, "", ("Refused", "NotAllowedByZone"), id="waiting"),
+    ],
+)
+def test_refused_type_does_not_hide_a_problem_of_the_other_records(
+    accepted: Fields, message: str, expected: tuple[str, str]
+) -> None:
+    caches = request_as_tenant("A", "TXT", "192.0.2.1")
+    (desired,) = caches.plan().desired
+    reported = accepted | {"conditions": [accepted["conditions"][0] | {"message": message}]}
+    metadata: Fields = {"labels": desired.labels, "annotations": desired.annotations}
+    caches.record_set(spec=desired.spec.dump(), status=reported, published=accepted is not CONFLICT, **metadata)
+    state = caches.report("0").hostnames[0].publication
+    assert (state.state, state.reason) == expected
+
+
+@pytest.mark.parametrize("view", ["lan", "zone-lan"], ids=["first view", "second view"])
+@pytest.mark.parametrize(("granted_in_view", "state"), [("TXT", "Refused"), ("A", "Frozen")])
+def test_refused_type_is_frozen_only_if_a_view_has_revoked_it(view: str, granted_in_view: str, state: str) -> None:
+    caches = request_as_tenant("A", "TXT")
+    add_granting_zone(caches, "A", sources={"select": [{}]})
+    add_granting_zone(caches, granted_in_view, view, sources={"select": [{}]})
+    caches.record_set(spec=TXT | {"zoneRef": {"namespace": "platform", "name": view}})
+    (hostname,) = caches.report("0").hostnames
+    assert hostname.publication.state == state
+    assert (RECORDS_RETAINED_MESSAGE in hostname.conditions[0].message) is (state == "Frozen")
 
 
 def test_second_capability_is_a_conflict(caches: Views) -> None:
