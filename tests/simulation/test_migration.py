@@ -638,7 +638,7 @@ def test_creating_a_zone_that_exists_offers_to_adopt_it(provider: str) -> None:
         view, cli = View(zone.cluster, provider, DOMAIN, provider), zone.cluster.cli
         zone.apply(view.zone_class())
         error = cli.fails("zone", "create", DOMAIN, "--provider", provider, "-n", PLATFORM)
-        assert f"dns-api zone import --{provider} {zone.zone_id} -n {PLATFORM} --apply" in error
+        assert f"dns-api zone import --{provider} {zone.zone_id} -n {PLATFORM} --name {DOMAIN} --apply" in error
         assert not zone.cluster.list(ZONES)
 
         zone.apply(view.zone())
