@@ -239,19 +239,22 @@ async def test_ownership_show_command_reads_hosted_zone(
     assert await asyncio.to_thread(Cli({}).fails, *absent)
 
 
-async def test_import_adopts_everything_but_ownership_records(
-    env: Harness, aws: FakeAws, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("is_tracked", [False, True])
+async def test_printed_import_adopts_the_records_that_no_owner_tracks(
+    env: Harness, aws: FakeAws, monkeypatch: pytest.MonkeyPatch, is_tracked: bool
 ) -> None:
     records = [
         a("*", "192.0.2.1", name="any"),
         alias("lb", "lb.example.net."),
         record("t", "t", "TXT", {"values": ["a\\b"]}),
     ]
-    await env.set_up(*records, parameters=SNAPSHOT)
+    await env.set_up(*records, parameters=SNAPSHOT if is_tracked else {})
     monkeypatch.setenv("AWS_ENDPOINT_URL", aws.url)
     result = await asyncio.to_thread(run_import, "--route53", env.zone.id, "--name", "zone")
     imported_zone, *imported = (each["spec"] for each in documents(result))
     assert imported_zone["adoption"] == {"hostedZoneId": env.zone.id}
+    # Without --apply, the command cannot know whether the manifests are meant for the installation of that owner.
+    assert ("left alone: the dns-api or dnsweaver with the owner ID" in result.stderr) == is_tracked
     assert sorted(imported, key=lambda spec: spec["name"]) == [
-        {**each["spec"], "adoption": {"enabled": True}} for each in records
+        {**each["spec"], "adoption": {"enabled": True}} for each in ([] if is_tracked else records)
     ]
