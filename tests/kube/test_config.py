@@ -20,6 +20,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from kube.config import KubeconfigFiles, connect, find_files
+from kube.context import validate_server
 from kube.errors import ConfigError, Unauthorized, Unavailable
 from tests.kube.fake_api import FakeApi, Request, error_response
 from tests.kube.kubeconfigs import data, kubeconfig
@@ -407,3 +408,11 @@ async def test_rotated_service_account_token_is_reloaded_after_401(
     finally:
         await runner.cleanup()
     assert seen == ["bearer first", "bearer first", "bearer first", "bearer second"]
+
+
+@pytest.mark.parametrize(
+    "server", ["https://me@a.test", "https://:pw@a.test", "https://a.test?x=1", "https://a.test#x"]
+)
+def test_server_url_with_a_part_that_would_be_ignored_is_refused(server: str) -> None:
+    with pytest.raises(ConfigError, match="credentials, a query or a fragment"):
+        validate_server(server, "cluster")

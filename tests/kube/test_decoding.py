@@ -171,3 +171,12 @@ def test_field_managers_are_bounded() -> None:
     entries = [{"manager": f"m{number:03}", "fieldsV1": owned} for number in range(100)]
     managers = parse_metadata(managedFields=entries).spec_managers
     assert (len(managers), managers[0]) == (16, ("m099", ("ttl",)))
+
+
+@pytest.mark.parametrize(("owned", "expected"), [({}, ()), ({"f:addresses": {}}, ("a",))])
+def test_manager_that_owns_no_value_in_an_object_does_not_own_the_field(
+    owned: dict[str, Any], expected: tuple[str, ...]
+) -> None:
+    entry = {"manager": "m", "fieldsV1": {"f:spec": {"f:a": owned}}}
+    obj = {"metadata": {"name": "n", "managedFields": [entry]}, "spec": {"a": {"addresses": ["192.0.2.1"]}}}
+    assert ObjectMeta.parse(obj).spec_managers == (("m", expected),)

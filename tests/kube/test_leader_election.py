@@ -476,8 +476,11 @@ async def test_callback_restarts_after_suspend(
     assert a.stopped == 1
 
 
-async def test_released_lease_is_written_again_before_leadership_continues(api: FakeApi, client: Client) -> None:
-    candidate = Candidate(client, "a")
+@pytest.mark.parametrize("options", [{}, LONG_LEASE], ids=["renewal is due", "renewal is not due"])
+async def test_released_lease_is_written_again_before_leadership_continues(
+    api: FakeApi, client: Client, options: dict[str, Any]
+) -> None:
+    candidate = Candidate(client, "a", **options)
     await eventually(lambda: candidate.active)
     lease = api.stored(LEASES, "system", "manager")
     api.put(LEASES, lease | {"spec": lease["spec"] | {"holderIdentity": ""}})

@@ -4,8 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from kube.errors import ConfigError
+from kube.client import Client
+from kube.errors import ConfigError, NotFound
+from kube.objects import ResourceRef
 from kube.proxy import select_proxy
+from kube.transport import ClientConfig
+from tests.kube.fake_api import FakeApi
+
+SECRETS = ResourceRef("", "v1", "secrets", "Secret")
 
 
 @pytest.mark.parametrize(
@@ -35,3 +41,15 @@ def test_socks_variable_is_refused_only_if_it_applies() -> None:
     assert select_proxy("http://a.test", None, environ) is None
     with pytest.raises(ConfigError, match="HTTPS_PROXY: SOCKS"):
         select_proxy("https://a.test", None, environ)
+
+
+@pytest.mark.parametrize(
+    ("credentials", "header"),
+    [("", None), ("me@", "Basic bWU6"), (":pw@", "Basic OnB3"), ("me:pw@", "Basic bWU6cHc=")],
+)
+async def test_proxy_gets_the_credentials_in_its_url(api: FakeApi, credentials: str, header: str | None) -> None:
+    config = ClientConfig("http://api.test", proxy=f"http://{credentials}127.0.0.1:{api.port}")
+    async with Client(config, field_manager="tester") as client:
+        with pytest.raises(NotFound):
+            await client.get(SECRETS, namespace="team", name="missing")
+    assert api.requests[0].headers.get("Proxy-Authorization") == header

@@ -3,12 +3,21 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from types import SimpleNamespace
+from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
-from controllers.providers.hosted.dnssec.inputs import ZoneInputs
+from controllers.api.zone_unit import ZoneUnit
+from controllers.providers.hosted.dnssec.inputs import ZoneInputs, find_active_place
 from controllers.providers.hosted.dnssec.managed_parent import find_managed_parent
-from tests.controllers.providers.hosted.dnssec.rig import POLICY, SECURE, ZONE_TTL_S, FakeUnits, Rig, zone_unit
+from controllers.providers.hosted.dnssec.secret import secret_name
+from controllers.providers.hosted.zoneunit.view import PublishAction, PublishDecision
+from kube.objects import ObjectKey
+from tests.controllers.providers.hosted.builders import DOMAIN, KEY
+from tests.controllers.providers.hosted.dnssec.rig import POLICY, SECRET, SECURE, ZONE_TTL_S, FakeUnits, Rig, zone_unit
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 
 async def test_view_gets_its_own_keys_although_the_parent_has_the_ds_record_of_the_other() -> None:
@@ -43,3 +52,40 @@ def test_parent_in_the_same_group_is_preferred_and_that_of_another_view_is_left_
     units += [zone_unit("test", name=f"{each}-parent", zone={"serverGroup": each}) for each in parents]
     found = find_managed_parent(FakeUnits(*units), units[0])  # type: ignore[arg-type]
     assert (found and found.unit.spec.zone.group) == expected
+
+
+def view_of(own: ZoneUnit, **fields: Any) -> Any:
+    """Return the inputs of a reconcile for a zone that has no snapshot yet."""
+    defaults = {"manifest": None, "replaced_manifest": None, "other_manifest": None, "other_place": None}
+    return SimpleNamespace(key=own.key, parts=(own,), **defaults | {"conflicting_zones": (), "endpoints": ()} | fields)
+
+
+def place(group: str, **zone: Any) -> ZoneUnit:
+    return zone_unit(DOMAIN, name=f"in-{group}", zone={"serverGroup": group, **zone})
+
+
+@pytest.mark.parametrize(("is_standby", "followed_group"), [(True, "other"), (False, None)])
+def test_only_a_standby_follows_the_other_place(is_standby: bool, followed_group: str | None) -> None:
+    own, other = place("own", standby=is_standby), place("other", standby=not is_standby)
+    active = find_active_place(view_of(own, other_place=other))
+    assert (active and active.group) == followed_group
+
+
+@pytest.mark.parametrize("has_successor", [False, True])
+async def test_old_place_deletes_its_keys_unless_another_zone_in_its_group_has_the_domain(
+    secure: Rig, has_successor: bool
+) -> None:
+    copy = ObjectKey(SECRET.namespace, secret_name(KEY.namespace, DOMAIN, "new"))
+    secure.api.secrets[copy] = secure.api.secrets[SECRET] | {"metadata": copy._asdict()}
+    successors = (Mock(),) if has_successor else ()
+    old = place(DEFAULT_SERVER_GROUP, standby=True)
+    view = view_of(old, group=DEFAULT_SERVER_GROUP, other_place=place("new"), conflicting_zones=successors)
+    await secure.manager.release(view)
+    assert (SECRET in secure.api.secrets, copy in secure.api.secrets) == (has_successor, True)
+
+
+async def test_zone_in_conflict_leaves_the_keys_to_the_zone_that_serves_the_domain(secure: Rig) -> None:
+    loser = zone_unit(DOMAIN, name="second")
+    view = view_of(loser, group=DEFAULT_SERVER_GROUP)
+    assert await secure.manager.prepare(view, loser, PublishDecision(PublishAction.CONFLICT), None) is None
+    assert not secure.manager.has_keys(loser.key)

@@ -26,10 +26,11 @@ from controllers.providers.hosted.dnssec.secret import (
     secret_name,
 )
 from controllers.providers.hosted.parameters import DAY_S, DnssecPolicy
+from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey
 from kube.errors import Conflict, Forbidden
 from kube.objects import ObjectKey
-from tests.controllers.providers.hosted.builders import DOMAIN, KEY, build_items
+from tests.controllers.providers.hosted.builders import DOMAIN, KEY, build_items, manifest, unit
 from tests.controllers.providers.hosted.dnssec.rig import (
     DNSKEY_TTL_S,
     DS_TTL_S,
@@ -251,6 +252,49 @@ async def test_signed_standby_keeps_signing_before_the_active_place_has_reported
     secure.inputs = replace(secure.inputs, is_moving=True, follows=ActivePlace(is_current=False))
     assert await secure.run() == SECURE
     assert secure.reason is None
+
+
+async def test_standby_without_a_policy_waits_for_the_keys_of_a_signed_active_place(rig: Rig) -> None:
+    rig.configure(enabled=False)
+    rig.inputs = replace(rig.inputs, is_moving=True, follows=ActivePlace(dnskeys=frozenset({"257 3 13 AAAA"})))
+    await rig.reconcile()
+    assert rig.zone is not None
+    assert rig.zone.signing.error is not None
+
+
+async def test_standby_of_an_unsigned_active_place_is_unsigned(rig: Rig) -> None:
+    rig.configure(enabled=False)
+    rig.inputs = replace(rig.inputs, is_moving=True, follows=ActivePlace(dnskeys=frozenset(), is_current=True))
+    await rig.reconcile()
+    assert rig.zone is None
+
+
+async def test_requested_rollover_waits_for_the_end_of_a_move(secure: Rig) -> None:
+    secure.inputs = replace(secure.inputs, is_moving=True)
+    secure.annotate(RETIRE_ANNOTATION, secure.ids[1:])
+    await secure.run()
+    assert len(secure.ids) == 2
+    secure.inputs = replace(secure.inputs, is_moving=False)
+    await secure.run()
+    assert len(secure.ids) == 3
+
+
+async def test_clock_jump_is_ignored_before_the_first_keys(rig: Rig) -> None:
+    rig.ds = [FOREIGN_DS]  # No keys are generated while the parent has another DS record.
+    await rig.run()
+    rig.clock_error_s = DAY_S
+    await rig.run()
+    rig.ds = []
+    assert await rig.run(DAY_S) == SIGNING
+    assert "clockWarning" not in rig.status
+
+
+async def test_status_has_the_signature_expiration_of_the_snapshot(secure: Rig) -> None:
+    snapshot = manifest()
+    snapshot = replace(snapshot, meta=replace(snapshot.meta, annotations={EXPIRATION_ANNOTATION: str(START_S)}))
+    assert secure.zone is not None
+    status = secure.manager.report(unit(), secure.zone, snapshot)["dnssec"]
+    assert status["signaturesExpire"] == "2027-01-15T08:00:00Z"
 
 
 async def test_mismatch_pauses_rollovers_and_outlasts_failed_checks(secure: Rig) -> None:
