@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
+from controllers.api.condition import ConditionType
 from controllers.api.group import GROUP
 from controllers.providers.shared.source_zone import SourceZone, type_name
 from kube.text import format_list
@@ -71,7 +72,9 @@ def find_writers(source: SourceZone, records: Sequence[Record], owner_id: str | 
     that only this ID's entries list counts as hand-made, because nobody else writes it and an import may adopt it.
     """
     domain = Fqdn(name_text(source.origin))
-    listed, texts = list(_list_sets(source, domain)), list(_list_texts(source))
+    listed = list(_list_sets(source, domain))
+    own_texts = set(_list_published_texts(records))
+    texts = [each for each in _list_texts(source) if each not in own_texts]
     writers = dict(_find_external_dns(source, listed, texts))
     for owner, name, owned_type in list_owned(domain, texts):
         if owner != owner_id:
@@ -107,6 +110,17 @@ def _list_texts(source: SourceZone) -> Iterator[TxtRecord]:
     for rrset in (each for each in source.rrsets if each.rdtype == RecordType.TXT.code):
         yield from (TxtRecord(Fqdn(name_text(rrset.owner)), join_strings(each)) for each in rrset.rdatas)
     yield from (TxtRecord(Fqdn(name_text(owner)), text.encode()) for owner, text in source.routed_texts)
+
+
+def _list_published_texts(records: Sequence[Record]) -> Iterator[TxtRecord]:
+    """Yield the TXT values that dns-api has published for RecordSets. These values are no evidence of another writer.
+
+    A tenant can publish a value that looks like a registry entry for someone else's name. A tenant can also declare a
+    copy of a real entry. That RecordSet conflicts with the entry and is never programmed, so the entry still counts.
+    """
+    for record in records:
+        if record.type is RecordType.TXT and record.conditions.is_true(ConditionType.PROGRAMMED):
+            yield from (TxtRecord(record.fqdn, join_strings(each)) for each in record.rdatas)
 
 
 def _find_external_dns(

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import pytest
 
+from kube.objects import Manifest
 from operations.imports.formats.master_file import read_pasted_text
 from operations.read.store import Record
 from operations.zones.writers import Origin, find_writers
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
-from tests.operations.objects import DOMAIN, content, record, record_set
+from tests.operations.objects import DOMAIN, SERVED, content, record, record_set, status
 from zonemodel.name import Fqdn
 
 WWW = "www A 192.0.2.1\n"
-REGISTRY = 'TXT "heritage=external-dns,external-dns/owner=prod"\n'
+ENTRY = "heritage=external-dns,external-dns/owner=prod"
+REGISTRY = f'TXT "{ENTRY}"\n'
 DECLARED = [record(record_set("www", content("www")))]
 
 
@@ -55,3 +57,18 @@ def test_listing_reveals_the_writer(text: str, label: str, kind: str, expected: 
 @pytest.mark.parametrize("claim", [f"a-www {REGISTRY}", marker("theirs")])
 def test_declared_record_set_is_ours_although_another_writer_lists_it(claim: str) -> None:
     assert origin_of(WWW + claim, "www", "A", DECLARED) is Origin.OURS
+
+
+@pytest.mark.parametrize(
+    ("label", "declared_value", "state", "expected"),
+    [
+        pytest.param("team.a-www", ENTRY, SERVED, Origin.HAND_MADE, id="published imitation"),
+        pytest.param("a-www", ENTRY, status("Programmed"), Origin.OTHER_WRITER, id="copy of a real entry"),
+        pytest.param("a-www", "other", SERVED, Origin.OTHER_WRITER, id="other value beside a real entry"),
+    ],
+)
+def test_tenant_can_neither_forge_nor_hide_a_registry_entry(
+    label: str, declared_value: str, state: Manifest, expected: Origin
+) -> None:
+    tenants = record(record_set("team/text", content(label, declared_value, "TXT"), state=state))
+    assert origin_of(f"{WWW}{label} {REGISTRY}", "www", "A", [tenants]) is expected
