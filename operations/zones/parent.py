@@ -115,25 +115,21 @@ async def choose_delegation(
     """
     if wanted is False or (wanted is None and is_secondary_or_catalog(zone)):
         return {}
-    child, fields = await _Child.read(client, zone, zone_class), dict[str, object]()
+    child = await _Child.read(client, zone, zone_class)
     if wanted:
         if not child.servers.is_private:  # A private Zone leaks nothing while it waits for a parent that may delegate.
             _require_delegable(child)
         return {"delegation": {}}
-    # Behind NAT, a public zone has name servers with private addresses. A child that lists the same servers is not private.
-    public = (each for each in child.parents if servers_of(each).is_public and servers_of(each) == child.servers)
-    is_on_public_servers = any(set(each.status.name_servers).issuperset(child.addresses or ()) for each in public)
-    if child.servers.reachable_from is None and are_private_servers(child.addresses or {}) and not is_on_public_servers:
+
+    fields: Manifest = {}
+    if _is_private_by_default(child):
         # The manager's default would end as soon as the Zone asks for a delegation. The field keeps the zone out of
         # every public parent, including a parent that is created later.
         fields["reachableFrom"] = ReachableFrom.PRIVATE_NETWORK.value
         child = replace(child, servers=replace(child.servers, reachable_from=ReachableFrom.PRIVATE_NETWORK))
+    if zone.spec.reachable_from is None:
+        _warn_of_skipped_parents(child)
 
-    for parent in filter(child.stays_out_of, child.parents):
-        if zone.spec.reachable_from is None:
-            problem = f"{zone.domain} is not delegated in the public zone {parent.domain}"
-            cause = f"the Internet cannot reach {format_list(list(child.addresses or ()), 3)}"
-            warn(f"{problem}, because {cause}; let the resolvers of your network forward the domain instead")
     candidates = [each for each in child.parents if not child.stays_out_of(each)]
     for parent in candidates:
         if risk := child.explain_risk(parent):
@@ -142,7 +138,25 @@ async def choose_delegation(
                 f"{zone.domain} is not delegated in the {kind} {parent.domain}, because {risk}; {_advise(child, parent)}"
             )
             return fields
-    return fields | {"delegation": {}} if candidates else fields
+    if candidates:
+        fields["delegation"] = {}
+    return fields
+
+
+def _is_private_by_default(child: _Child) -> bool:
+    """Return whether the addresses of a new Zone's name servers show that only a private network can reach the zone."""
+    if child.servers.reachable_from is not None or not are_private_servers(child.addresses or {}):
+        return False
+    # Behind NAT, a public zone has name servers with private addresses. A child that lists the same servers is not private.
+    public = (each for each in child.parents if servers_of(each).is_public and servers_of(each) == child.servers)
+    return not any(set(each.status.name_servers).issuperset(child.addresses or ()) for each in public)
+
+
+def _warn_of_skipped_parents(child: _Child) -> None:
+    for parent in filter(child.stays_out_of, child.parents):
+        problem = f"{child.zone.domain} is not delegated in the public zone {parent.domain}"
+        cause = f"the Internet cannot reach {format_list(list(child.addresses or ()), 3)}"
+        warn(f"{problem}, because {cause}; let the resolvers of your network forward the domain instead")
 
 
 def _advise(child: _Child, parent: StoredZone) -> str:

@@ -210,6 +210,17 @@ def _merge_hostnames(requests: Sequence[DesiredHostname]) -> DesiredHostname:
     return replace(merged, discovered=merge_targets([each.discovered or each.targets for each in requests]))
 
 
+def _choose_nodes(candidates: set[str], ready: set[str], pods: Sequence[Pod]) -> set[str]:
+    """Return the ready Nodes among `candidates`. If some of them run `pods`, return those with the healthiest Pods."""
+    # If no Node is ready, the control plane may only have lost contact with them, so the name keeps all of them.
+    usable = candidates & ready or candidates
+    reachable_pods = [pod for pod in pods if pod.node in usable]
+    if not reachable_pods:
+        return usable
+    best = max(pod.health for pod in reachable_pods)
+    return {pod.node for pod in reachable_pods if pod.health == best}
+
+
 def _kind_exists(informer: Informer[Any]) -> bool:
     """Return whether the API server has the informer's kind. The embedded API server has no Nodes or Pods."""
     return not isinstance(informer.persistent_error, NotFound | ResourceNotServed)
@@ -385,11 +396,7 @@ class ServicePlanner:
         # Choose the type of address first, so that a public name does not get internal addresses when a Node fails.
         preferred = "ExternalIP" if "ExternalIP" in dict(chain.from_iterable(nodes.values())) else "InternalIP"
         candidates = {name for name, addresses in nodes.items() if preferred in dict(addresses)}
-        # If no Node is ready, the control plane may only have lost contact with them, so the name keeps all of them.
-        chosen = candidates & ready or candidates
-        if pods := [pod for pod in pods if pod.node in chosen]:
-            best = max(pod.health for pod in pods)
-            chosen = {pod.node for pod in pods if pod.health == best}
+        chosen = _choose_nodes(candidates, ready, pods)
         addresses = (address for name in sorted(chosen) for kind, address in nodes[name] if kind == preferred)
         return parse_targets(addresses, ())
 
