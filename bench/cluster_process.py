@@ -72,6 +72,9 @@ class Cluster:
         self.manager = self._process(
             "manager",
             "--hosted-controller-enabled",
+            # The chart's values-hosted.yaml also turns the cloud providers off, so that their SDKs are not loaded.
+            "--no-route53-controller-enabled",
+            "--no-cloudflare-controller-enabled",
             f"--hosted-dnssec-namespace={DNSSEC_NAMESPACE}",
             f"--webhook-listen={self.address}:{self._webhook_port}",
             f"--webhook-cert-dir={certificates.directory}",

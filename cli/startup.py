@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import importlib
 import os
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
@@ -22,12 +21,6 @@ def prepare_quick_command(name: str) -> None:
     # those, because the API client has its own context. If one did, it would trust no certificate.
     with _environment("SSL_CERT_FILE", os.devnull):
         importlib.import_module("aiohttp")
-
-    # Admission loads structlog, which loads Rich if it can, for tracebacks that a plan never prints.
-    if name == "plan" and "rich" not in sys.modules:
-        sys.modules["rich"] = None  # type: ignore[assignment]
-        importlib.import_module("structlog")
-        del sys.modules["rich"]
 
     if name in _COMMANDS_WITH_MODELS:
         from zonemodel.model import Model

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from standalone.up.dns import MAIN_MODULE
 from tests.cli.command import Cli
 from tests.product.run import Products
 from tools.process import ROOT
@@ -84,6 +85,17 @@ def test_diagnosis_loads_no_controller(command: str, needed: set[str]) -> None:
     of_manager = {"aiohttp.web", "controllers.registry", "controllers.runtime.controller", "ownership"}
     assert ((SLOW_IMPORTS - needed) | of_manager).intersection(state["modules"]) == set()
     assert not state["is_built"]
+
+
+@pytest.mark.parametrize("command", ["manager", "server", "up", "update-gateway"])
+def test_service_logs_without_rich(command: str) -> None:
+    assert {"rich", "structlog"}.intersection(start(command)["modules"]) == {"structlog"}
+
+
+def test_name_server_process_of_up_logs_without_rich() -> None:
+    script = f"import sys, {MAIN_MODULE}; print(*sys.modules)"
+    done = subprocess.run([sys.executable, "-c", script], cwd=ROOT, capture_output=True, text=True, check=True)
+    assert {"rich", "structlog"}.intersection(done.stdout.split()) == {"structlog"}
 
 
 def test_record_list_imports_no_api_types_that_it_does_not_use() -> None:

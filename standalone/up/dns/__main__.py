@@ -6,6 +6,11 @@ import asyncio
 import signal
 import socket
 
+from kube.log_import import import_structlog
+
+import_structlog()
+
+# ruff: noqa: E402
 from kube.child import wait_for_parent
 from kube.event_loop import run_event_loop
 from server.plane.factory import is_native_enabled
