@@ -29,13 +29,17 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.record_withdrawal import is_canonical_address
 from controllers.core.providercontract.extension_kind import ExtensionKind
-from controllers.core.providercontract.field import require_object_name
+from controllers.core.providercontract.field import (
+    generation_of,
+    require_object_name,
+    validate_integer,
+    validate_observed_generation,
+)
 from kube.objects import ReadOnlyManifest
 from zonemodel.field import (
     Field,
     FieldError,
     FieldErrorType,
-    require_integer,
     require_list,
     require_object,
     require_string,
@@ -159,11 +163,8 @@ def _validate_targets(targets: Field, *, required: bool) -> Iterator[FieldError]
 
 def validate_endpoint_status(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> list[FieldError]:
     """Validate the status of an EndpointRecordSet."""
-    root = Field("", new)
-    status, generation = root.child("status"), root.at("metadata.generation").integer or 0
-    errors: list[FieldError] = []
-    if status.child("observedGeneration").present:
-        errors += require_integer(status.child("observedGeneration"), 0, generation)
+    status, generation = Field("", new).child("status"), generation_of(new)
+    errors = list(validate_observed_generation(new))
     parents = [status, *status.child("hostnames").items()]
     errors += validate_unique(parents[1:], lambda item: item.child("hostname").text, "hostname")
     for parent in parents:
@@ -244,8 +245,7 @@ def _validate_condition(condition: Field, generation: int) -> Iterator[FieldErro
     elif reason.text not in allowed:
         expected = f"one of {', '.join(sorted(allowed))} when {RESOLVED}={status.text}"
         yield reason.error(expected, FieldErrorType.NOT_SUPPORTED)
-    if condition.child("observedGeneration").present:
-        yield from require_integer(condition.child("observedGeneration"), 0, generation)
+    yield from validate_integer(condition.child("observedGeneration"), 0, generation)
     message = condition.child("message")
     if message.text is not None and len(message.text) > MAX_MESSAGE_CHARS:
         yield message.error(f"at most {MAX_MESSAGE_CHARS} characters", FieldErrorType.TOO_LONG)

@@ -23,18 +23,16 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.celruntime.cost import MAX_COST
 from controllers.core.celruntime.expression import Bindings, CelFailure, Environment, Expression, ResultType
 from controllers.core.celruntime.shape import shape_from_schema
-from controllers.core.providercontract.field import require_object_name
+from controllers.core.providercontract.field import require_enum, require_object_name, require_valid, validate_integer
 from controllers.core.providercontract.schema import CompiledSchema, validate_schema
 from zonemodel.field import (
     Field,
     FieldError,
     FieldErrorType,
     describe_value,
-    require_integer,
     require_list,
     require_object,
     require_string,
-    validate_enum,
 )
 from zonemodel.model import Model
 
@@ -158,10 +156,6 @@ class ClaimKind(Enum):
         """The core condition reasons by (type, status), or None if Providers cannot add reasons for this kind."""
         return _REASONS.get(self)
 
-    def spec_schema(self) -> Mapping[str, Any]:
-        """Return the schema of the kind's spec, including value constraints."""
-        return _spec_schema(self)
-
 
 STATUS_DATA: Final = "statusProviderData"
 """Name of the schema of `status.provider.data`."""
@@ -181,6 +175,7 @@ _REASONS: Final = {ClaimKind.ZONE: ZONE_REASONS, ClaimKind.RECORD_SET: RECORD_SE
 
 @cache
 def _spec_schema(target: ClaimKind) -> dict[str, Any]:
+    """Return the schema of the kind's spec, including value constraints."""
     return structural_schema(_SPECS[target], strict=True)
 
 
@@ -206,7 +201,7 @@ _METADATA_SCHEMA: Final = {
 
 def claim_environment(target: ClaimKind, schemas: Schemas) -> Environment:
     """Return the environment of rules and toggles: `self` is the claim, with metadata (name, namespace, labels) and spec."""
-    spec = _with_payloads(target.spec_schema(), target.payloads, schemas)
+    spec = _with_payloads(_spec_schema(target), target.payloads, schemas)
     return Environment({"self": shape_from_schema(_object_schema({"metadata": _METADATA_SCHEMA, "spec": spec}))})
 
 
@@ -266,11 +261,9 @@ def _validate_webhook(webhook: Field) -> Iterator[FieldError]:
         yield from require_object_name(service.child("namespace"))
         yield from require_object_name(service.child("name"))
         yield from _validate_path(service.child("path"))
-        if service.child("port").present:
-            yield from require_integer(service.child("port"), 1, 65535)
-    yield from _require_ca_bundle(webhook.at("clientConfig.caBundle"))
-    if webhook.child("timeoutSeconds").present:
-        yield from require_integer(webhook.child("timeoutSeconds"), 1, MAX_TIMEOUT_S)
+        yield from validate_integer(service.child("port"), 1, 65535)
+    yield from require_valid(webhook.at("clientConfig.caBundle"), EXPECTED_CA_BUNDLE, _is_ca_bundle)
+    yield from validate_integer(webhook.child("timeoutSeconds"), 1, MAX_TIMEOUT_S)
 
 
 def _validate_path(path: Field) -> Iterator[FieldError]:
@@ -278,17 +271,12 @@ def _validate_path(path: Field) -> Iterator[FieldError]:
         yield path.error("a URL path that begins with a slash")
 
 
-def _require_ca_bundle(bundle: Field) -> Iterator[FieldError]:
-    errors = list(require_string(bundle, EXPECTED_CA_BUNDLE))
-    yield from errors
-    if errors or bundle.text is None:
-        return
+def _is_ca_bundle(text: str) -> bool:
     try:
-        decoded = base64.b64decode(bundle.text, validate=True)
+        decoded = base64.b64decode(text, validate=True)
     except (binascii.Error, ValueError):
-        decoded = b""
-    if b"-----BEGIN CERTIFICATE-----" not in decoded:
-        yield bundle.error(EXPECTED_CA_BUNDLE)
+        return False
+    return b"-----BEGIN CERTIFICATE-----" in decoded
 
 
 MAX_EXPRESSIONS: Final = 64
@@ -431,9 +419,7 @@ def _compile_toggle(
     item: Field, environment: Environment, validations: Sequence[str], errors: list[FieldError]
 ) -> CompiledToggle | None:
     name = item.child("name")
-    field_errors = list(require_string(name, f"one of {', '.join(validations)}")) or list(
-        validate_enum(name, validations)
-    )
+    field_errors = list(require_enum(name, validations))
     errors.extend(field_errors)
     expression = _compile_expression(item.child("when"), environment, ResultType.BOOL, errors)
     return CompiledToggle(name.text, expression, item.path) if expression and name.text and not field_errors else None

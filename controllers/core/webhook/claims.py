@@ -32,9 +32,15 @@ from controllers.core.providercontract.field import (
     EXPECTED_NAMESPACE_NAME,
     MAX_LABEL_CHARS,
     MAX_NAME_CHARS,
+    is_label,
     is_subdomain,
+    optional_items,
+    require_enum,
+    require_items,
     require_object_name,
+    require_valid,
     validate_immutable,
+    validate_integer,
     validate_reference,
 )
 from controllers.core.state.name_servers import find_name_server, name_server_names
@@ -79,7 +85,7 @@ from zonemodel.records.model import (
 )
 
 Resolution = Contract | UnresolvedVersion | None
-"""The result of resolving `spec.provider`, or None if the reference is malformed."""
+"""The result of resolving `spec.provider` or that Provider's storage version, or None if the reference is malformed."""
 
 
 def provider_ref(manifest: ReadOnlyManifest) -> ProviderRef | None:
@@ -188,18 +194,11 @@ def _validate_labels(labels: Field) -> Iterator[FieldError]:
 
 
 def _validate_requirements(expressions: Field) -> Iterator[FieldError]:
-    errors = list(require_list(expressions, "a list of requirements", MAX_REQUIREMENTS))
-    yield from errors
-    if errors:
-        return
-    for item in expressions.items():
+    items = yield from require_items(expressions, "a list of requirements", MAX_REQUIREMENTS)
+    for item in items:
         key, operator, values = item.child("key"), item.child("operator"), item.child("values")
-        yield from require_string(key, EXPECTED_LABEL_KEY)
-        if key.text and not _is_label_key(key.text):
-            yield key.error(EXPECTED_LABEL_KEY)
-        yield from require_string(operator, f"one of {', '.join(SelectorOperator)}")
-        if operator.text:
-            yield from validate_enum(operator, list(SelectorOperator))
+        yield from require_valid(key, EXPECTED_LABEL_KEY, _is_label_key)
+        yield from require_enum(operator, list(SelectorOperator))
         yield from _validate_values(values, operator.text)
 
 
@@ -208,14 +207,10 @@ def _validate_values(values: Field, operator: str | None) -> Iterator[FieldError
         if values.size:
             yield values.error(f"no value when operator is {operator}", FieldErrorType.FORBIDDEN)
         return
-    errors = list(require_list(values, "a non-empty list of label values", MAX_REQUIREMENTS))
-    yield from errors
-    if not errors:
-        yield from (
-            value.error(EXPECTED_LABEL_VALUE)
-            for value in values.items()
-            if value.text is None or not _is_label_value(value.text)
-        )
+    items = yield from require_items(values, "a non-empty list of label values", MAX_REQUIREMENTS)
+    for value in items:
+        if value.text is None or not _is_label_value(value.text):
+            yield value.error(EXPECTED_LABEL_VALUE)
 
 
 def _is_label_key(key: object) -> bool:
@@ -250,7 +245,7 @@ def validate_zone_class(
     contract = resolution if isinstance(resolution, Contract) else None
     rules = ClaimRules(contract, ClaimKind.ZONE_CLASS, new)
     errors = list(require_provider(spec))
-    errors += _require_controller_name(spec.child("controllerName"))
+    errors += require_valid(spec.child("controllerName"), EXPECTED_CONTROLLER_NAME, _is_controller_name)
     if old is not None:
         errors += validate_immutable(spec, Field("spec", old.get("spec")), ZONE_CLASS_IMMUTABLE_FIELDS)
         errors += _validate_same_zone_type(spec, Field("spec", old.get("spec")))
@@ -274,14 +269,9 @@ def _validate_same_zone_type(new: Field, old: Field) -> Iterator[FieldError]:
         yield from validate_immutable(new, old, [path])
 
 
-def _require_controller_name(name: Field) -> Iterator[FieldError]:
-    errors = list(require_string(name, EXPECTED_CONTROLLER_NAME))
-    yield from errors
-    if errors or name.text is None:
-        return
-    prefix, slash, path = name.text.partition("/")
-    if not slash or not is_subdomain(prefix) or not _PATH.match(path) or len(name.text) > MAX_NAME_CHARS:
-        yield name.error(EXPECTED_CONTROLLER_NAME)
+def _is_controller_name(text: str) -> bool:
+    prefix, slash, path = text.partition("/")
+    return bool(slash and is_subdomain(prefix) and _PATH.match(path)) and len(text) <= MAX_NAME_CHARS
 
 
 def _validate_identity(identity_ref: Field, contract: Contract) -> Iterator[FieldError]:
@@ -326,10 +316,8 @@ def _validate_class_ttl(ttl: Field) -> Iterator[FieldError]:
         return
     yield from require_object(ttl, "an object with default and minimum")
     default, minimum = ttl.child("default"), ttl.child("minimum")
-    if minimum.present:
-        yield from require_integer(minimum, 1, MAX_CLASS_TTL_S)
-    if default.present:
-        yield from require_integer(default, minimum.integer or 1, MAX_CLASS_TTL_S)
+    yield from validate_integer(minimum, 1, MAX_CLASS_TTL_S)
+    yield from validate_integer(default, minimum.integer or 1, MAX_CLASS_TTL_S)
 
 
 def _validate_change_guard(guard: Field) -> Iterator[FieldError]:
@@ -337,10 +325,8 @@ def _validate_change_guard(guard: Field) -> Iterator[FieldError]:
         return
     yield from require_object(guard, "an object with maxPercent and minRecords")
     percent, records = guard.child("maxPercent"), guard.child("minRecords")
-    if percent.present:
-        yield from require_integer(percent, 1, 100)
-    if records.present:
-        yield from require_integer(records, 0, MAX_RECORD_COUNT)
+    yield from validate_integer(percent, 1, 100)
+    yield from validate_integer(records, 0, MAX_RECORD_COUNT)
 
 
 MAX_GRANTS: Final = 64
@@ -352,13 +338,8 @@ MAX_PATTERN_INSTRUCTIONS: Final = 16_384
 
 def validate_grants(grants: Field) -> Iterator[FieldError]:
     """Validate the optional `spec.allowedRecordSets` and limit the number and size of its patterns."""
-    if not grants.present or grants.value == []:
-        return
-    errors = list(require_list(grants, "a list of grants", MAX_GRANTS))
-    yield from errors
-    if errors:
-        return
-    patterns = sum(grant.child("records").size for grant in grants.items())
+    items = yield from optional_items(grants, "a list of grants", MAX_GRANTS)
+    patterns = sum(grant.child("records").size for grant in items)
     if patterns > MAX_PATTERNS:
         yield FieldError(
             grants.path,
@@ -368,7 +349,7 @@ def validate_grants(grants: Field) -> Iterator[FieldError]:
         )
         return
     sizes: list[int] = []
-    for grant in grants.items():
+    for grant in items:
         yield from _validate_grant(grant, sizes)
     if sum(sizes) > MAX_PATTERN_INSTRUCTIONS:
         yield FieldError(
@@ -383,18 +364,14 @@ def _validate_grant(grant: Field, sizes: list[int]) -> Iterator[FieldError]:
     """Validate one grant and append the sizes of its patterns to `sizes`."""
     namespaces, records = grant.child("namespaces"), grant.child("records")
     yield from _validate_grant_namespaces(namespaces)
-    if grant.child("maxRecordSets").present:
-        yield from require_integer(grant.child("maxRecordSets"), 0, MAX_RECORD_COUNT)
+    yield from validate_integer(grant.child("maxRecordSets"), 0, MAX_RECORD_COUNT)
     is_open = grant.child("open")
     if namespaces.child("from").value == GrantFrom.ALL and not records.present:
         if is_open.value is False:
             yield is_open.error("true or no value, because a grant without records lists no name")
         return
-    errors = list(require_list(records, "a non-empty list of objects with name and types", MAX_PATTERNS))
-    yield from errors
-    if errors:
-        return
-    for record in records.items():
+    items = yield from require_items(records, "a non-empty list of objects with name and types", MAX_PATTERNS)
+    for record in items:
         yield from _validate_pattern(record.at("name.pattern"), sizes)
         yield from _validate_types(record.child("types"))
         if is_open.value:
@@ -422,9 +399,8 @@ def _validate_grant_namespaces(namespaces: Field) -> Iterator[FieldError]:
 
 def _validate_pattern(pattern: Field, sizes: list[int]) -> Iterator[FieldError]:
     allowed = "a valid RE2 pattern"
-    errors = list(require_string(pattern, allowed))
-    yield from errors
-    if errors or pattern.text is None:
+    yield from require_string(pattern, allowed)
+    if not pattern.text:
         return
     try:
         sizes.append(Pattern(pattern.text).size)
@@ -433,11 +409,7 @@ def _validate_pattern(pattern: Field, sizes: list[int]) -> Iterator[FieldError]:
 
 
 def _validate_types(types: Field) -> Iterator[FieldError]:
-    errors = list(require_list(types, "a list with at least one record type", MAX_LISTED_TYPES))
-    yield from errors
-    if errors:
-        return
-    items = list(types.items())
+    items = yield from require_items(types, "a list with at least one record type", MAX_LISTED_TYPES)
     for item in items:
         yield from validate_type(item)
     yield from validate_unique(items, lambda item: item.text, "type")
@@ -447,15 +419,10 @@ MAX_EVICTIONS: Final = 256
 
 
 def _validate_evictions(evictions: Field, zone_namespace: str | None) -> Iterator[FieldError]:
-    if not evictions.present or evictions.value == []:
-        return
-    errors = list(require_list(evictions, "a list of objects with namespace, name and type", MAX_EVICTIONS))
-    yield from errors
-    if errors:
-        return
-    for entry in evictions.items():
+    entries = yield from optional_items(evictions, "a list of objects with namespace, name and type", MAX_EVICTIONS)
+    for entry in entries:
         namespace, name, record_type = entry.child("namespace"), entry.child("name"), entry.child("type")
-        if not _is_namespace_name(namespace):
+        if not is_label(namespace.text):
             yield namespace.error(EXPECTED_NAMESPACE_NAME)
         elif namespace.text == zone_namespace:
             yield namespace.error("another namespace than the Zone's (delete your own RecordSets instead)")
@@ -467,14 +434,9 @@ def _validate_evictions(evictions: Field, zone_namespace: str | None) -> Iterato
 
 
 def validate_takeovers(takeovers: Field, domain: str | None) -> Iterator[FieldError]:
-    if not takeovers.present or takeovers.value == []:
-        return
-    errors = list(require_list(takeovers, "a list of objects with name and namespace", MAX_TAKEOVERS))
-    yield from errors
-    if errors:
-        return
+    entries = yield from optional_items(takeovers, "a list of objects with name and namespace", MAX_TAKEOVERS)
     seen = set()
-    for entry in takeovers.items():
+    for entry in entries:
         name, namespace = entry.child("name"), entry.child("namespace")
         yield from require_string(name, EXPECTED_OWNER)
         yield from validate_owner_field(name)
@@ -483,12 +445,8 @@ def validate_takeovers(takeovers: Field, domain: str | None) -> Iterator[FieldEr
         if name.text and name.text in seen:
             yield name.error("a name that no other entry has (a hostname can go to only one namespace)")
         seen.add(name.text)
-        if not _is_namespace_name(namespace):
+        if not is_label(namespace.text):
             yield namespace.error(EXPECTED_NAMESPACE_NAME)
-
-
-def _is_namespace_name(field: Field) -> bool:
-    return field.text is not None and "." not in field.text and not list(require_object_name(field))
 
 
 ZONE_IMMUTABLE_FIELDS: Final = ("domainName", "zoneClassRef", "provider", "catalog")
@@ -614,7 +572,7 @@ MAX_KIND_CHARS: Final = 63
 WITHDRAWAL_FIELDS: Final = ("zoneRef", "provider", "name", "address")
 WAIVER_FIELDS: Final = ("claimRef", "specDigest", "address", "reason", "reservationRef")
 
-_DIGEST: Final = re.compile(DIGEST_PATTERN)
+DIGEST: Final = re.compile(DIGEST_PATTERN)
 _KIND: Final = re.compile(r"[A-Z][A-Za-z0-9]*\Z")
 
 
@@ -629,7 +587,7 @@ def validate_withdrawal(
     errors += require_provider(spec)
     errors += require_string(spec.child("name"), EXPECTED_OWNER)
     errors += validate_owner_field(spec.child("name"))
-    errors += _require_address(spec.child("address"))
+    errors += require_valid(spec.child("address"), EXPECTED_ADDRESS, is_canonical_address)
     errors += _validate_address_label(metadata.child("labels"), spec.child("address"))
     if old is not None:
         errors += validate_immutable(spec, Field("spec", old.get("spec")), WITHDRAWAL_FIELDS)
@@ -647,8 +605,8 @@ def validate_waiver(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> list
     if not shape_errors:
         errors += require_object_name(claim.child("name"))
         errors += _require_bounded(claim.child("uid"), "the UID of the RecordWithdrawal", MAX_UID_CHARS)
-    errors += _require_digest(spec.child("specDigest"))
-    errors += _require_address(spec.child("address"))
+    errors += require_valid(spec.child("specDigest"), EXPECTED_DIGEST, DIGEST.match)
+    errors += require_valid(spec.child("address"), EXPECTED_ADDRESS, is_canonical_address)
     message = f"a justification of 1 to {MAX_REASON_CHARS} characters"
     errors += _require_bounded(spec.child("reason"), message, MAX_REASON_CHARS)
     errors += require_reservation(spec.child("reservationRef"))
@@ -676,7 +634,7 @@ def require_reservation(ref: Field) -> Iterator[FieldError]:
     yield from require_string(kind, "a kind in CamelCase")
     if kind.text and (len(kind.text) > MAX_KIND_CHARS or not _KIND.match(kind.text)):
         yield kind.error(f"a kind in CamelCase, at most {MAX_KIND_CHARS} characters")
-    if namespace.present and not _is_namespace_name(namespace):
+    if namespace.present and not is_label(namespace.text):
         yield namespace.error(EXPECTED_NAMESPACE_NAME)
     yield from require_object_name(ref.child("name"))
     yield from _require_bounded(ref.child("uid"), "the UID of the object", MAX_UID_CHARS)
@@ -690,12 +648,6 @@ def _forbid_owners_and_finalizers(metadata: Field) -> Iterator[FieldError]:
             )
 
 
-def _require_address(address: Field) -> Iterator[FieldError]:
-    yield from require_string(address, EXPECTED_ADDRESS)
-    if address.text and not is_canonical_address(address.text):
-        yield address.error(EXPECTED_ADDRESS)
-
-
 def _validate_address_label(labels: Field, address: Field) -> Iterator[FieldError]:
     if not address.text or not is_canonical_address(address.text):
         return
@@ -704,12 +656,6 @@ def _validate_address_label(labels: Field, address: Field) -> Iterator[FieldErro
     if actual != expected:
         reason = FieldErrorType.INVALID if label.present else FieldErrorType.REQUIRED
         yield label.error(f'"{expected}" (spec.address in hex)', reason)
-
-
-def _require_digest(digest: Field) -> Iterator[FieldError]:
-    yield from require_string(digest, EXPECTED_DIGEST)
-    if digest.text and not _DIGEST.match(digest.text):
-        yield digest.error(EXPECTED_DIGEST)
 
 
 def _require_bounded(field: Field, allowed: str, max_chars: int) -> Iterator[FieldError]:

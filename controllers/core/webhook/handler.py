@@ -39,7 +39,6 @@ from controllers.core.webhook.claims import (
 from controllers.core.webhook.moves import validate_moves
 from controllers.core.webhook.provider import validate_provider
 from controllers.core.webhook.status import (
-    StorageResolution,
     validate_record_set_status,
     validate_waiver_status,
     validate_withdrawal_status,
@@ -376,11 +375,11 @@ class AdmissionHandlers:
         ref = provider_ref(request.object)
         return self._contracts.resolve(await self._reader.provider(ref.name), ref) if ref else None
 
-    async def _resolve_storage(self, request: AdmissionRequest) -> StorageResolution:
+    async def _resolve_storage(self, request: AdmissionRequest) -> Resolution:
         ref = provider_ref(request.object)
         return self._contracts.storage(await self._reader.provider(ref.name), ref.name) if ref else None
 
-    async def _resolve_reporter(self, request: AdmissionRequest) -> StorageResolution:
+    async def _resolve_reporter(self, request: AdmissionRequest) -> Resolution:
         """Resolve the provider that a status comes from. After a move, that is not the one in the spec."""
         name = Field("", request.object).at("status.provider.name").text
         if not name or not is_subdomain(name):

@@ -21,8 +21,7 @@ def validate_moves(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> Itera
     for entry in entries:
         yield from validate_reference(entry.child("zoneClassRef"), "a ZoneClass reference")
         yield from require_provider(entry)
-        if entry.child("step").present:
-            yield from validate_enum(entry.child("step"), list(MoveStep))
+        yield from validate_enum(entry.child("step"), list(MoveStep))
     for entry in entries[:-1]:
         if entry.child("step").text != MoveStep.FINISH:
             yield entry.child("step").error("Finish, because another move follows; otherwise remove the entry")

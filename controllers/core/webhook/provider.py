@@ -14,7 +14,7 @@ from controllers.core.providercontract.compiler import (
     expression_chars,
     expressions_too_long_error,
 )
-from controllers.core.providercontract.field import MAX_LABEL_CHARS, is_subdomain
+from controllers.core.providercontract.field import is_label, is_subdomain, optional_items, require_enum, require_valid
 from kube.objects import ReadOnlyManifest
 from zonemodel.field import (
     Field,
@@ -60,10 +60,7 @@ def validate_provider(new: ReadOnlyManifest) -> list[FieldError]:
 
 def _validate_names(versions: list[Field]) -> Iterator[FieldError]:
     for version in versions:
-        name = version.child("name")
-        yield from require_string(name, VERSION_NAME)
-        if name.text and not (is_subdomain(name.text) and "." not in name.text and len(name.text) <= MAX_LABEL_CHARS):
-            yield name.error(VERSION_NAME)
+        yield from require_valid(version.child("name"), VERSION_NAME, is_label)
     yield from validate_unique(versions, lambda version: version.child("name").text, "version name")
 
 
@@ -94,10 +91,7 @@ def _validate_version(version: Field, label: str) -> Iterator[FieldError]:
 
 
 def _validate_supported_types(types: Field) -> Iterator[FieldError]:
-    errors = list(require_list(types, f"a list with at least one of {', '.join(CORE_TYPES)}", len(CORE_TYPES)))
-    yield from errors
-    if types.size == 0:
-        return
+    yield from require_list(types, f"a list with at least one of {', '.join(CORE_TYPES)}", len(CORE_TYPES))
     items = list(types.items())[: len(CORE_TYPES) + 1]
     for item in items:
         yield from validate_enum(item, list(CORE_TYPES))
@@ -117,13 +111,7 @@ def _validate_extended_types(types: Field) -> Iterator[FieldError]:
 
 def _validate_reasons(version: Field, target: ClaimKind) -> Iterator[FieldError]:
     reasons = version.child(target.value).child("additionalConditionReasons")
-    if not reasons.present or reasons.value == []:
-        return
-    errors = list(require_list(reasons, "a list of condition reasons", MAX_REASONS))
-    yield from errors
-    if errors:
-        return
-    items = list(reasons.items())
+    items = yield from optional_items(reasons, "a list of condition reasons", MAX_REASONS)
     for item in items:
         yield from _validate_reason(item, target)
     yield from validate_unique(items, _reason_key, "combination of conditionType, status and reason")
@@ -131,13 +119,9 @@ def _validate_reasons(version: Field, target: ClaimKind) -> Iterator[FieldError]
 
 def _validate_reason(item: Field, target: ClaimKind) -> Iterator[FieldError]:
     kind, status, reason = item.child("conditionType"), item.child("status"), item.child("reason")
-    yield from require_string(kind, f"one of {', '.join(ConditionType)}")
-    yield from validate_enum(kind, list(ConditionType)) if kind.text else ()
-    yield from require_string(status, f"one of {', '.join(ConditionStatus)}")
-    yield from validate_enum(status, list(ConditionStatus)) if status.text else ()
-    yield from require_string(reason, REASON_NAME)
-    if reason.text and not _REASON.match(reason.text):
-        yield reason.error(REASON_NAME)
+    yield from require_enum(kind, list(ConditionType))
+    yield from require_enum(status, list(ConditionStatus))
+    yield from require_valid(reason, REASON_NAME, _REASON.match)
     yield from require_string(item.child("description"), "a description of when the reason is reported")
     core = target.reasons or {}
     if any((kind.text, status.text) == pair and reason.text in core_reasons for pair, core_reasons in core.items()):
@@ -163,9 +147,7 @@ def _validate_identity(identity: Field) -> Iterator[FieldError]:
     yield from require_string(group, "an API group")
     if group.text and not is_subdomain(group.text):
         yield group.error("an API group (a DNS subdomain)")
-    yield from require_string(kind, "a kind in CamelCase")
-    if kind.text and not _KIND.match(kind.text):
-        yield kind.error("a kind in CamelCase")
+    yield from require_valid(kind, "a kind in CamelCase", _KIND.match)
     if scope.present and scope.value != "Namespaced":
         yield scope.error(
             "Namespaced (an identity is in the same namespace as its ZoneClass)", FieldErrorType.NOT_SUPPORTED

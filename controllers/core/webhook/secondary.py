@@ -8,8 +8,8 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final
 
 from controllers.core.providercontract.contract import Contract
-from controllers.core.providercontract.field import require_object_name
-from zonemodel.field import Field, FieldError, FieldErrorType, require_list, validate_unique
+from controllers.core.providercontract.field import require_items, require_object_name
+from zonemodel.field import Field, FieldError, FieldErrorType, validate_unique
 
 MAX_PRIMARIES: Final = 8
 EXPECTED_PRIMARY: Final = "an IP address with an optional port, such as 192.0.2.1, 192.0.2.1:5300 or [2001:db8::1]:5300"
@@ -44,10 +44,7 @@ def _forbid_return_to_secondary(secondary: Field, old: Field) -> Iterator[FieldE
 
 
 def _validate_primaries(primaries: Field) -> Iterator[FieldError]:
-    if errors := list(require_list(primaries, "a list of the primaries' addresses", MAX_PRIMARIES)):
-        yield from errors
-        return
-    items = list(primaries.items())
+    items = yield from require_items(primaries, "a list of the primaries' addresses", MAX_PRIMARIES)
     yield from (item.error(EXPECTED_PRIMARY) for item in items if _parse_primary(item) is None)
     yield from validate_unique(items, _parse_primary, "address")
 

@@ -25,18 +25,17 @@ from controllers.api.condition import (
 )
 from controllers.api.record_withdrawal import WAIVER_REASONS, WITHDRAWAL_REASONS
 from controllers.core.providercontract.compiler import ClaimKind
-from controllers.core.providercontract.contract import Contract, UnresolvedVersion
-from kube.objects import ReadOnlyManifest
-from zonemodel.field import (
-    Field,
-    FieldError,
-    FieldErrorType,
-    require_integer,
-    require_list,
-    require_string,
-    validate_enum,
-    validate_unique,
+from controllers.core.providercontract.contract import Contract
+from controllers.core.providercontract.field import (
+    generation_of,
+    optional_items,
+    require_enum,
+    validate_integer,
+    validate_observed_generation,
 )
+from controllers.core.webhook.claims import Resolution
+from kube.objects import ReadOnlyManifest
+from zonemodel.field import Field, FieldError, FieldErrorType, require_string, validate_unique
 from zonemodel.hosted_zone import MAX_NAME_SERVERS
 from zonemodel.records.model import require_host
 
@@ -58,30 +57,20 @@ def validate_conditions(
     conditions: Field, reasons: ReasonTable, declares_reason: ReasonPredicate, max_generation: int = MAX_GENERATION
 ) -> Iterator[FieldError]:
     """Reject conditions with an unknown type or reason, or an observedGeneration above `max_generation`."""
-    if not conditions.present or conditions.value == []:
-        return
-    errors = list(require_list(conditions, "a list of conditions", MAX_CONDITIONS))
-    yield from errors
-    if errors:
-        return
-    items = list(conditions.items())
+    items = yield from optional_items(conditions, "a list of conditions", MAX_CONDITIONS)
     for item in items:
         # Results nested in a ZoneUnit have no health conditions.
         if not (conditions.path == "status.conditions" and is_health_condition(item.value)):
             yield from _validate_condition(item, reasons, declares_reason)
-        generation = item.child("observedGeneration")
-        if generation.present:
-            yield from require_integer(generation, 0, max_generation)
+        yield from validate_integer(item.child("observedGeneration"), 0, max_generation)
     yield from validate_unique(items, lambda item: item.child("type").text, "condition type")
 
 
 def _validate_condition(item: Field, reasons: ReasonTable, declares_reason: ReasonPredicate) -> Iterator[FieldError]:
     kind, status, reason = item.child("type"), item.child("status"), item.child("reason")
     kinds = list(dict.fromkeys(pair[0].value for pair in reasons))
-    errors = [*require_string(kind, f"one of {', '.join(kinds)}")] or [*validate_enum(kind, kinds)]
-    errors += [*require_string(status, f"one of {', '.join(ConditionStatus)}")] or [
-        *validate_enum(status, list(ConditionStatus))
-    ]
+    errors = list(require_enum(kind, kinds))
+    errors += require_enum(status, list(ConditionStatus))
     errors += require_string(reason, "a condition reason")
     yield from errors
     message = item.child("message")
@@ -118,38 +107,32 @@ def validate_cause(result: Field) -> Iterator[FieldError]:
         yield cause.error(f"no value unless Programmed has the reason {required}", FieldErrorType.FORBIDDEN)
 
 
-StorageResolution = Contract | UnresolvedVersion | None
-"""The result of resolving the Provider's storage version, or None if `spec.provider` is malformed."""
-
-
-def validate_zone_status(
-    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: StorageResolution
-) -> list[FieldError]:
+def validate_zone_status(new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: Resolution) -> list[FieldError]:
     status, before = _status_field(new), _status_field(old)
     conditions, data = status.child("conditions"), status.at("provider.data")
-    errors = list(_validate_generation(status, new))
-    if not _is_unchanged(conditions, before.child("conditions")):
+    errors = list(validate_observed_generation(new))
+    if conditions.value != before.child("conditions").value:
         errors += validate_conditions(
             conditions, ZONE_STATUS_REASONS, provider_reason_predicate(storage, ClaimKind.ZONE), generation_of(new)
         )
     errors += validate_name_servers(status.child("nameServers"))
-    if not _is_unchanged(data, before.at("provider.data")):
+    if data.value != before.at("provider.data").value:
         errors += validate_provider_data(data, storage, ClaimKind.ZONE)
     errors += _forbid_state(status)
     return errors
 
 
 def validate_record_set_status(
-    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: StorageResolution
+    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: Resolution
 ) -> list[FieldError]:
     status, before = _status_field(new), _status_field(old)
     conditions, data = status.child("conditions"), status.at("provider.data")
-    errors = list(_validate_generation(status, new))
+    errors = list(validate_observed_generation(new))
     errors += _validate_zone(status.child("zone"), new)
-    if not _is_unchanged(conditions, before.child("conditions")):
+    if conditions.value != before.child("conditions").value:
         declares_reason = provider_reason_predicate(storage, ClaimKind.RECORD_SET)
         errors += validate_conditions(conditions, RECORD_SET_STATUS_REASONS, declares_reason, generation_of(new))
-    if not _is_unchanged(data, before.at("provider.data")):
+    if data.value != before.at("provider.data").value:
         errors += validate_provider_data(data, storage, ClaimKind.RECORD_SET)
     errors += _forbid_state(status)
     return errors
@@ -157,22 +140,18 @@ def validate_record_set_status(
 
 def validate_zone_class_status(new: ReadOnlyManifest) -> list[FieldError]:
     status = _status_field(new)
-    errors = list(_validate_generation(status, new))
+    errors = list(validate_observed_generation(new))
     errors += validate_conditions(status.child("conditions"), ZONE_CLASS_REASONS, lambda *_: False, generation_of(new))
     return errors
 
 
-def generation_of(manifest: ReadOnlyManifest) -> int:
-    return Field("", manifest).at("metadata.generation").integer or 0
-
-
-def provider_reason_predicate(storage: StorageResolution, target: ClaimKind) -> ReasonPredicate:
+def provider_reason_predicate(storage: Resolution, target: ClaimKind) -> ReasonPredicate:
     if not isinstance(storage, Contract):
         return lambda *_: False
     return lambda kind, status, reason: storage.declares_reason(target, kind, status, reason)
 
 
-def validate_provider_data(data: Field, storage: StorageResolution, target: ClaimKind) -> Iterator[FieldError]:
+def validate_provider_data(data: Field, storage: Resolution, target: ClaimKind) -> Iterator[FieldError]:
     """Validate `provider.data` against the storage version. It must be empty if that version is unresolved."""
     if isinstance(storage, Contract):
         yield from storage.validate_status_data(target, data)
@@ -185,13 +164,7 @@ def validate_provider_data(data: Field, storage: StorageResolution, target: Clai
 
 def validate_name_servers(servers: Field) -> Iterator[FieldError]:
     """Reject invalid or duplicate name server hostnames."""
-    if not servers.present or servers.value == []:
-        return
-    errors = list(require_list(servers, "a list of name servers", MAX_NAME_SERVERS))
-    yield from errors
-    if errors:
-        return
-    items = list(servers.items())
+    items = yield from optional_items(servers, "a list of name servers", MAX_NAME_SERVERS)
     for item in items:
         yield from require_host(item)
     yield from validate_unique(items, lambda item: item.text, "name server")
@@ -199,17 +172,6 @@ def validate_name_servers(servers: Field) -> Iterator[FieldError]:
 
 def _status_field(manifest: ReadOnlyManifest | None) -> Field:
     return Field("", manifest).child("status")
-
-
-def _is_unchanged(field: Field, before: Field) -> bool:
-    return field.value == before.value
-
-
-def _validate_generation(status: Field, manifest: ReadOnlyManifest) -> Iterator[FieldError]:
-    """Reject an observedGeneration that is greater than the object's generation."""
-    observed = status.child("observedGeneration")
-    if observed.present:
-        yield from require_integer(observed, 0, generation_of(manifest))
 
 
 def _validate_zone(zone: Field, manifest: ReadOnlyManifest) -> Iterator[FieldError]:
@@ -247,10 +209,10 @@ MAX_MESSAGE_BYTES: Final = 2048
 
 
 def validate_withdrawal_status(
-    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: StorageResolution
+    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: Resolution
 ) -> list[FieldError]:
     status, before = Field("", new).child("status"), Field("", old).child("status")
-    errors = list(_validate_generation(status, new))
+    errors = list(validate_observed_generation(new))
     errors += validate_withdrawal_conditions(status.child("conditions"), WITHDRAWAL_REASONS, generation_of(new))
     data = status.at("provider.data")
     if data.value != before.at("provider.data").value:
@@ -261,7 +223,7 @@ def validate_withdrawal_status(
 
 def validate_waiver_status(new: ReadOnlyManifest) -> list[FieldError]:
     status = Field("", new).child("status")
-    errors = list(_validate_generation(status, new))
+    errors = list(validate_observed_generation(new))
     errors += validate_withdrawal_conditions(status.child("conditions"), WAIVER_REASONS, generation_of(new))
     return errors
 
@@ -277,7 +239,7 @@ def validate_withdrawal_conditions(
             yield message.error(f"at most {MAX_MESSAGE_BYTES} bytes", FieldErrorType.TOO_LONG)
 
 
-def validate_evidence(data: Field, storage: StorageResolution) -> Iterator[FieldError]:
+def validate_evidence(data: Field, storage: Resolution) -> Iterator[FieldError]:
     """Validate a withdrawal's `provider.data` against the Provider's storage version."""
     if isinstance(storage, Contract):
         yield from storage.validate_withdrawal_data(data)

@@ -26,17 +26,8 @@ from controllers.api.zone_sources import (
     parse_networks,
     unsupported_defaults,
 )
-from controllers.core.providercontract.field import require_object_name
-from zonemodel.field import (
-    Field,
-    FieldError,
-    FieldErrorType,
-    require_integer,
-    require_list,
-    require_object,
-    require_string,
-    validate_enum,
-)
+from controllers.core.providercontract.field import require_items, require_object_name, validate_integer
+from zonemodel.field import Field, FieldError, FieldErrorType, require_object, require_string, validate_enum
 from zonemodel.name import validate_domain_name
 from zonemodel.records import MAX_TTL_S
 from zonemodel.reverse import is_reverse_domain
@@ -119,11 +110,9 @@ def _validate_list(field: Field, limit: int, validate_item: Validator) -> Iterat
     """Validate an optional list. An empty one is rejected, because it could mean either all or none."""
     if not field.present:
         return
-    errors = list(require_list(field, "a list with 1 or more items, or no value", limit))
-    yield from errors
-    if not errors:
-        for item in field.items():
-            yield from validate_item(item)
+    items = yield from require_items(field, "a list with 1 or more items, or no value", limit)
+    for item in items:
+        yield from validate_item(item)
 
 
 def _validate_choice(choices: type[StrEnum], field: Field) -> Iterator[FieldError]:
@@ -172,8 +161,7 @@ def _validate_defaults(defaults: Field) -> Iterator[FieldError]:
         yield targets.error("the targets that overrideAddresses applies", FieldErrorType.REQUIRED)
     families = defaults.child("addressFamilies")
     yield from _validate_list(families, len(AddressFamily), partial(_validate_choice, AddressFamily))
-    if defaults.child("ttl").present:
-        yield from require_integer(defaults.child("ttl"), 1, MAX_TTL_S)
+    yield from validate_integer(defaults.child("ttl"), 1, MAX_TTL_S)
 
 
 def _validate_network(network: Field) -> Iterator[FieldError]:

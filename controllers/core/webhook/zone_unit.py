@@ -6,14 +6,12 @@ restore a ZoneUnit before its Zone and RecordSets exist.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from typing import Any, Final
 
 from controllers.api.condition import RECORD_SET_REASONS, ZONE_REASONS
 from controllers.api.move import place_name
 from controllers.api.record_withdrawal import (
-    DIGEST_PATTERN,
     MAX_WITHDRAWALS,
     PROVIDER_REASONS,
     AddressType,
@@ -23,18 +21,29 @@ from controllers.api.record_withdrawal import (
 from controllers.api.zone_unit import part_name
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract
-from controllers.core.providercontract.field import require_object_name, validate_immutable
+from controllers.core.providercontract.field import (
+    generation_of,
+    optional_items,
+    require_enum,
+    require_items,
+    require_object_name,
+    require_valid,
+    validate_immutable,
+    validate_integer,
+    validate_observed_generation,
+)
 from controllers.core.webhook.claims import (
+    DIGEST,
     EXPECTED_ADDRESS,
     EXPECTED_DIGEST,
     MAX_UID_CHARS,
+    Resolution,
     require_provider,
     require_reservation,
 )
 from controllers.core.webhook.status import (
     ITEM_REASONS,
-    StorageResolution,
-    generation_of,
+    MAX_GENERATION,
     provider_reason_predicate,
     validate_cause,
     validate_conditions,
@@ -50,55 +59,41 @@ from zonemodel.field import (
     FieldErrorType,
     describe_value,
     require_integer,
-    require_list,
     require_object,
     require_string,
-    validate_enum,
     validate_unique,
 )
 from zonemodel.records import EXPECTED_OWNER, MAX_TTL_S, validate_body, validate_owner_field, validate_type
 from zonemodel.records.model import ToggleState, require_host
 
-MAX_GENERATION: Final = 2**63 - 1
 WITHDRAWAL_TARGET_FIELDS: Final = ("name", "type", "address")
-
-_DIGEST: Final = re.compile(DIGEST_PATTERN)
 
 
 def validate_withdrawals(spec: Field, before: Field) -> Iterator[FieldError]:
     """Validate `spec.withdrawals`. The name, type and address are immutable for a given claim UID."""
-    items = spec.child("withdrawals")
-    if items.value in (None, []):
+    withdrawals = spec.child("withdrawals")
+    if withdrawals.value in (None, []):
         return
     if spec.child("part").integer:
-        yield items.error("no value except on part 0", FieldErrorType.FORBIDDEN)
-    errors = list(require_list(items, "a list of withdrawals", MAX_WITHDRAWALS))
-    yield from errors
-    if errors:
-        return
+        yield withdrawals.error("no value except on part 0", FieldErrorType.FORBIDDEN)
+    items = yield from require_items(withdrawals, "a list of withdrawals", MAX_WITHDRAWALS)
     old_items = _index_withdrawals(before.child("withdrawals"))
-    for item in items.items():
+    for item in items:
         previous = old_items.get(_withdrawal_key(item.value))
         if item.value != previous:
             yield from _validate_withdrawal_item(item, Field(item.path, previous))
-    yield from validate_unique(list(items.items()), lambda item: _withdrawal_key(item.value), "RecordWithdrawal")
+    yield from validate_unique(items, lambda item: _withdrawal_key(item.value), "RecordWithdrawal")
 
 
-def validate_withdrawal_results(status: Field, before: Field, storage: StorageResolution) -> Iterator[FieldError]:
+def validate_withdrawal_results(status: Field, before: Field, storage: Resolution) -> Iterator[FieldError]:
     """Validate `status.withdrawals`."""
-    results = status.child("withdrawals")
-    if results.value in (None, []):
-        return
-    errors = list(require_list(results, "a list of results", MAX_WITHDRAWALS))
-    yield from errors
-    if errors:
-        return
+    results = yield from optional_items(status.child("withdrawals"), "a list of results", MAX_WITHDRAWALS)
     old_items = _index_withdrawals(before.child("withdrawals"))
-    for result in results.items():
+    for result in results:
         previous = Field(result.path, old_items.get(_withdrawal_key(result.value)))
         if result.value != previous.value:
             yield from _validate_withdrawal_result(result, previous, storage)
-    yield from validate_unique(list(results.items()), lambda item: _withdrawal_key(item.value), "RecordWithdrawal")
+    yield from validate_unique(results, lambda item: _withdrawal_key(item.value), "RecordWithdrawal")
 
 
 def _validate_withdrawal_item(item: Field, previous: Field) -> Iterator[FieldError]:
@@ -106,8 +101,7 @@ def _validate_withdrawal_item(item: Field, previous: Field) -> Iterator[FieldErr
     name, kind, address = (item.child(entry) for entry in WITHDRAWAL_TARGET_FIELDS)
     yield from require_string(name, EXPECTED_OWNER)
     yield from validate_owner_field(name)
-    yield from require_string(kind, f"one of {', '.join(AddressType)}")
-    yield from validate_enum(kind, list(AddressType)) if kind.text else ()
+    yield from require_enum(kind, list(AddressType))
     yield from require_string(address, EXPECTED_ADDRESS)
     if address.text and not is_canonical_address(address.text):
         yield address.error(EXPECTED_ADDRESS)
@@ -121,7 +115,7 @@ def _validate_withdrawal_item(item: Field, previous: Field) -> Iterator[FieldErr
     yield from _validate_waiver(item, allowed=item.child("allowed").value is not False)
 
 
-def _validate_withdrawal_result(result: Field, previous: Field, storage: StorageResolution) -> Iterator[FieldError]:
+def _validate_withdrawal_result(result: Field, previous: Field, storage: Resolution) -> Iterator[FieldError]:
     yield from _require_claim(result)
     zone_class = result.child("zoneClass")
     errors = list(require_object(zone_class, "the uid and generation of the ZoneClass"))
@@ -136,8 +130,7 @@ def _validate_withdrawal_result(result: Field, previous: Field, storage: Storage
     data, state = result.at("provider.data"), result.at("provider.state")
     if data.value != previous.at("provider.data").value:
         yield from validate_evidence(data, storage)
-    if state.present:
-        yield from require_object(state, "an object")
+    yield from _validate_state(state)
 
 
 def _require_claim(item: Field) -> Iterator[FieldError]:
@@ -166,10 +159,7 @@ def _validate_waiver(item: Field, *, allowed: bool) -> Iterator[FieldError]:
         yield waiver.child("namespace").error(
             f"{describe_value(item.child('claimNamespace').value)} to match claimNamespace"
         )
-    digest = waiver.child("specDigest")
-    yield from require_string(digest, EXPECTED_DIGEST)
-    if digest.text and not _DIGEST.match(digest.text):
-        yield digest.error(EXPECTED_DIGEST)
+    yield from require_valid(waiver.child("specDigest"), EXPECTED_DIGEST, DIGEST.match)
     yield from require_reservation(waiver.child("reservationRef"))
 
 
@@ -194,9 +184,7 @@ CONTROL_FIELDS: Final = frozenset(
 UNIT_REASONS: Final = {pair: ZONE_REASONS[pair] | RECORD_SET_REASONS[pair] for pair in ZONE_REASONS}
 
 
-def validate_zone_unit(
-    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: StorageResolution
-) -> list[FieldError]:
+def validate_zone_unit(new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: Resolution) -> list[FieldError]:
     spec, before = Field("", new).child("spec"), Field("", old).child("spec")
     contract = storage if isinstance(storage, Contract) else None
     errors = list(require_provider(spec))
@@ -216,13 +204,10 @@ def validate_zone_unit(
 
 
 def validate_zone_unit_status(
-    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: StorageResolution
+    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: Resolution
 ) -> list[FieldError]:
     status, before = Field("", new).child("status"), Field("", old).child("status")
-    errors: list[FieldError] = []
-    observed = status.child("observedGeneration")
-    if observed.present:
-        errors += require_integer(observed, 0, generation_of(new))
+    errors = list(validate_observed_generation(new))
     on_zone, on_item = (
         provider_reason_predicate(storage, ClaimKind.ZONE),
         provider_reason_predicate(storage, ClaimKind.RECORD_SET),
@@ -292,8 +277,7 @@ def _require_full_ref(ref: Field) -> Iterator[FieldError]:
 
 def _validate_part(spec: Field) -> Iterator[FieldError]:
     part, parts = spec.child("part"), spec.child("parts")
-    if part.present:
-        yield from require_integer(part, 0, MAX_PART_NUMBER)
+    yield from validate_integer(part, 0, MAX_PART_NUMBER)
     if parts.size and part.integer:
         yield parts.error("no value except on part 0", FieldErrorType.FORBIDDEN)
     items = list(parts.items())
@@ -344,8 +328,7 @@ def _validate_item(item: Field, previous: Any, contract: Contract | None) -> Ite
     yield from require_string(name, "a name relative to the zone")
     yield from validate_owner_field(name)
     yield from validate_type(kind)
-    if item.child("ttl").present:
-        yield from require_integer(item.child("ttl"), 1, MAX_TTL_S)
+    yield from validate_integer(item.child("ttl"), 1, MAX_TTL_S)
     yield from validate_body(item, lambda _: ToggleState.UNKNOWN)
     for payload in ClaimKind.RECORD_SET.payloads:
         if contract and item.child(payload).value != before.child(payload).value:
@@ -358,7 +341,7 @@ def _content(item: Field) -> Mapping[str, Any]:
 
 
 def _validate_provider_data(
-    parent: Field, before: Field, storage: StorageResolution, target: ClaimKind
+    parent: Field, before: Field, storage: Resolution, target: ClaimKind
 ) -> Iterator[FieldError]:
     data = parent.at("provider.data")
     if data.value != before.at("provider.data").value:

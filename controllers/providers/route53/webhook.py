@@ -11,6 +11,7 @@ from pydantic import ValidationError
 
 from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus, is_health_condition
 from controllers.core.providercontract.extension_kind import ExtensionKind
+from controllers.core.providercontract.field import generation_of, validate_integer, validate_observed_generation
 from controllers.providers.route53.identity.resource import (
     IDENTITY_KIND,
     IDENTITY_REASONS,
@@ -18,7 +19,7 @@ from controllers.providers.route53.identity.resource import (
     IdentitySpec,
     Role,
 )
-from zonemodel.field import Field, FieldError, FieldErrorType, describe_value, require_integer, validate_unique
+from zonemodel.field import Field, FieldError, FieldErrorType, describe_value, validate_unique
 
 ACCOUNT_ID: Final = re.compile(r"[0-9]{12}")
 REGION: Final = re.compile(r"[a-z]{2,4}(?:-[a-z]+)+-[0-9]{1,2}")
@@ -123,12 +124,9 @@ def validate_spec(new: Mapping[str, Any], old: Mapping[str, Any] | None) -> list
 
 
 def validate_status(new: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[FieldError]:
-    root = Field("", new)
-    status, generation = root.child("status"), root.at("metadata.generation").integer or 0
-    errors: list[FieldError] = []
-    observed, account = status.child("observedGeneration"), status.child("accountID")
-    if observed.present:
-        errors += require_integer(observed, 0, generation)
+    status, generation = Field("", new).child("status"), generation_of(new)
+    errors = list(validate_observed_generation(new))
+    account = status.child("accountID")
     if account.present and not ACCOUNT_ID.fullmatch(account.text or ""):
         errors.append(account.error("an AWS account ID of 12 digits"))
     conditions = list(status.child("conditions").items())
@@ -155,8 +153,7 @@ def _validate_condition(condition: Field, generation: int) -> Iterator[FieldErro
     elif reason.text not in {each.value for each in allowed}:
         expected = f"one of {', '.join(sorted(allowed))} for {kind.text}={status.text}"
         yield reason.error(expected, FieldErrorType.NOT_SUPPORTED)
-    if condition.child("observedGeneration").present:
-        yield from require_integer(condition.child("observedGeneration"), 0, generation)
+    yield from validate_integer(condition.child("observedGeneration"), 0, generation)
     message = condition.child("message")
     if message.text is not None and len(message.text) > MAX_CHECK_MESSAGE_CHARS:
         yield message.error(f"at most {MAX_CHECK_MESSAGE_CHARS} characters", FieldErrorType.TOO_LONG)

@@ -9,9 +9,9 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Final
 
 from controllers.api.condition import ConditionStatus, is_health_condition
-from controllers.core.providercontract.field import require_object_name
+from controllers.core.providercontract.field import require_object_name, require_valid, validate_observed_generation
 from kube.objects import ObjectKey
-from zonemodel.field import Field, FieldError, FieldErrorType, require_integer, require_string
+from zonemodel.field import Field, FieldError, FieldErrorType
 
 SECRET_KEY_DESCRIPTION: Final = "a key of a Secret: letters, digits, -, _ and dots, at most 253 characters"
 _SECRET_KEY: Final = re.compile(r"[A-Za-z0-9._-]{1,253}\Z")
@@ -40,10 +40,8 @@ def describe_forbidden(secret: ObjectKey) -> str:
 
 def validate_secret_ref(ref: Field) -> list[FieldError]:
     """Validate a reference to a key of a Secret in the identity's namespace."""
-    key = ref.child("key")
-    errors = [*require_object_name(ref.child("name")), *require_string(key, SECRET_KEY_DESCRIPTION)]
-    if key.text and not _SECRET_KEY.match(key.text):
-        errors.append(key.error(SECRET_KEY_DESCRIPTION))
+    errors = list(require_object_name(ref.child("name")))
+    errors += require_valid(ref.child("key"), SECRET_KEY_DESCRIPTION, _SECRET_KEY.match)
     errors += [
         ref.child(name).error("no value (the Secret must be in the identity's namespace)", FieldErrorType.FORBIDDEN)
         for name in ref.names()
@@ -53,11 +51,8 @@ def validate_secret_ref(ref: Field) -> list[FieldError]:
 
 
 def validate_identity_status(identity: Mapping[str, Any], reasons: Reasons) -> list[FieldError]:
-    root = Field("", identity)
-    generation = root.at("metadata.generation").integer or 0
-    observed = root.at("status.observedGeneration")
-    errors = list(require_integer(observed, 0, generation)) if observed.present else []
-    for item in root.at("status.conditions").items():
+    errors = list(validate_observed_generation(identity))
+    for item in Field("", identity).at("status.conditions").items():
         if not is_health_condition(item.value):
             errors += _validate_condition(item, reasons)
     return errors

@@ -13,7 +13,6 @@ from controllers.api.zone import Zone, parse_zone
 from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.webhook.claims import Resolution
 from controllers.core.webhook.handler import LookupUnavailableError
-from controllers.core.webhook.status import StorageResolution
 from kube.objects import ObjectKey
 from zonemodel.field import FieldError
 
@@ -208,7 +207,7 @@ def contract(changes: Mapping[str, Any] | None = None) -> Contract:
 
 CONTRACT: Final = contract()
 RESOLUTION: Final[Resolution] = CONTRACT
-STORAGE: Final[StorageResolution] = CONTRACT
+STORAGE: Final[Resolution] = CONTRACT
 
 
 def error_summary(errors: Iterable[FieldError]) -> set[tuple[str, str]]:
