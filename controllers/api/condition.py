@@ -111,6 +111,7 @@ class Condition(Model):
         return self.status is ConditionStatus.FALSE and not is_in_progress
 
 
+ObservedGeneration = Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")]
 Conditions = Annotated[
     tuple[Annotated[Condition, INTERNED], ...],
     Field(

@@ -15,12 +15,12 @@ from typing import Annotated, Any, Final, Literal
 import dns.name
 from pydantic import Field
 
-from controllers.api.condition import Conditions
+from controllers.api.condition import Conditions, ObservedGeneration
 from controllers.api.endpoint_group import (
     ENDPOINT_PROVIDER_CAPABILITIES,
     ENDPOINT_VERSION,
 )
-from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
+from controllers.api.meta import ATOMIC, ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBERS, MAX_WEIGHT
 from controllers.api.traits import SettingScope
 from controllers.api.ttl import DEFAULT_TTL_S
@@ -46,7 +46,6 @@ MAX_LABEL_CHARS: Final = 63
 """Maximum length of an EndpointRecordSet name, which is used as a label value on generated objects."""
 
 _SET: Final = {"x-kubernetes-list-type": "set"}
-_ATOMIC: Final = {"x-kubernetes-list-type": "atomic"}
 RESOLVED: Final = "Resolved"
 
 
@@ -176,7 +175,7 @@ class RoutingSet(CompactModel):
         Field(
             max_length=MAX_TARGETS,
             description="Targets of the set. Defaults to all targets of the hostname, which must include its addresses.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     ttl: Ttl = None
@@ -215,7 +214,7 @@ class EndpointRouting(Model):
         Field(
             max_length=2,
             description="Health check, such as http://:8080/healthz. Two mean that the hostname's sources disagree.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     backup: Annotated[
@@ -223,7 +222,7 @@ class EndpointRouting(Model):
         Field(
             max_length=MAX_CHECKED_VALUES,
             description="Targets for when all others are unhealthy.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     sets: Annotated[
@@ -231,7 +230,7 @@ class EndpointRouting(Model):
         Field(
             max_length=MAX_MEMBERS + 1,
             description="Members of the routing policy. More than 100 are an error.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
 
@@ -269,7 +268,7 @@ class EndpointOptions(CompactModel):
     proxied: Annotated[bool | None, Field(description="Whether Cloudflare proxies the traffic.")] = None
     provider_specific: Annotated[
         tuple[ProviderProperty, ...] | None,
-        Field(max_length=MAX_PROPERTIES, description="Properties for the webhook provider.", json_schema_extra=_ATOMIC),
+        Field(max_length=MAX_PROPERTIES, description="Properties for the webhook provider.", json_schema_extra=ATOMIC),
     ] = None
     routing: Annotated[
         EndpointRouting | None, Field(description="Health check and routing policy. A provider without them fails.")
@@ -279,7 +278,7 @@ class EndpointOptions(CompactModel):
         Field(
             max_length=len(SettingScope),
             description="Set by sources. The Zones that these settings concern leave the hostname's records unchanged.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
 
@@ -384,7 +383,7 @@ class EndpointRecords(Model):
     ttl: Ttl = None
     rdata: Annotated[
         tuple[str, ...],
-        Field(min_length=1, description="Records in zone file syntax, with absolute names.", json_schema_extra=_ATOMIC),
+        Field(min_length=1, description="Records in zone file syntax, with absolute names.", json_schema_extra=ATOMIC),
     ]
 
     def body(self) -> dict[str, Any]:
@@ -422,7 +421,7 @@ class Origin(CompactModel):
         Field(
             max_length=MAX_TARGETS,
             description="Values of the hostname's targets that belong to this Gateway. Defaults to all of them.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     service_type: Annotated[ServiceType | None, Field(description="Type of the Service.")] = None
@@ -435,7 +434,7 @@ class Origin(CompactModel):
         Field(
             max_length=MAX_TARGETS,
             description="The targets that a target annotation replaces, for the Zones that ignore such annotations.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     lost_at: Annotated[
@@ -475,7 +474,7 @@ Origins = Annotated[
         max_length=MAX_ORIGINS,
         description="The object that requested the hostnames, once for each Gateway of a route. Sources set this field. "
         "Without it, Zones select this object by its own kind and labels.",
-        json_schema_extra=_ATOMIC,
+        json_schema_extra=ATOMIC,
     ),
 ]
 
@@ -486,11 +485,11 @@ class HostnameSpec(CompactModel):
     hostname: Annotated[str, Field(description="An item of spec.hostnames.")]
     targets: Annotated[
         tuple[EndpointTarget, ...] | None,
-        Field(max_length=MAX_TARGETS, description="Targets to use instead of spec.targets.", json_schema_extra=_ATOMIC),
+        Field(max_length=MAX_TARGETS, description="Targets to use instead of spec.targets.", json_schema_extra=ATOMIC),
     ] = None
     options: Annotated[EndpointOptions, Field(description="Settings of the records for the targets.")] = NO_OPTIONS
     records: Annotated[
-        tuple[EndpointRecords, ...], Field(description="Records of other types.", json_schema_extra=_ATOMIC)
+        tuple[EndpointRecords, ...], Field(description="Records of other types.", json_schema_extra=ATOMIC)
     ] = ()
     standby: Annotated[
         bool | None,
@@ -507,7 +506,7 @@ class HostnameSpec(CompactModel):
         Field(
             description="Sources that generated the hostname, unless that is only the main one for the object's kind. "
             "The hostname is kept while one of them is disabled.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     origins: Origins = None
@@ -535,12 +534,12 @@ class EndpointRecordSetSpec(CompactModel):
         Field(
             max_length=MAX_TARGETS,
             description="Targets of the hostnames: IP addresses or a single hostname. May be empty with overrides or origins.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = ()
     overrides: Annotated[
         tuple[HostnameSpec, ...] | None,
-        Field(max_length=MAX_HOSTNAMES, description="Settings of individual hostnames.", json_schema_extra=_ATOMIC),
+        Field(max_length=MAX_HOSTNAMES, description="Settings of individual hostnames.", json_schema_extra=ATOMIC),
     ] = None
     origins: Origins = None
     skipped_origins: Annotated[
@@ -551,7 +550,7 @@ class EndpointRecordSetSpec(CompactModel):
         Field(
             max_length=2 * MAX_HOSTNAMES,
             description="Hostnames that the Ingress lists only in spec.tls.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     selector_results: Annotated[
@@ -670,12 +669,12 @@ class HostnameStatus(CompactModel):
         tuple[HostnamePlacement, ...] | None,
         Field(
             description="Where the hostname is published, and why. Omitted if the only Zone simply publishes it.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     record_sets: Annotated[
         tuple[HostnameRecordSet, ...],
-        Field(description="RecordSets generated for the hostname.", json_schema_extra=_ATOMIC),
+        Field(description="RecordSets generated for the hostname.", json_schema_extra=ATOMIC),
     ] = ()
     conditions: Conditions = ()
 
@@ -683,9 +682,7 @@ class HostnameStatus(CompactModel):
 class EndpointRecordSetStatus(CompactModel):
     """The observed state of an EndpointRecordSet."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
-        None
-    )
+    observed_generation: ObservedGeneration = None
     state: Annotated[
         str | None, Field(description="Worst state of the hostnames, or Ignored if all are outside the Zones.")
     ] = None
@@ -697,7 +694,7 @@ class EndpointRecordSetStatus(CompactModel):
         tuple[HostnameStatus, ...],
         Field(
             description="Status of each hostname, including those that the source skipped.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = ()
     conditions: Conditions = ()
@@ -762,7 +759,7 @@ class ConversionInput(CompactModel):
             min_length=1,
             max_length=MAX_TARGETS,
             description="Targets that the hostname resolves to.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+            json_schema_extra=ATOMIC,
         ),
     ]
     options: Annotated[EndpointOptions | None, Field(description="Requested settings of the records.")] = None
@@ -801,9 +798,7 @@ class ConversionOutput(Model):
     fragments: Annotated[
         tuple[Fragment, ...],
         Field(
-            max_length=MAX_FRAGMENTS,
-            description="One entry for each RecordSet to generate.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+            max_length=MAX_FRAGMENTS, description="One entry for each RecordSet to generate.", json_schema_extra=ATOMIC
         ),
     ] = ()
 
@@ -891,15 +886,13 @@ def split_targets(endpoint: ConversionInput) -> tuple[tuple[str, ...], tuple[str
     return addresses, names
 
 
-def convert_to_standard_records(
-    endpoint: ConversionInput, *, apex_alias: bool, ttl_s: int = DEFAULT_TTL_S
-) -> tuple[Fragment, ...] | Unconvertible:
+def convert_to_standard_records(endpoint: ConversionInput, *, apex_alias: bool) -> tuple[Fragment, ...] | Unconvertible:
     """Convert addresses to A and AAAA records, or one hostname to a CNAME. An apex CNAME requires `apex_alias`."""
     split = split_targets(endpoint)
     if isinstance(split, Unconvertible):
         return split
     addresses, names = split
-    ttl_s = (endpoint.options or NO_OPTIONS).ttl or ttl_s
+    ttl_s = (endpoint.options or NO_OPTIONS).ttl or DEFAULT_TTL_S
     if addresses:
         return address_fragments(endpoint.name, addresses, ttl_s)
     if len(names) > 1:

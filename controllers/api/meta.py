@@ -15,6 +15,7 @@ from zonemodel.model import Model
 
 SpecT = TypeVar("SpecT", bound=Model)
 StatusT = TypeVar("StatusT", bound=Model)
+ATOMIC: Final[dict[str, Any]] = {"x-kubernetes-list-type": "atomic"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,8 +100,7 @@ class SelectorRequirement(Model):
     key: Annotated[str, Field(description="Label key that the requirement applies to.")]
     operator: Annotated[SelectorOperator, Field(description="In, NotIn, Exists or DoesNotExist.")]
     values: Annotated[
-        tuple[str, ...],
-        Field(description="Label values for In and NotIn.", json_schema_extra={"x-kubernetes-list-type": "atomic"}),
+        tuple[str, ...], Field(description="Label values for In and NotIn.", json_schema_extra=ATOMIC)
     ] = ()
 
 
@@ -112,7 +112,7 @@ class LabelSelector(Model):
     ]
     match_expressions: Annotated[
         tuple[SelectorRequirement, ...],
-        Field(description="Requirements that must all match.", json_schema_extra={"x-kubernetes-list-type": "atomic"}),
+        Field(description="Requirements that must all match.", json_schema_extra=ATOMIC),
     ] = ()
 
 

@@ -8,13 +8,12 @@ from typing import Annotated, Any, Final
 
 from pydantic import Field
 
-from controllers.api.meta import FullRef, NamespacedRef, ProviderRef
+from controllers.api.meta import ATOMIC, FullRef, NamespacedRef, ProviderRef
 from controllers.api.ownership import OwnershipStatus
 from kube.objects import ObjectKey
 from zonemodel.model import Model
 
 MAX_MOVES: Final = 100
-_ATOMIC: Final[dict[str, Any]] = {"x-kubernetes-list-type": "atomic"}
 
 
 class Place(Model):
@@ -77,7 +76,7 @@ class StandbyStatus(Model):
 
     place: Annotated[int, Field(ge=0, description="Number in the names of its ZoneUnits.")]
     zone_class_ref: Annotated[FullRef, Field(description="Its ZoneClass.")]
-    name_servers: Annotated[tuple[str, ...], Field(description="Its name servers.", json_schema_extra=_ATOMIC)] = ()
+    name_servers: Annotated[tuple[str, ...], Field(description="Its name servers.", json_schema_extra=ATOMIC)] = ()
     ownership: Annotated[
         OwnershipStatus | None, Field(description="Set before the switch, if the destination tracks ownership.")
     ] = None
@@ -100,7 +99,7 @@ class MoveStatus(Model):
     message: Annotated[str, Field(description="What the move is waiting for.")] = ""
     problems: Annotated[
         tuple[str, ...],
-        Field(description="What someone must fix before the move can go on.", json_schema_extra=_ATOMIC),
+        Field(description="What someone must fix before the move can go on.", json_schema_extra=ATOMIC),
     ] = ()
     standby: Annotated[StandbyStatus | None, Field(description="The other place, while there are two.")] = None
     drain_until: Annotated[

@@ -7,6 +7,7 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
+from controllers.api.meta import ATOMIC
 from zonemodel.model import Model
 
 MAX_LISTED_ORPHANS: Final = 100
@@ -45,11 +46,7 @@ class OrphanedRecords(Model):
     name: Annotated[str, Field(description="Absolute name of the records.")]
     type: Annotated[str, Field(description="Record type.")]
     values: Annotated[
-        tuple[str, ...],
-        Field(
-            description="The first values, shortened for display.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
-        ),
+        tuple[str, ...], Field(description="The first values, shortened for display.", json_schema_extra=ATOMIC)
     ] = ()
     retained: Annotated[
         bool | None, Field(description="Whether recordDeletionPolicy Retain kept the records. A removal skips them.")
@@ -66,10 +63,7 @@ class OwnershipStatus(Model):
     ] = None
     orphans: Annotated[
         tuple[OrphanedRecords, ...],
-        Field(
-            description="The first 100 orphaned record sets. Retained ones come last.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
-        ),
+        Field(description="The first 100 orphaned record sets. Retained ones come last.", json_schema_extra=ATOMIC),
     ] = ()
     removal_token: Annotated[
         str | None,

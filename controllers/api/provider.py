@@ -8,16 +8,12 @@ from pydantic import Field
 
 from controllers.api.condition import ConditionStatus
 from controllers.api.group import PROVIDERS
-from controllers.api.meta import ApiObject, make_parser
+from controllers.api.meta import ATOMIC, ApiObject, make_parser
 from controllers.api.schema import structural_schema
 from zonemodel.model import Model
 from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
 
-ATOMIC = {"x-kubernetes-list-type": "atomic"}
-
-
-def _list_map_by_name() -> dict[str, Any]:
-    return {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]}
+_MAP_BY_NAME = {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]}
 
 
 class Logo(Model):
@@ -318,7 +314,7 @@ class ProviderSpec(Model):
     display: Annotated[Display, Field(description="Information about the provider for user interfaces.")]
     versions: Annotated[
         tuple[ProviderVersion, ...],
-        Field(description="Versions of the provider's schemas and rules.", json_schema_extra=_list_map_by_name()),
+        Field(description="Versions of the provider's schemas and rules.", json_schema_extra=_MAP_BY_NAME),
     ]
 
 
@@ -330,7 +326,8 @@ Provider = ApiObject[ProviderSpec, EmptyProviderStatus]
 parse_provider = make_parser(ProviderSpec, EmptyProviderStatus)
 
 
-def build_provider_manifest(name: str, spec: ProviderSpec) -> dict[str, Any]:
+def build_provider_manifest(name: str, title: str, description: str, version: ProviderVersion) -> dict[str, Any]:
+    spec = ProviderSpec(display=Display(name=title, description=description), versions=(version,))
     return {
         "apiVersion": PROVIDERS.api_version,
         "kind": PROVIDERS.kind,

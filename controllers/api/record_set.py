@@ -9,7 +9,14 @@ from typing import Annotated, Any, Final
 
 from pydantic import ConfigDict, Field, PrivateAttr, ValidationError
 
-from controllers.api.condition import Conditions, ConditionStatus, ConditionType, ProgrammedCause, find_condition
+from controllers.api.condition import (
+    Conditions,
+    ConditionStatus,
+    ConditionType,
+    ObservedGeneration,
+    ProgrammedCause,
+    find_condition,
+)
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
 from controllers.api.zone import ProviderData
 from zonemodel.model import INTERNED, CompactModel, Model
@@ -93,9 +100,7 @@ InternedZoneStatus = Annotated[RecordSetZoneStatus, INTERNED]
 class RecordSetStatus(CompactModel):
     """The observed state of a RecordSet."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
-        None
-    )
+    observed_generation: ObservedGeneration = None
     zone: Annotated[InternedZoneStatus | None, Field(description="Zone that the record set belongs to.")] = None
     provider: Annotated[ProviderData | None, Field(description="Provider-specific status of the records.")] = None
     ttl: Annotated[

@@ -13,7 +13,7 @@ from typing import Annotated, Any, Final
 
 from pydantic import Field
 
-from controllers.api.condition import Conditions, ConditionStatus
+from controllers.api.condition import Conditions, ConditionStatus, ObservedGeneration
 from controllers.api.group import GROUP, VERSION
 from controllers.api.meta import ApiObject, NamespacedRef, ProviderRef, make_parser
 from controllers.api.zone import ProviderData
@@ -73,9 +73,7 @@ class RecordWithdrawalWaiverSpec(Model):
 class RecordWithdrawalWaiverStatus(Model):
     """The observed state of a RecordWithdrawalWaiver."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
-        None
-    )
+    observed_generation: ObservedGeneration = None
     conditions: Conditions = ()
 
 
@@ -245,9 +243,7 @@ class RecordWithdrawalSpec(Model):
 class RecordWithdrawalStatus(Model):
     """The observed state of a RecordWithdrawal."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
-        None
-    )
+    observed_generation: ObservedGeneration = None
     provider: Annotated[ProviderData | None, Field(description="Verification evidence from the provider.")] = None
     conditions: Conditions = ()
 

@@ -8,10 +8,9 @@ from typing import Annotated, Any, Final, Literal
 
 from pydantic import Field
 
-from controllers.api.condition import Conditions
+from controllers.api.condition import Conditions, ObservedGeneration
 from controllers.api.group import GROUP, VERSION
-from controllers.api.meta import ApiObject, NamespacedRef, make_parser
-from controllers.api.zone import ATOMIC
+from controllers.api.meta import ATOMIC, ApiObject, NamespacedRef, make_parser
 from kube.objects import ObjectKey, ResourceRef
 from zonemodel.model import Model
 from zonemodel.records import MAX_LISTED_TYPES, MAX_TTL_S, RecordType
@@ -157,9 +156,7 @@ class RecentUpdate(Model):
 class UpdateKeyStatus(Model):
     """The observed state of an UpdateKey."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
-        None
-    )
+    observed_generation: ObservedGeneration = None
     conditions: Conditions = ()
     recent_updates: Annotated[
         tuple[RecentUpdate, ...],

@@ -11,9 +11,24 @@ from typing import Annotated, Any, Final
 
 from pydantic import ConfigDict, Field, PrivateAttr
 
-from controllers.api.condition import Condition, Conditions, ConditionStatus, ConditionType, find_condition
+from controllers.api.condition import (
+    Condition,
+    Conditions,
+    ConditionStatus,
+    ConditionType,
+    ObservedGeneration,
+    find_condition,
+)
 from controllers.api.group import CONFIRM_CHANGE
-from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser, selector_matches
+from controllers.api.meta import (
+    ATOMIC,
+    ApiObject,
+    LabelSelector,
+    NamespacedRef,
+    ProviderRef,
+    make_parser,
+    selector_matches,
+)
 from controllers.api.move import Move, MoveStatus, MoveStep, Place, place_name
 from controllers.api.ownership import OwnershipStatus
 from controllers.api.zone_sources import SourceHistory, ZoneSources
@@ -21,7 +36,6 @@ from kube.objects import ObjectKey
 from zonemodel.hostname import hostnames_of
 from zonemodel.model import Model
 
-ATOMIC = {"x-kubernetes-list-type": "atomic"}
 DEFAULT_DELEGATION_TTL_S: Final = 300
 MAX_DELEGATION_TTL_S: Final = 7 * 86400
 
@@ -497,9 +511,7 @@ class Removal(StrEnum):
 class ZoneStatus(Model):
     """The observed state of a Zone."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
-        None
-    )
+    observed_generation: ObservedGeneration = None
     conditions: Conditions = ()
     name_servers: Annotated[
         tuple[str, ...],

@@ -7,9 +7,8 @@ from typing import Annotated, Any, Final
 
 from pydantic import Field
 
-from controllers.api.condition import Conditions
-from controllers.api.meta import ApiObject, LabelSelector, ProviderRef, make_parser
-from controllers.api.zone import ATOMIC
+from controllers.api.condition import Conditions, ObservedGeneration
+from controllers.api.meta import ATOMIC, ApiObject, LabelSelector, ProviderRef, make_parser
 from zonemodel.model import Model
 from zonemodel.name import is_at_or_below
 
@@ -30,7 +29,6 @@ class AllowedNamespaces(Model):
         Field(
             alias="from",
             description="Namespaces to allow: Same (that of the ZoneClass), Selector (those matching selector) or All.",
-            json_schema_extra={"default": "Same"},
         ),
     ] = NamespacesFrom.SAME
     selector: Annotated[
@@ -87,16 +85,10 @@ class ChangeGuard(Model):
             ge=1,
             le=100,
             description="Maximum percentage (1 to 100) of programmed record sets that may be deleted or modified at once.",
-            json_schema_extra={"default": 30},
         ),
     ] = 30
     min_records: Annotated[
-        int,
-        Field(
-            ge=0,
-            description="Zones with fewer programmed record sets than this are not guarded.",
-            json_schema_extra={"default": 10},
-        ),
+        int, Field(ge=0, description="Zones with fewer programmed record sets than this are not guarded.")
     ] = 10
 
 
@@ -169,9 +161,7 @@ class ZoneClassSpec(Model):
 class ZoneClassStatus(Model):
     """The observed state of a ZoneClass, written by the provider's controller."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
-        None
-    )
+    observed_generation: ObservedGeneration = None
     conditions: Conditions = ()
 
 

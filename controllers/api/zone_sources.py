@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 from pydantic import Field, WithJsonSchema
 
 from controllers.api.endpoint_group import ENDPOINT_GROUP, MANAGED_BY_LABEL
-from controllers.api.meta import LabelSelector, NamespacedRef
+from controllers.api.meta import ATOMIC, LabelSelector, NamespacedRef
 from controllers.api.traits import Aliases, traits_of
 from kube.objects import ObjectKey
 from zonemodel.model import Model, encode_canonical
@@ -38,7 +38,6 @@ PRIVATE_NETWORKS: Final = tuple(
         *("0.0.0.0/8", "127.0.0.0/8", "::/127"),  # Unspecified and loopback
     )
 )
-_ATOMIC: Final = {"x-kubernetes-list-type": "atomic"}
 
 Network = IPv4Network | IPv6Network
 
@@ -107,23 +106,23 @@ class SourceSelector(Model):
     """A selector for sources. A source must match every field that is set, so an empty selector matches all."""
 
     kinds: Annotated[
-        tuple[SourceKind, ...] | None, Field(description="Kinds of objects to match.", json_schema_extra=_ATOMIC)
+        tuple[SourceKind, ...] | None, Field(description="Kinds of objects to match.", json_schema_extra=ATOMIC)
     ] = None
     parent_kinds: Annotated[
         tuple[ParentKind, ...] | None,
         Field(
             description="Matches the routes that are attached directly to a Gateway, or through a ListenerSet.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     ingress_classes: Annotated[
-        tuple[str, ...] | None, Field(description="Matches the Ingresses of these classes.", json_schema_extra=_ATOMIC)
+        tuple[str, ...] | None, Field(description="Matches the Ingresses of these classes.", json_schema_extra=ATOMIC)
     ] = None
     gateways: Annotated[
         tuple[NamespacedRef, ...] | None,
         Field(
             description="Matches the routes that are attached to these Gateways. A namespace or name can be *.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     labels: Annotated[
@@ -134,14 +133,14 @@ class SourceSelector(Model):
         Field(description="Matches the annotations of that object. Never matches an EndpointRecordSet that you wrote."),
     ] = None
     namespaces: Annotated[
-        tuple[str, ...] | None, Field(description="Matches the objects in these namespaces.", json_schema_extra=_ATOMIC)
+        tuple[str, ...] | None, Field(description="Matches the objects in these namespaces.", json_schema_extra=ATOMIC)
     ] = None
     gateway_labels: Annotated[
         LabelSelector | None, Field(description="Matches the routes that are attached to Gateways with these labels.")
     ] = None
     service_types: Annotated[
         tuple[ServiceType, ...] | None,
-        Field(description="Matches the Services of these types.", json_schema_extra=_ATOMIC),
+        Field(description="Matches the Services of these types.", json_schema_extra=ATOMIC),
     ] = None
 
 
@@ -153,11 +152,11 @@ class HostnameFilter(Model):
 
     include: Annotated[
         tuple[str, ...] | None,
-        Field(description="Patterns of the hostnames to publish. Defaults to all.", json_schema_extra=_ATOMIC),
+        Field(description="Patterns of the hostnames to publish. Defaults to all.", json_schema_extra=ATOMIC),
     ] = None
     exclude: Annotated[
         tuple[str, ...] | None,
-        Field(description="Patterns of the hostnames to leave out, even if included.", json_schema_extra=_ATOMIC),
+        Field(description="Patterns of the hostnames to leave out, even if included.", json_schema_extra=ATOMIC),
     ] = None
 
     @cached_property
@@ -181,7 +180,7 @@ class SourceDefaults(Model):
     ] = None
     targets: Annotated[
         tuple[str, ...] | None,
-        Field(description="IP addresses, or one hostname, for sources without an address.", json_schema_extra=_ATOMIC),
+        Field(description="IP addresses, or one hostname, for sources without an address.", json_schema_extra=ATOMIC),
     ] = None
     override_addresses: Annotated[
         bool | None, Field(description="Whether targets also replaces discovered addresses, such as a load balancer's.")
@@ -192,7 +191,7 @@ class SourceDefaults(Model):
     address_families: Annotated[
         tuple[AddressFamily, ...] | None,
         Field(
-            description="Families of the addresses and aliases to publish. Defaults to both.", json_schema_extra=_ATOMIC
+            description="Families of the addresses and aliases to publish. Defaults to both.", json_schema_extra=ATOMIC
         ),
     ] = None
     alias: Annotated[
@@ -216,14 +215,14 @@ class ZoneSources(Model):
         Field(
             description="The Zone publishes the sources that match one of these selectors. Without select and "
             "fallback, it publishes those that no other Zone of its domain selects.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     fallback: Annotated[
         tuple[SourceSelector, ...] | None,
         Field(
             description="Further sources, which are published only for hostnames that no selected source has.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     exclude_networks: Annotated[
@@ -231,7 +230,7 @@ class ZoneSources(Model):
         Field(
             description="Networks such as 10.0.0.0/8 whose addresses are not published for sources or copied from "
             "an included Zone. The entry `private` stands for all private, shared, link-local and loopback networks.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     hostnames: Annotated[HostnameFilter | None, Field(description="The hostnames that sources can publish.")] = None
@@ -290,15 +289,11 @@ class SourceSettings(Model):
     sources: Annotated[ZoneSources | None, Field(description="The Zone's spec.sources.")] = None
     selected_elsewhere: Annotated[
         tuple[SourceSelector, ...] | None,
-        Field(
-            description="The selectors of the domain's other Zones, if this one has none.", json_schema_extra=_ATOMIC
-        ),
+        Field(description="The selectors of the domain's other Zones, if this one has none.", json_schema_extra=ATOMIC),
     ] = None
     child_zones: Annotated[
         tuple[str, ...] | None,
-        Field(
-            description="The domains below this Zone that have only Zones of other views.", json_schema_extra=_ATOMIC
-        ),
+        Field(description="The domains below this Zone that have only Zones of other views.", json_schema_extra=ATOMIC),
     ] = None
 
     @cached_property
@@ -336,7 +331,7 @@ class SourceHistory(Model):
         tuple[Annotated[SourceSettings, WithJsonSchema({"type": "object", "additionalProperties": True})], ...] | None,
         Field(
             description="The current settings, and earlier ones that were the last to select a published name.",
-            json_schema_extra=_ATOMIC,
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     confirmed: Annotated[

@@ -20,13 +20,14 @@ from controllers.api.condition import (
     Cause,
     Conditions,
     ConditionType,
+    ObservedGeneration,
     ProgrammedCause,
     Reason,
     find_condition,
     find_provider_conflict,
     is_condition_true,
 )
-from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
+from controllers.api.meta import ATOMIC, ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.move import place_name
 from controllers.api.ownership import OwnershipStatus
 from controllers.api.record_set import RecordSet
@@ -86,7 +87,7 @@ class UnitZone(Model):
         tuple[FullRef, ...] | None,
         Field(
             description="Zones that enclosed this zone when it was first accepted. Only they can revoke consent to it.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     deletion_protection: Annotated[
@@ -103,7 +104,7 @@ class UnitZone(Model):
         tuple[FullRef, ...] | None,
         Field(
             description="Zones whose domain this zone has taken over, or waits to. It becomes the parent of their children.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+            json_schema_extra=ATOMIC,
         ),
     ] = None
     secondary: Annotated[Secondary | None, Field(description="Source of a secondary zone.")] = None
@@ -135,10 +136,7 @@ class UnitZone(Model):
     ] = None
     takeovers: Annotated[
         tuple[Takeover, ...] | None,
-        Field(
-            description="The Zone's spec.takeovers. Set only on part 0.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
-        ),
+        Field(description="The Zone's spec.takeovers. Set only on part 0.", json_schema_extra=ATOMIC),
     ] = None
     remove_orphans: Annotated[
         str | None,
@@ -477,9 +475,7 @@ class UnitProviderStatus(Model):
 class ZoneUnitStatus(Model):
     """The results reported by the provider."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
-        None
-    )
+    observed_generation: ObservedGeneration = None
     conditions: Conditions = ()
     provider: Annotated[UnitProviderStatus | None, Field(description="Provider state for the entire zone.")] = None
     zone: Annotated[UnitZoneStatus | None, Field(description="Result for the zone. Set only on part 0.")] = None

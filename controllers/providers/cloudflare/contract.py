@@ -22,10 +22,8 @@ from controllers.api.endpoint import (
     convert_to_standard_records,
 )
 from controllers.api.provider import (
-    Display,
     IdentityResource,
     ProviderIdentity,
-    ProviderSpec,
     ProviderVersion,
     RecordSetContract,
     RecordSetSchemas,
@@ -53,7 +51,12 @@ from controllers.providers.shared.api import (
 )
 from controllers.providers.shared.api import RecordAdoption as AdoptionByName
 from controllers.providers.shared.health.contract import with_routing
-from controllers.providers.shared.ownership import OWNERSHIP_RULE, ImportRegistries, OwnershipParameter
+from controllers.providers.shared.ownership import (
+    OWNERSHIP_RULE,
+    ImportRegistries,
+    OwnershipParameter,
+    OwnershipTracking,
+)
 from controllers.providers.shared.record_style import (
     AliasRequest,
     RecordStyle,
@@ -76,23 +79,13 @@ class Parameters(Payload):
 
     zone_creation_policy: Annotated[
         CreationPolicy,
-        Field(
-            description="Create creates a Cloudflare zone unless the Zone adopts one. Deny requires adoption.",
-            json_schema_extra={"default": "Create"},
-        ),
+        Field(description="Create creates a Cloudflare zone unless the Zone adopts one. Deny requires adoption."),
     ] = CreationPolicy.CREATE
     zone_deletion_policy: Annotated[
-        DeletionPolicy,
-        Field(
-            description="Whether to retain or delete the Cloudflare zone when its Zone is deleted.",
-            json_schema_extra={"default": "Retain"},
-        ),
+        DeletionPolicy, Field(description="Whether to retain or delete the Cloudflare zone when its Zone is deleted.")
     ] = DeletionPolicy.RETAIN
     record_deletion_policy: RecordDeletionPolicy = DeletionPolicy.DELETE
-    ownership: Annotated[
-        OwnershipParameter,
-        Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
-    ] = OwnershipParameter()
+    ownership: OwnershipTracking = OwnershipParameter()
     import_registries: ImportRegistries = ()
 
 
@@ -401,5 +394,4 @@ def provider_manifest() -> dict[str, Any]:
             ),
         ),
     )
-    spec = ProviderSpec(display=Display(name="Cloudflare", description=_DESCRIPTION), versions=(version,))
-    return build_provider_manifest(BINDING.provider_name, spec)
+    return build_provider_manifest(BINDING.provider_name, "Cloudflare", _DESCRIPTION, version)

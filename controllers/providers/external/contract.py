@@ -8,9 +8,8 @@ from typing import Annotated, Any, Final
 from pydantic import Field
 
 from controllers.api.endpoint import EndpointConversion, convert_to_standard_records
+from controllers.api.meta import ATOMIC
 from controllers.api.provider import (
-    Display,
-    ProviderSpec,
     ProviderVersion,
     RecordSetContract,
     RecordSetSchemas,
@@ -27,7 +26,7 @@ from controllers.api.provider import (
 )
 from controllers.providers.external.comparison import MAX_LINES
 from controllers.providers.external.config import BINDING
-from controllers.providers.external.parameters import ATOMIC, Parameters
+from controllers.providers.external.parameters import Parameters
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.model import Model
 from zonemodel.records import ALL_TYPES, CORE_TYPES
@@ -102,5 +101,4 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone_unit=ZoneUnitContract(parts=True, places=True, keep_records=True),
     )
-    spec = ProviderSpec(display=Display(name="External", description=_DESCRIPTION), versions=(version,))
-    return build_provider_manifest(BINDING.provider_name, spec)
+    return build_provider_manifest(BINDING.provider_name, "External", _DESCRIPTION, version)

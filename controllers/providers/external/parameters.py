@@ -6,11 +6,12 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Final, TypeVar
 
 from pydantic import Field, ValidationError
 
 from controllers.api.condition import ConditionResult
+from controllers.api.meta import ATOMIC
 from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import ADDRESS_SYNTAX, Address, ServerName, parse_server
 from controllers.providers.shared.api import Payload
@@ -19,7 +20,6 @@ from controllers.providers.shared.zoneclass_errors import forbid_identity_ref, i
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 
 DURATION_PATTERN: Final = r"^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$"
-ATOMIC: Final[dict[str, Any]] = {"x-kubernetes-list-type": "atomic"}
 _UNITS_S: Final = (3600, 60, 1)
 
 
@@ -60,29 +60,21 @@ class Parameters(Payload):
         Field(
             pattern=DURATION_PATTERN,
             description="How often to query the name servers, such as 60s or 5m. The minimum is 10s.",
-            json_schema_extra={"default": "60s"},
         ),
     ] = "60s"
     probe_timeout: Annotated[
-        str,
-        Field(
-            pattern=DURATION_PATTERN,
-            description="Timeout for each DNS query, from 1s to 30s.",
-            json_schema_extra={"default": "5s"},
-        ),
+        str, Field(pattern=DURATION_PATTERN, description="Timeout for each DNS query, from 1s to 30s.")
     ] = "5s"
     require_all_servers: Annotated[
         bool,
         Field(
-            description="If true, a RecordSet is Programmed only when all servers serve it. If false, one is enough.",
-            json_schema_extra={"default": True},
+            description="If true, a RecordSet is Programmed only when all servers serve it. If false, one is enough."
         ),
     ] = True
     deletion_policy: Annotated[
         DeletionPolicy,
         Field(
-            description="Observe blocks RecordSet deletion until no server serves its records. Forget does not wait.",
-            json_schema_extra={"default": "Observe"},
+            description="Observe blocks RecordSet deletion until no server serves its records. Forget does not wait."
         ),
     ] = DeletionPolicy.OBSERVE
     unknown_ttl: UnknownTTL = DEFAULT_UNKNOWN_TTL_S

@@ -18,8 +18,6 @@ from controllers.api.endpoint import (
 )
 from controllers.api.group import HOSTED_ZONES
 from controllers.api.provider import (
-    Display,
-    ProviderSpec,
     ProviderVersion,
     RecordSetContract,
     RecordSetSchemas,
@@ -192,5 +190,4 @@ def provider_manifest() -> dict[str, Any]:
             schemas=RecordWithdrawalSchemas(status_provider_data=payload_schema(Evidence, "Evidence of a withdrawal."))
         ),
     )
-    spec = ProviderSpec(display=Display(name="Hosted", description=_DESCRIPTION), versions=(version,))
-    return build_provider_manifest(PROVIDER_NAME, spec)
+    return build_provider_manifest(PROVIDER_NAME, "Hosted", _DESCRIPTION, version)

@@ -11,11 +11,10 @@ from pydantic import Field
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.delegation import DelegationData
 from controllers.api.endpoint import EndpointConversion, convert_to_standard_records
+from controllers.api.meta import ATOMIC
 from controllers.api.provider import (
-    Display,
     IdentityResource,
     ProviderIdentity,
-    ProviderSpec,
     ProviderVersion,
     RecordSetContract,
     RecordSetSchemas,
@@ -34,7 +33,12 @@ from controllers.providers.rfc2136.config import BINDING, GROUP
 from controllers.providers.rfc2136.identity.resource import RFC2136_IDENTITIES
 from controllers.providers.shared.api import ExistingZoneParameters, RecordAdoption, parse_payload
 from controllers.providers.shared.health.contract import with_routing
-from controllers.providers.shared.ownership import OWNERSHIP_RULE, ImportRegistries, OwnershipParameter
+from controllers.providers.shared.ownership import (
+    OWNERSHIP_RULE,
+    ImportRegistries,
+    OwnershipParameter,
+    OwnershipTracking,
+)
 from zonemodel.records import ALL_TYPES, CORE_TYPES
 
 MAX_NAME_SERVERS: Final = 32
@@ -53,13 +57,10 @@ class Parameters(ExistingZoneParameters):
                 "Servers that must answer with a record before it is Programmed, each an IP address or host name "
                 "with an optional :port. Defaults to the identity's server."
             ),
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+            json_schema_extra=ATOMIC,
         ),
     ] = ()
-    ownership: Annotated[
-        OwnershipParameter,
-        Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
-    ] = OwnershipParameter()
+    ownership: OwnershipTracking = OwnershipParameter()
     import_registries: ImportRegistries = ()
 
 
@@ -106,5 +107,4 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone_unit=ZoneUnitContract(parts=True, places=True, keep_records=True, atomic_replacement=True),
     )
-    spec = ProviderSpec(display=Display(name="RFC 2136", description=_DESCRIPTION), versions=(version,))
-    return build_provider_manifest(BINDING.provider_name, spec)
+    return build_provider_manifest(BINDING.provider_name, "RFC 2136", _DESCRIPTION, version)

@@ -23,10 +23,8 @@ from controllers.api.endpoint import (
     convert_to_standard_records,
 )
 from controllers.api.provider import (
-    Display,
     IdentityResource,
     ProviderIdentity,
-    ProviderSpec,
     ProviderVersion,
     RecordSetContract,
     RecordSetSchemas,
@@ -58,7 +56,12 @@ from controllers.providers.shared.api import (
     RecordDeletionPolicy,
 )
 from controllers.providers.shared.health.contract import NO_ROUTING, with_routing
-from controllers.providers.shared.ownership import OWNERSHIP_RULE, ImportRegistries, OwnershipParameter
+from controllers.providers.shared.ownership import (
+    OWNERSHIP_RULE,
+    ImportRegistries,
+    OwnershipParameter,
+    OwnershipTracking,
+)
 from controllers.providers.shared.record_style import (
     AliasRequest,
     RecordStyle,
@@ -157,10 +160,7 @@ class Parameters(Payload):
             },
         ),
     ]
-    ownership: Annotated[
-        OwnershipParameter,
-        Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
-    ] = OwnershipParameter()
+    ownership: OwnershipTracking = OwnershipParameter()
     import_registries: ImportRegistries = ()
 
 
@@ -573,5 +573,4 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone_unit=ZoneUnitContract(parts=True, places=True, keep_records=True, atomic_replacement=True),
     )
-    spec = ProviderSpec(display=Display(name="Amazon Route 53", description=_DESCRIPTION), versions=(version,))
-    return build_provider_manifest(PROVIDER_NAME, spec)
+    return build_provider_manifest(PROVIDER_NAME, "Amazon Route 53", _DESCRIPTION, version)

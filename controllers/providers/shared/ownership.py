@@ -15,6 +15,7 @@ from typing import Annotated, Final
 from pydantic import Field
 
 from controllers.api.condition import Cause, ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.meta import ATOMIC
 from controllers.api.ownership import TRACKING_BLOCKED, TrackingFault, TrackingProblem
 from controllers.api.provider import ValidationRule
 from controllers.api.zone_unit import ZoneUnit
@@ -69,10 +70,7 @@ class OwnershipParameter(Payload):
 
     mode: Annotated[
         OwnershipMode,
-        Field(
-            description="Snapshot stores record ownership in TXT records in the zone. Disabled turns tracking off.",
-            json_schema_extra={"default": "Disabled"},
-        ),
+        Field(description="Snapshot stores record ownership in TXT records in the zone. Disabled turns tracking off."),
     ] = OwnershipMode.DISABLED
     owner_id: Annotated[
         str | None,
@@ -104,6 +102,12 @@ class OwnershipParameter(Payload):
         return ""
 
 
+OwnershipTracking = Annotated[
+    OwnershipParameter,
+    Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
+]
+
+
 class ImportRegistry(Payload):
     """The TXT registry of one external-dns instance."""
 
@@ -120,7 +124,7 @@ class ImportRegistry(Payload):
         Field(
             max_length=MAX_REPEAT_TOKENS,
             description="Set by the trial after a rollback. When they change, each Zone imports once more.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+            json_schema_extra=ATOMIC,
         ),
     ] = ()
 
@@ -134,7 +138,7 @@ ImportRegistries = Annotated[
     Field(
         max_length=MAX_REGISTRIES,
         description="external-dns instances whose records a Zone takes over when it first connects.",
-        json_schema_extra={"x-kubernetes-list-type": "atomic"},
+        json_schema_extra=ATOMIC,
     ),
 ]
 

@@ -27,6 +27,7 @@ import dns.rdatatype
 from pydantic import Field
 
 from controllers.api.condition import Condition, ConditionStatus, merge_conditions
+from controllers.api.meta import ATOMIC
 from controllers.api.record_withdrawal import (
     MAX_SERVERS,
     ClassBinding,
@@ -99,7 +100,7 @@ class Evidence(Model):
         Field(
             max_length=MAX_SERVERS,
             description="Response of each name server. The list is truncated if there are many.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+            json_schema_extra=ATOMIC,
         ),
     ] = ()
     serial: Annotated[int | None, Field(ge=0, description="SOA serial of the zone when it was queried.")] = None

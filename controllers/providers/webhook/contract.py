@@ -18,9 +18,8 @@ from controllers.api.endpoint import (
     Unconvertible,
     convert_to_standard_records,
 )
+from controllers.api.meta import ATOMIC
 from controllers.api.provider import (
-    Display,
-    ProviderSpec,
     ProviderVersion,
     RecordSetContract,
     RecordSetSchemas,
@@ -36,7 +35,12 @@ from controllers.api.provider import (
 from controllers.api.ttl import TtlData
 from controllers.providers.shared.api import ExistingZoneParameters, Payload, RecordAdoption, parse_payload
 from controllers.providers.shared.health.contract import with_routing
-from controllers.providers.shared.ownership import OWNERSHIP_RULE, ImportRegistries, OwnershipParameter
+from controllers.providers.shared.ownership import (
+    OWNERSHIP_RULE,
+    ImportRegistries,
+    OwnershipParameter,
+    OwnershipTracking,
+)
 from controllers.providers.webhook.config import BINDING, NAME_PATTERN, WebhookEndpoint
 from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
 
@@ -49,10 +53,7 @@ class Parameters(ExistingZoneParameters):
     endpoint: Annotated[
         str, Field(pattern=NAME_PATTERN, description="Name of a webhook endpoint that the operator configured.")
     ]
-    ownership: Annotated[
-        OwnershipParameter,
-        Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
-    ] = OwnershipParameter()
+    ownership: OwnershipTracking = OwnershipParameter()
     import_registries: ImportRegistries = ()
 
 
@@ -64,7 +65,7 @@ class Options(Payload):
         Field(
             max_length=MAX_PROPERTIES,
             description="Properties to send with the records, as in a DNSEndpoint.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+            json_schema_extra=ATOMIC,
         ),
     ] = ()
 
@@ -132,5 +133,4 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone_unit=ZoneUnitContract(parts=True, places=True, keep_records=True),
     )
-    spec = ProviderSpec(display=Display(name="Webhook", description=_DESCRIPTION), versions=(version,))
-    return build_provider_manifest(BINDING.provider_name, spec)
+    return build_provider_manifest(BINDING.provider_name, "Webhook", _DESCRIPTION, version)

@@ -9,7 +9,7 @@ from pydantic import Field
 
 from controllers.api.condition import ConditionStatus
 from controllers.api.crd import ACCEPTED, STATUS_COLUMNS, KindDefinition, PrinterColumn, condition_column
-from controllers.api.meta import ApiObject, make_parser
+from controllers.api.meta import ATOMIC, ApiObject, make_parser
 from controllers.providers.route53.config import GROUP
 from controllers.providers.shared.api import READY, IdentityStatus
 from kube.objects import ResourceRef
@@ -102,7 +102,7 @@ class IdentitySpec(Model):
         tuple[Role, ...],
         Field(
             description="IAM roles to assume, in order. If empty, the base credentials are used directly.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+            json_schema_extra=ATOMIC,
         ),
     ] = ()
 
