@@ -359,3 +359,8 @@ def own_key(change: Change[T]) -> tuple[ObjectKey]:
 def old_and_new(change: Change[T]) -> list[T]:
     """Return the versions of the object before and after the change, omitting one that does not exist."""
     return [obj for obj in (change.old, change.new) if obj is not None]
+
+
+def has_changed(change: Change[T], read: Callable[[T], object]) -> bool:
+    """Return whether an event creates or deletes an object, or changes the fields that `read` returns."""
+    return change.old is None or change.new is None or read(change.old) != read(change.new)

@@ -40,7 +40,7 @@ from controllers.apps.endpoint.inputs import (
 from controllers.apps.endpoint.plan import hosted_zone_id
 from controllers.apps.endpoint.selection import SOURCE_MANAGERS
 from controllers.apps.shared.context import AppContext
-from controllers.runtime.controller import old_and_new
+from controllers.runtime.controller import has_changed, old_and_new
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.name import ancestors
@@ -83,8 +83,7 @@ class AffectedHostnames:
         return self._all()
 
     def by_provider(self, change: Change[Provider]) -> Iterator[HostnameKey]:
-        old, new = change.old, change.new
-        if old is None or new is None or old.spec != new.spec:
+        if has_changed(change, lambda provider: provider.spec):
             yield from self._all()
 
     def by_zone_class(self, change: Change[ZoneClass]) -> Iterator[HostnameKey]:
@@ -117,18 +116,16 @@ class AffectedHostnames:
         The event for a RecordSet's new status can arrive before the event for the ZoneUnit. The reconcile for the first
         event then saw the old ZoneUnit, and must be repeated.
         """
-        old, new = change.old, change.new
-        if old is not None and new is not None and old.meta.generation == new.meta.generation:
+        if not has_changed(change, lambda unit: unit.meta.generation):
             return
-        for key in sorted(_item_keys(old) ^ _item_keys(new)):
+        for key in sorted(_item_keys(change.old) ^ _item_keys(change.new)):
             record_set = self.context.record_sets.get(key)
             # Skip a new or terminating RecordSet. Its first status or its deletion will cause another event.
             if record_set is not None and record_set.status.conditions and not record_set.deleting:
                 yield from hostname_keys([record_set, *waiting_for(record_set, self.context)], self.context)
 
     def by_namespace(self, change: Change[ObjectMeta]) -> Iterator[HostnameKey]:
-        old, new = change.old, change.new
-        if old is not None and new is not None and old.labels == new.labels:
+        if not has_changed(change, lambda namespace: namespace.labels):
             return
         if self.namespace == change.key.name:
             yield from self._all()
@@ -200,8 +197,7 @@ def is_same_request(old: EndpointRecordSet | None, new: EndpointRecordSet | None
 
 def changed_domains(change: Change[Zone]) -> set[str]:
     """Return a Zone's domain before and after an event, or an empty set if the event cannot affect any hostname."""
-    old, new = change.old, change.new
-    if old is not None and new is not None and _zone_fingerprint(old) == _zone_fingerprint(new):
+    if not has_changed(change, _zone_fingerprint):
         return set()
     return {each.spec.domain_name for each in old_and_new(change)}
 

@@ -21,7 +21,15 @@ from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.derived import is_spec_change, report_problems
 from controllers.generated.derived import DerivedPlan, apply_derived, plan_removal
 from controllers.generated.writes import REJECTION_ERRORS
-from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Controller, Requeue, Watches, old_and_new
+from controllers.runtime.controller import (
+    BATCH_DELAY_S,
+    FOLLOW_UPS,
+    Controller,
+    Requeue,
+    Watches,
+    has_changed,
+    old_and_new,
+)
 from kube.informer import Change
 from kube.objects import ObjectKey
 
@@ -123,21 +131,19 @@ class IncludeReconciler:
         return affected
 
     def zones_for_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
-        states = [_zone_fingerprint(each) for each in old_and_new(change)]
-        if len(states) == 2 and states[0] == states[1]:
+        if not has_changed(change, _zone_fingerprint):
             return
         if any(each.spec.include or FOLLOWS_ANNOTATION in each.meta.annotations for each in old_and_new(change)):
             yield change.key
         yield from self._context.zones.keys_by_index(INCLUDED_INDEX, change.key)
 
     def zones_for_record_set(self, change: Change[RecordSet]) -> Iterator[ObjectKey]:
-        record_set = change.new or change.old
-        assert record_set is not None, "a change has at least one version"
+        record_set = old_and_new(change)[-1]
         key = record_set.spec.zone_ref.resolve_key(record_set.meta.namespace)
         affected = self._zones_affected_by(key)
         if derivation_of(record_set) in (INCLUDED, WILDCARD) and key not in affected:
             affected.append(key)
-        if affected and _fingerprint(change.old) != _fingerprint(change.new):
+        if affected and has_changed(change, _fingerprint):
             yield from affected
 
 
@@ -161,8 +167,6 @@ def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
     )
 
 
-def _fingerprint(record_set: RecordSet | None) -> tuple[object, ...]:
-    if record_set is None:
-        return ()
+def _fingerprint(record_set: RecordSet) -> tuple[object, ...]:
     meta, accepted = record_set.meta, find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
     return meta.uid, meta.generation, meta.deleting, dict(meta.labels), meta.annotations.get(PTR_ANNOTATION), accepted

@@ -17,7 +17,7 @@ from controllers.apps.reverse.plan import Lookups, ReversePlanner
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.derived import REJECTED_RETRY_S, is_spec_change, report_problems
 from controllers.generated.derived import DerivedPlan, apply_derived, plan_removal
-from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new
+from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, has_changed, old_and_new
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.reverse import is_reverse_domain
@@ -162,7 +162,7 @@ class ReverseReconciler:
                 self._states[key].planner.retry([name])
             yield key
         # Everything else about a forward record comes from its ZoneUnit.
-        if len(versions) == 2 and _fingerprint(versions[0]) == _fingerprint(versions[1]):
+        if not has_changed(change, _fingerprint):
             return
         for key in self._reverse_zones(_zone_of(versions[-1]).namespace):
             index = self._states[key].planner.index if key in self._states else None

@@ -8,7 +8,7 @@ from typing import Any, Final
 from controllers.api.group import ZONES
 from controllers.api.zone import Zone
 from controllers.apps.shared.context import AppContext
-from controllers.runtime.controller import Requeue
+from controllers.runtime.controller import Requeue, has_changed
 from controllers.runtime.recorder import EventType
 from kube.informer import Change
 from kube.objects import ObjectReference
@@ -40,7 +40,4 @@ def report_problems(
 
 def is_spec_change(change: Change[Any]) -> bool:
     """Return whether an object was created, edited or deleted, as opposed to a change of its status or metadata."""
-    old, new = change.old, change.new
-    if old is None or new is None:
-        return True
-    return bool((old.meta.uid, old.meta.generation, old.deleting) != (new.meta.uid, new.meta.generation, new.deleting))
+    return has_changed(change, lambda obj: (obj.meta.uid, obj.meta.generation, obj.deleting))

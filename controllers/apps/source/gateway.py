@@ -30,6 +30,7 @@ from controllers.apps.source.gateway_plan import (
     through_listener_set,
 )
 from controllers.apps.source.plan import DesiredEndpoint, Published
+from controllers.runtime.controller import has_changed
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
@@ -134,8 +135,7 @@ class RoutePlanner:
 
         A Gateway can allow routes and ListenerSets by the labels of their namespace.
         """
-        old, new = change.old, change.new
-        if old is not None and new is not None and old.labels == new.labels:
+        if not has_changed(change, lambda namespace: namespace.labels):
             return ()
         return self._find_routes(routes, _NAMESPACE_INDEX, change.key.name)
 

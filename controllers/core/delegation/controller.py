@@ -44,7 +44,15 @@ from controllers.core.state.inputs import (
     zone_key_of,
 )
 from controllers.generated.derived import apply_derived
-from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new, same_cost
+from controllers.runtime.controller import (
+    BATCH_DELAY_S,
+    Controller,
+    Requeue,
+    Watches,
+    has_changed,
+    old_and_new,
+    same_cost,
+)
 from kube.client import Client
 from kube.errors import Conflict, NotFound
 from kube.informer import Change
@@ -195,10 +203,9 @@ class DelegationReconciler:
         return map(_key_of, self._informers.zones.by_index(DOMAIN_INDEX, index_key))
 
     def _keys_for_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
-        old, new = change.old, change.new
-        is_new_spec = old is None or new is None or _revision_of(old) != _revision_of(new)
+        is_new_spec = has_changed(change, _revision_of)
         for zone in old_and_new(change):
-            if is_new_spec or _state_of(old) != _state_of(new):
+            if is_new_spec or has_changed(change, _state_of):
                 yield _key_of(zone)
             if is_new_spec:
                 yield from self._keys_at(f".{zone.spec.domain_name}")
@@ -231,7 +238,7 @@ class DelegationReconciler:
         return [item for item in unit.spec.record_sets if item.name in names]
 
     def _keys_for_class(self, change: Change[ZoneClass]) -> Iterator[ObjectKey]:
-        if change.old is not None and change.new is not None and change.old.spec == change.new.spec:
+        if not has_changed(change, lambda zone_class: zone_class.spec):
             return
         for zone in self._informers.zones.by_index(CLASS_INDEX, change.key):
             yield _key_of(zone)
@@ -296,9 +303,7 @@ def _revision_of(zone: Zone) -> tuple[object, ...]:
     return zone.meta.uid, zone.meta.generation, zone.deleting, zone.spec.zone_class_ref
 
 
-def _state_of(zone: Zone | None) -> tuple[object, ...]:
-    if zone is None:
-        return ()
+def _state_of(zone: Zone) -> tuple[object, ...]:
     is_accepted = is_condition_true(zone.status.conditions, ConditionType.ACCEPTED)
     return (
         zone.meta.finalizers,

@@ -26,7 +26,7 @@ from controllers.api.record_withdrawal import (
 )
 from controllers.core.state.withdrawal_informers import CLAIM_INDEX, WithdrawalInformers, claim_key_of
 from controllers.core.withdrawal.waiver import waiver_mismatch
-from controllers.runtime.controller import Controller, Watches, own_key
+from controllers.runtime.controller import Controller, Watches, has_changed, own_key
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import send_patch, status_patch
 from kube.client import Client
@@ -69,10 +69,8 @@ class WaiverReconciler:
 
     def _keys_for_claim(self, change: Change[RecordWithdrawal]) -> Iterator[ObjectKey]:
         """Yield the waivers that reference a RecordWithdrawal. Status-only changes are ignored."""
-        old, new = change.old, change.new
-        if old is not None and new is not None and (old.meta.uid, old.spec) == (new.meta.uid, new.spec):
-            return
-        yield from self._informers.waivers.keys_by_index(CLAIM_INDEX, change.key)
+        if has_changed(change, lambda claim: (claim.meta.uid, claim.spec)):
+            yield from self._informers.waivers.keys_by_index(CLAIM_INDEX, change.key)
 
 
 def build_status(

@@ -104,7 +104,9 @@ from controllers.runtime.controller import (
     Requeue,
     Watches,
     earlier_errors,
+    has_changed,
     old_and_new,
+    own_key,
 )
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import RejectionCache, run_concurrently, send_patch, status_patch
@@ -652,7 +654,7 @@ class CoreReconciler:
 
     def _register_watches(self) -> None:
         informers, watches = self._informers, self._watches
-        watches.watch(informers.zones, keys_for_zone, self.controller)
+        watches.watch(informers.zones, own_key, self.controller)
         watches.watch(informers.record_sets, self._observe_record_set, self.controller)
         watches.watch(informers.all_units, self._observe_zone_unit, self.controller)
         watches.watch(informers.zones, self._overlaps.keys_for_zone, self.controller)
@@ -712,14 +714,13 @@ class CoreReconciler:
         """Yield the Zone of the withdrawal that a waiver references. Status-only changes are ignored."""
         withdrawal_informers = self._informers.withdrawals
         assert withdrawal_informers is not None, "waivers are watched only if withdrawals are enabled"
-        if not _changes_spec(change):
+        if not has_changed(change, lambda waiver: (waiver.meta.uid, waiver.meta.generation)):
             return
         claims = [withdrawal_informers.claims.get(claim_key_of(waiver)) for waiver in old_and_new(change)]
         yield from {withdrawal_zone_key(claim) for claim in claims if claim is not None}
 
     def _keys_for_namespace(self, change: Change[ObjectMeta]) -> Iterator[ObjectKey]:
-        old, new = change.old, change.new
-        if old is not None and new is not None and (old.labels, old.deleting) == (new.labels, new.deleting):
+        if not has_changed(change, lambda meta: (meta.labels, meta.deleting)):
             return
         namespace = change.key.name
         for key, zone in self._informers.zones.items():
@@ -744,17 +745,6 @@ def _may_check_later(inputs: ZoneInputs) -> bool:
     # With a change guard, check all RecordSets at once. A new setting, such as the ZoneClass's minimum TTL, can change
     # every item, and the guard must count those changes together.
     return inputs.change_guard is None
-
-
-def _changes_spec(change: Change[RecordWithdrawalWaiver]) -> bool:
-    old, new = change.old, change.new
-    if old is None or new is None:
-        return True
-    return (old.meta.uid, old.meta.generation) != (new.meta.uid, new.meta.generation)
-
-
-def keys_for_zone(change: Change[Zone]) -> Iterator[ObjectKey]:
-    yield change.key
 
 
 def keys_for_record_set(change: Change[RecordSet]) -> Iterator[ObjectKey]:

@@ -8,7 +8,7 @@ from controllers.api.provider import Provider
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.shared.context import CLASS_INDEX, DOMAIN_INDEX, IDENTITY_INDEX, ControllerContext
-from controllers.runtime.controller import old_and_new
+from controllers.runtime.controller import has_changed, old_and_new
 from kube.informer import Change
 from kube.objects import ObjectKey
 
@@ -44,7 +44,7 @@ class KeyMapper:
 
     def zones_for_zone_class(self, change: Change[ZoneClass]) -> Iterator[ObjectKey]:
         """Yield the zones that use a ZoneClass that was created, deleted or edited. A status update yields nothing."""
-        if change.old is None or change.new is None or change.old.spec != change.new.spec:
+        if has_changed(change, lambda zone_class: zone_class.spec):
             yield from self.zones_using_class(change.key)
 
     def zones_for_zone_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
@@ -53,8 +53,7 @@ class KeyMapper:
         An ordinary update is ignored if the ZoneUnit names another controller. A creation or deletion always yields the
         ZoneUnit's zone and, with `by_domain`, also the other zones of the same domain.
         """
-        old, new = change.old, change.new
-        comes_or_goes = old is None or new is None or old.deleting != new.deleting
+        comes_or_goes = has_changed(change, lambda unit: unit.deleting)
         for unit in old_and_new(change):
             may_be_managed = unit.spec.zone.controller_name in (None, self._controller_name)
             if comes_or_goes or may_be_managed:
