@@ -5,7 +5,7 @@ The admission webhook validates status writes against the reason tables in this 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Annotated, Any, Final
@@ -164,6 +164,12 @@ def merge_conditions(current: Iterable[Condition], desired: Iterable[Condition],
         time = now if changed or old is None else old.last_transition_time
         merged[condition.type] = condition.model_copy(update={"last_transition_time": time})
     return tuple(merged[name] for name in sorted(merged))
+
+
+def replace_conditions(current: Iterable[Condition], desired: Sequence[Condition], now: str) -> tuple[Condition, ...]:
+    """Do the same as `merge_conditions`, but drop the current conditions whose type is not in `desired`."""
+    types = {condition.type for condition in desired}
+    return merge_conditions((condition for condition in current if condition.type in types), desired, now)
 
 
 def _strip_transition_times(document: Any) -> Any:

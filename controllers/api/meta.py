@@ -133,3 +133,15 @@ def _requirement_matches(requirement: SelectorRequirement, labels: Mapping[str, 
             return value is not None
         case SelectorOperator.DOES_NOT_EXIST:
             return value is None
+
+
+def as_mapping(value: object) -> Mapping[str, Any]:
+    return value if isinstance(value, Mapping) else {}
+
+
+def as_list(value: object) -> list[Any]:
+    return value if isinstance(value, list) else []
+
+
+def as_strings(value: object) -> tuple[str, ...]:
+    return tuple(each for each in as_list(value) if isinstance(each, str))

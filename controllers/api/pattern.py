@@ -17,12 +17,11 @@ class PatternError(ValueError):
 class Pattern:
     """A compiled RE2 pattern. The constructor raises PatternError for an invalid pattern."""
 
-    __slots__ = ("_compiled", "text")
+    __slots__ = ("_compiled",)
 
     def __init__(self, text: str) -> None:
         if len(text) > MAX_PATTERN_CHARS:
             raise PatternError(f"pattern must be at most {MAX_PATTERN_CHARS} characters, got {len(text)}")
-        self.text = text
         self._compiled: Any = _compile(text)
 
     @property

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from controllers.api.meta import as_list
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone, count_switched, is_following
 from controllers.api.zone_class import ZoneClass
@@ -140,12 +141,8 @@ def _server_addresses(spec: ZoneUnitSpec, zone_class: ZoneClass | None) -> Itera
     """Yield the addresses in `parameters.nameServers`. A class that bypassed admission can have any shape."""
     if spec.provider.name != HOSTED or zone_class is None or spec.zone.find_class_mismatch(zone_class):
         return
-    for server in _as_list((zone_class.spec.parameters or {}).get("nameServers")):
+    for server in as_list((zone_class.spec.parameters or {}).get("nameServers")):
         if not isinstance(server, Mapping):
             continue
         if name := relative_to(Fqdn(str(server.get("name"))), Fqdn(spec.zone.domain_name)):
-            yield from (ServerAddress(name, str(each)) for each in _as_list(server.get("addresses")))
-
-
-def _as_list(value: object) -> Sequence[object]:
-    return value if isinstance(value, list) else ()
+            yield from (ServerAddress(name, str(each)) for each in as_list(server.get("addresses")))

@@ -16,6 +16,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from controllers.api.endpoint import EndpointReason, HostnameStatus
+from controllers.api.meta import as_list
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import ROUTING
 from controllers.apps.endpoint.budget import count_values
@@ -156,14 +157,10 @@ def _count_routed_values(spec: RecordSetSpec) -> tuple[int, int]:
     routing = (spec.options or {}).get(ROUTING)
     if not isinstance(routing, dict):
         return 0, 0
-    members = (each for policy in routing.values() for each in _items(policy) if isinstance(each, dict))
+    members = (each for policy in routing.values() for each in as_list(policy) if isinstance(each, dict))
     # An alias member has no values, and counts as 1.
-    in_members = sum(len(_items(each.get("values"))) or 1 for each in members)
-    return in_members, len(_items(routing.get("backup")))
-
-
-def _items(value: object) -> Sequence[object]:
-    return value if isinstance(value, list) else ()
+    in_members = sum(len(as_list(each.get("values"))) or 1 for each in members)
+    return in_members, len(as_list(routing.get("backup")))
 
 
 def _count(values_by_source: Sequence[int]) -> int:

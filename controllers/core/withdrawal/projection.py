@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.condition import Condition, ConditionStatus, find_condition, is_condition_true, merge_conditions
+from controllers.api.condition import Condition, ConditionStatus, find_condition, is_condition_true, replace_conditions
 from controllers.api.record_withdrawal import (
     ClassBinding,
     RecordWithdrawal,
@@ -66,19 +66,10 @@ def project_withdrawal(inputs: ProjectionInputs, acceptance: WithdrawalAcceptanc
     message = MOVING_MESSAGE if inputs.has_second_place else NO_OBSERVATION_MESSAGE
     observed = _provider_conditions(result) if result is not None else _unobserved_conditions(generation, message)
     public = result.provider.data if result is not None and result.provider is not None else None
-    before = [
-        condition
-        for condition in inputs.claim.status.conditions
-        if condition.type in {other.type for other in observed}
-    ]
     return RecordWithdrawalStatus(
         observed_generation=generation,
         provider=ProviderData(data=public) if public is not None else None,
-        conditions=merge_conditions(
-            [*before, *(condition for condition in inputs.claim.status.conditions if condition.type == accepted.type)],
-            [accepted, *observed],
-            now,
-        ),
+        conditions=replace_conditions(inputs.claim.status.conditions, [accepted, *observed], now),
     )
 
 

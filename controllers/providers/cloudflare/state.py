@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from controllers.api.meta import as_list, as_mapping
 from controllers.providers.cloudflare.codec import is_valid_id
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.state import (
@@ -27,8 +28,8 @@ class CloudflareFormat(StateFormat):
     """
 
     def load_zone(self, stored: StoredZone) -> ZoneState:
-        zone_id, account = _as_mapping(stored.data.get("zone")).get("id"), stored.state.get("account")
-        since = _as_mapping(stored.unit_state.get("creatingZone")).get("since")
+        zone_id, account = as_mapping(stored.data.get("zone")).get("id"), stored.state.get("account")
+        since = as_mapping(stored.unit_state.get("creatingZone")).get("since")
         return ZoneState(
             zone_id=zone_id if is_valid_id(zone_id) else None,
             account=account if is_valid_id(account) else None,
@@ -41,7 +42,7 @@ class CloudflareFormat(StateFormat):
         return StoredZone(public_data, {"account": state.account} if state.account is not None else {})
 
     def load_record_set(self, item: Item, stored: Stored) -> RecordSetState:
-        intent = _load_intent(_as_mapping(stored.state.get("creating")))
+        intent = _load_intent(as_mapping(stored.state.get("creating")))
         return RecordSetState(ids=_load_ids(stored.data), intent=intent)
 
     def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
@@ -58,7 +59,7 @@ class CloudflareFormat(StateFormat):
 
 
 def _load_ids(data: ProviderFields) -> tuple[str, ...]:
-    ids = [_as_mapping(each).get("id") for each in _as_list(data.get("records"))]
+    ids = [as_mapping(each).get("id") for each in as_list(data.get("records"))]
     return tuple(each for each in ids if isinstance(each, str) and is_valid_id(each))
 
 
@@ -66,12 +67,4 @@ def _load_intent(fields: Mapping[str, Any]) -> Intent | None:
     since, last = parse_time(fields.get("since")), parse_time(fields.get("last"))
     if since is None or last is None:
         return None
-    return Intent(tuple(map(str, _as_list(fields.get("records")))), since, last)
-
-
-def _as_mapping(value: object) -> Mapping[str, Any]:
-    return value if isinstance(value, Mapping) else {}
-
-
-def _as_list(value: object) -> list[Any]:
-    return value if isinstance(value, list) else []
+    return Intent(tuple(map(str, as_list(fields.get("records")))), since, last)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
+from controllers.api.meta import as_mapping, as_strings
 from controllers.api.routing import MAX_MEMBERS
 from controllers.providers.route53.codec import RecordKey, strip_id_prefix
 from controllers.providers.shared.lifecycle.model import Item
@@ -31,7 +32,7 @@ class Route53Format(StateFormat):
 
     def load_zone(self, stored: StoredZone) -> ZoneState:
         state = stored.unit_state
-        zone = _as_mapping(state.get("hostedZone"))
+        zone = as_mapping(state.get("hostedZone"))
         if not zone and "hostedZoneID" in state:  # written by the Go implementation
             zone = {"id": state["hostedZoneID"], "created": str(state.get("callerReference")).startswith("dns-api:")}
         return ZoneState(
@@ -39,8 +40,8 @@ class Route53Format(StateFormat):
             account=_as_string(zone.get("account")),
             recreate=zone.get("created") is True,
             creation_token=_as_string(state.get("callerReference")),
-            zone_change=_load_zone_change(_as_mapping(state.get("pendingHostedZoneChange"))),
-            record_changes=_load_change_ids(_as_mapping(state.get("pendingRecordSetChange"))),
+            zone_change=_load_zone_change(as_mapping(state.get("pendingHostedZoneChange"))),
+            record_changes=_load_change_ids(as_mapping(state.get("pendingRecordSetChange"))),
         )
 
     def dump_zone(self, state: ZoneState, public_data: ProviderFields) -> StoredZone:
@@ -89,8 +90,8 @@ def _load_record_set(item: Item, fields: ProviderFields) -> RecordSetState:
     intent, change_id = _as_string(fields.get("intent")), _as_string(fields.get("change"))
     if "setIdentifiers" in fields:
         simple_id = RecordKey(*item.name_and_type).id
-        ids = tuple(f"{simple_id} {each}" if each else simple_id for each in _as_strings(fields["setIdentifiers"]))
-        intents = _as_strings(fields.get("setIntents"))
+        ids = tuple(f"{simple_id} {each}" if each else simple_id for each in as_strings(fields["setIdentifiers"]))
+        intents = as_strings(fields.get("setIntents"))
         return RecordSetState(zone_id, ids, Intent(intents) if intents else None, change_id)
     if intent is None:
         return RecordSetState(zone_id, ids=(RecordKey(*item.name_and_type).id,), change_id=change_id)
@@ -110,17 +111,9 @@ def _load_zone_change(change: Mapping[str, Any]) -> ZoneChange | None:
 def _load_change_ids(change: Mapping[str, Any]) -> tuple[str, ...]:
     change_ids = change.get("changeIDs")
     if isinstance(change_ids, list):
-        return _as_strings(change_ids)
+        return as_strings(change_ids)
     go_id = _as_string(change.get("id"))  # the Go implementation stores one
     return (strip_id_prefix(go_id),) if go_id is not None else ()
-
-
-def _as_mapping(value: object) -> Mapping[str, Any]:
-    return value if isinstance(value, Mapping) else {}
-
-
-def _as_strings(value: object) -> tuple[str, ...]:
-    return tuple(each for each in value if isinstance(each, str)) if isinstance(value, list) else ()
 
 
 def _as_string(value: object) -> str | None:

@@ -26,7 +26,7 @@ from typing import Annotated, Any, Final
 import dns.rdatatype
 from pydantic import Field
 
-from controllers.api.condition import Condition, ConditionStatus, merge_conditions
+from controllers.api.condition import Condition, ConditionStatus, replace_conditions
 from controllers.api.meta import ATOMIC
 from controllers.api.record_withdrawal import (
     MAX_SERVERS,
@@ -194,8 +194,7 @@ def build_withdrawal_status(
     desired = [_build_condition(_C.WITHDRAWN, withdrawn, item), _build_condition(_C.READY, ready, item)]
     if override is not None:
         desired.append(_build_condition(_C.OVERRIDE_ACCEPTED, override, item))
-    kinds = {each.type for each in desired}
-    old = [each for each in previous.conditions if each.type in kinds] if same and previous is not None else []
+    old = previous.conditions if same and previous is not None else ()
     stored = previous.provider.data if same and previous is not None and previous.provider is not None else None
     evidence = _build_evidence(observation, stored, has_progressed=state != previous_state)
     return UnitWithdrawalStatus(
@@ -205,7 +204,7 @@ def build_withdrawal_status(
         claim_generation=item.claim_generation,
         zone_class=zone_class,
         waiver=item.waiver,
-        conditions=merge_conditions(old, desired, format_time(now)),
+        conditions=replace_conditions(old, desired, format_time(now)),
         provider=WithdrawalProviderData(data=evidence, state=_dump_state(state)),
     )
 
