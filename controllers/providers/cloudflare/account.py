@@ -11,13 +11,12 @@ from typing import Final
 from controllers.providers.cloudflare.backend import batch_limits, describe_provider
 from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.codec import FULL_ZONE_TYPE, CloudflareZone
-from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, URL_ENV, ApiEndpoint, CloudflareConfig
-from controllers.providers.cloudflare.ownership_backend import CloudflareBackend
+from controllers.providers.cloudflare.config import CloudflareConfig
+from controllers.providers.cloudflare.ownership_backend import CloudflareBackend, open_user_client
 from controllers.providers.cloudflare.session import AccountRegistry
 from controllers.providers.cloudflare.zone_access import TOKEN_ENV
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, ListedZone, SettingError
 from controllers.providers.shared.lifecycle.model import Listing, RemoteZone
-from kube.ratelimit import RateLimiter
 from zonemodel.name import Fqdn
 
 _NOT_FULL: Final = "the Cloudflare provider supports only full zones; keep external-dns for this one"
@@ -28,8 +27,7 @@ async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator
     """List the zones with the token in the environment. Raises CloudflareError or SettingError."""
     if not (token := os.environ.get(TOKEN_ENV)):
         raise SettingError(f"set the environment variable {TOKEN_ENV} to a token that can read the zones")
-    client = CloudflareClient(token, ApiEndpoint(os.environ.get(URL_ENV)), RateLimiter(DEFAULT_RATE_LIMIT))
-    try:
+    async with open_user_client(token) as client:
         listed = await client.list_zones()
         zones = []
         for zone in listed:
@@ -41,8 +39,6 @@ async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator
             _describe_secret(namespace, accounts=len({zone.account_id for zone in listed})),
             identity={"accessToken": {"secretRef": {"name": "cloudflare", "key": "token"}}},
         )
-    finally:
-        await client.close()
 
 
 def _describe_secret(namespace: str, accounts: int) -> str:

@@ -9,7 +9,7 @@ import functools
 import os
 import ssl
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Final
@@ -252,22 +252,18 @@ class CloudflareClient:
 
     async def list_zones(self) -> list[CloudflareZone]:
         """List all zones that the token can read."""
-        items, _ = await self._paginate(
-            lambda page: self._sdk.zones.with_raw_response.list(page=page, per_page=ZONES_PER_PAGE)
-        )
+        items, _ = await self._list_zones()
         return [parse_zone(each) for each in items]
 
     async def list_zones_by_name(self, name: str, account_id: str) -> ZoneListing:
-        listings = [await self._list_zones(each, account_id) for each in name_variants(name)]
+        listings = [await self._list_zones(name=each, account={"id": account_id}) for each in name_variants(name)]
         zones = {zone.id: zone for items, _ in listings for zone in map(parse_zone, items)}
         named = (zone for zone in zones.values() if (zone.name, zone.account_id) == (name, account_id))
         return ZoneListing(tuple(named), listings[0][1])
 
-    async def _list_zones(self, name: str, account_id: str) -> tuple[list[object], datetime]:
+    async def _list_zones(self, **filters: Any) -> tuple[list[object], datetime]:
         return await self._paginate(
-            lambda page: self._sdk.zones.with_raw_response.list(
-                name=name, account={"id": account_id}, page=page, per_page=ZONES_PER_PAGE
-            )
+            lambda page: self._sdk.zones.with_raw_response.list(page=page, per_page=ZONES_PER_PAGE, **filters)
         )
 
     async def create_zone(self, name: str, account_id: str) -> CloudflareZone:
@@ -279,11 +275,9 @@ class CloudflareClient:
 
     async def delete_zone(self, zone_id: str) -> None:
         """Delete a zone if it exists."""
-        try:
+        with suppress(NotFoundError):
             response = await self._call(lambda: self._sdk.zones.with_raw_response.delete(zone_id=zone_id))
             read_result(_response_body(response), response.status_code)
-        except NotFoundError:
-            return
 
     async def list_records(self, zone_id: str) -> RecordListing:
         """List all records in a zone. Raises UnavailableError if the pages are incomplete or inconsistent."""

@@ -16,6 +16,7 @@ from datetime import datetime
 from ipaddress import IPv4Address, IPv6Address
 from typing import Any, Final
 
+from controllers.api.meta import as_strings
 from controllers.providers.cloudflare.errors import InvalidResponseError
 from kube.timestamp import parse_time
 from ownership.member import Member
@@ -415,7 +416,7 @@ def parse_zone(raw: object) -> CloudflareZone:
         type=str(raw.get("type") or ""),
         account_id=str(account["id"]),
         account_name=str(account.get("name") or ""),
-        name_servers=tuple(sorted({each.lower().rstrip(".") for each in _parse_strings(raw.get("name_servers"))})),
+        name_servers=tuple(sorted({each.lower().rstrip(".") for each in as_strings(raw.get("name_servers"))})),
         batch_limit=MAX_BATCH_PAID if legacy in _PAID_PLANS else MAX_BATCH_FREE,
         created=parse_time(raw.get("created_on")),
     )
@@ -432,10 +433,6 @@ def parse_token(raw: Mapping[str, Any]) -> TokenInfo:
     if not is_valid_id(raw.get("id")) or not isinstance(status, str):
         raise InvalidResponseError("Cloudflare API returned a token without a valid ID or status")
     return TokenInfo(str(raw["id"]), status, parse_time(raw.get("expires_on")), parse_time(raw.get("not_before")))
-
-
-def _parse_strings(raw: object) -> list[str]:
-    return [each for each in raw if isinstance(each, str)] if isinstance(raw, list) else []
 
 
 @dataclass(frozen=True, slots=True)

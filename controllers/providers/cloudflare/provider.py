@@ -8,33 +8,29 @@ from contextlib import asynccontextmanager, closing
 from controllers.providers.cloudflare.backend import describe_provider
 from controllers.providers.cloudflare.config import CloudflareConfig
 from controllers.providers.cloudflare.identity.controller import setup_identity_controller
-from controllers.providers.cloudflare.session import AccountRegistry, CloudflareInformers
+from controllers.providers.cloudflare.identity.resource import CloudflareIdentity
+from controllers.providers.cloudflare.session import AccountRegistry
 from controllers.providers.cloudflare.zoneclass.controller import setup_zone_class_controller
 from controllers.providers.cloudflare.zoneunit.controller import setup_zone_unit_controller
-from controllers.providers.registration import AttachedProvider, ProviderContext, RunningProvider
+from controllers.providers.registration import ProviderContext, RunningProvider
 from controllers.runtime.controller import Watches
-
-
-def attach(config: CloudflareConfig, context: ProviderContext) -> AttachedProvider:
-    """Create the provider's informers for a manager."""
-    informers = CloudflareInformers.create(context)
-    return AttachedProvider(lambda: lead(context, informers, config), (informers.identities,))
+from kube.informer import Informer
 
 
 @asynccontextmanager
 async def lead(
-    manager: ProviderContext, informers: CloudflareInformers, config: CloudflareConfig
+    manager: ProviderContext, identities: Informer[CloudflareIdentity], config: CloudflareConfig
 ) -> AsyncIterator[RunningProvider]:
     """Set up the provider's controllers for one leadership term."""
     client, context = manager.client, manager.for_controllers(config.binding)
     accounts = AccountRegistry()
-    provider = describe_provider(informers.identities.get, accounts, config)
+    provider = describe_provider(identities.get, accounts, config)
     try:
         with closing(Watches()) as watches:
             controllers = (
-                setup_identity_controller(client, context, watches, informers, accounts, config),
-                setup_zone_class_controller(client, context, watches, informers.identities, provider),
-                setup_zone_unit_controller(client, context, watches, informers.identities, accounts, provider),
+                setup_identity_controller(client, context, watches, identities, accounts, config),
+                setup_zone_class_controller(client, context, watches, identities, provider),
+                setup_zone_unit_controller(client, context, watches, identities, accounts, provider),
             )
             yield RunningProvider(controllers, context.stored_classes.queue)
     finally:

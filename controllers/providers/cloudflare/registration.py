@@ -8,7 +8,11 @@ from typing import Final
 from controllers.api.group import SECRETS
 from controllers.providers.cloudflare.config import BINDING, REQUESTS_PER_S, ApiEndpoint, CloudflareConfig, rate_limit
 from controllers.providers.cloudflare.contract import ENDPOINT, RECORD_STYLE, provider_manifest
-from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES, IDENTITY_CONDITIONS
+from controllers.providers.cloudflare.identity.resource import (
+    CLOUDFLARE_IDENTITIES,
+    IDENTITY_CONDITIONS,
+    parse_identity,
+)
 from controllers.providers.cloudflare.webhook import KINDS
 from controllers.providers.registration import (
     AttachedProvider,
@@ -21,6 +25,7 @@ from controllers.providers.registration import (
     ProviderRegistration,
 )
 from controllers.runtime.rbac import allow
+from kube.informer import Informer
 
 
 def enable_cloudflare(config: CloudflareConfig) -> EnabledProvider:
@@ -28,9 +33,10 @@ def enable_cloudflare(config: CloudflareConfig) -> EnabledProvider:
 
 
 def _attach(config: CloudflareConfig, context: ProviderContext) -> AttachedProvider:
-    from controllers.providers.cloudflare.provider import attach  # the SDK is an optional dependency
+    from controllers.providers.cloudflare.provider import lead  # the SDK is an optional dependency
 
-    return attach(config, context)
+    identities = Informer(context.client, CLOUDFLARE_IDENTITIES, parse_identity)
+    return AttachedProvider(lambda: lead(context, identities, config), (identities,))
 
 
 def _configure(options: ProviderOptions) -> EnabledProvider:

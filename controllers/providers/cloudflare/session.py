@@ -7,19 +7,12 @@ from itertools import count
 
 from controllers.api.group import SECRETS
 from controllers.providers.cloudflare.client import CloudflareClient
-from controllers.providers.cloudflare.identity.resource import (
-    CLOUDFLARE_IDENTITIES,
-    CloudflareIdentity,
-    IdentityReason,
-    SecretKeyRef,
-    parse_identity,
-)
-from controllers.providers.registration import ProviderContext
+from controllers.providers.cloudflare.identity.resource import IdentityReason, SecretKeyRef
 from controllers.providers.shared.secret_identity import describe_forbidden, read_secret_text
 from controllers.runtime.controller import Channel
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
-from kube.informer import Informer, ObjectVersion
+from kube.informer import ObjectVersion
 from kube.objects import ObjectKey
 
 
@@ -110,14 +103,3 @@ class AccountRegistry:
         if account is not None:
             self._retired.append(account.client)
         return account is not None
-
-
-@dataclass(frozen=True, slots=True)
-class CloudflareInformers:
-    """Provider-specific informers, run by the manager."""
-
-    identities: Informer[CloudflareIdentity]
-
-    @classmethod
-    def create(cls, context: ProviderContext) -> CloudflareInformers:
-        return cls(Informer(context.client, CLOUDFLARE_IDENTITIES, parse_identity))

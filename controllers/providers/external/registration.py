@@ -17,7 +17,6 @@ from controllers.providers.registration import (
     AttachedProvider,
     EnabledProvider,
     ProviderContext,
-    ProviderOptions,
     ProviderRegistration,
     RunningProvider,
 )
@@ -49,16 +48,12 @@ def _attach(config: ExternalConfig, context: ProviderContext) -> AttachedProvide
     return AttachedProvider(lambda: lead(context, prober, config))
 
 
-def _configure(options: ProviderOptions) -> EnabledProvider:
-    return enable_external(ExternalConfig(options.binding))
-
-
 EXTERNAL: Final = ProviderRegistration(
     name="external",
     title="external",
     binding=BINDING,
     provider_manifest=provider_manifest,
-    configure=_configure,
+    configure=lambda options: enable_external(ExternalConfig(options.binding)),
     endpoint=ENDPOINT,
     enabled=False,
 )

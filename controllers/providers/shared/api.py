@@ -78,6 +78,13 @@ def current_condition(identity: ApiObject[SpecT, IdentityStatusT], condition_typ
     return condition if condition is not None and condition.observed_generation == identity.meta.generation else None
 
 
+def identity_condition(identity: ApiObject[Any, Any], kind: str, reason: str, message: str = "") -> Condition:
+    """Build an identity's Accepted or Ready condition. It is True only if the reason is Accepted or Ready too."""
+    status = ConditionStatus.TRUE if reason == kind else ConditionStatus.FALSE
+    generation = identity.meta.generation
+    return Condition(type=str(kind), status=status, observed_generation=generation, reason=str(reason), message=message)
+
+
 class CreationPolicy(StrEnum):
     """Whether a provider may create a zone at its DNS service for a Zone. With Deny, it uses only existing zones."""
 

@@ -10,12 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
 
-from controllers.api.condition import (
-    Condition,
-    ConditionStatus,
-    ConditionType,
-    merge_conditions,
-)
+from controllers.api.condition import Condition, ConditionType, replace_conditions
 from controllers.core.providercontract.field import format_errors
 from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.codec import TokenInfo
@@ -34,15 +29,9 @@ from controllers.providers.cloudflare.identity.resource import (
     IdentityReason,
     TokenStatus,
 )
-from controllers.providers.cloudflare.session import (
-    AccountRegistry,
-    ApiToken,
-    CloudflareInformers,
-    MissingToken,
-    read_token,
-)
+from controllers.providers.cloudflare.session import AccountRegistry, ApiToken, MissingToken, read_token
 from controllers.providers.cloudflare.webhook import validate_spec
-from controllers.providers.shared.api import READY
+from controllers.providers.shared.api import READY, identity_condition
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.credential_schedule import CredentialCheck, CredentialSchedule
 from controllers.providers.shared.reporter import replace_status, report_identity_error
@@ -67,10 +56,6 @@ class CheckResult:
     account: AccountStatus | None = None
     expires: datetime | None = None
     retry_after_s: float = 0.0
-
-    @property
-    def status(self) -> ConditionStatus:
-        return ConditionStatus.TRUE if self.reason is IdentityReason.READY else ConditionStatus.FALSE
 
     @property
     def transient(self) -> bool:
@@ -180,23 +165,20 @@ class IdentityReconciler:
         errors = validate_spec({"spec": identity.spec.dump()}, None)
         if errors:
             self._forget(key)
-            rejection = _build_condition(
-                ConditionType.ACCEPTED, False, IdentityReason.INVALID_SECRET_REF, f"{format_errors(errors)}."
-            )
+            message = f"{format_errors(errors)}."
+            rejection = identity_condition(identity, ConditionType.ACCEPTED, IdentityReason.INVALID_SECRET_REF, message)
             await self._write_status(identity, self._build_status(identity, [rejection], None))
             return None
-        accepted = _build_condition(ConditionType.ACCEPTED, True, IdentityReason.ACCEPTED, "")
+        accepted = identity_condition(identity, ConditionType.ACCEPTED, IdentityReason.ACCEPTED)
         token = await read_token(self._kube, key.namespace, identity.spec.access_token.secret_ref)
         poll_s = self._config.intervals.secret_poll_s
         if isinstance(token, MissingToken):
             self._forget(key)
-            not_ready = _build_condition(READY, False, token.reason, token.message)
+            not_ready = identity_condition(identity, READY, token.reason, token.message)
             await self._write_status(identity, self._build_status(identity, [accepted, not_ready], None))
             return Requeue(poll_s)
         check = await self._check_if_due(identity, token)
-        ready = _build_condition(
-            READY, check.result.status is ConditionStatus.TRUE, check.result.reason, check.result.message
-        )
+        ready = identity_condition(identity, READY, check.result.reason, check.result.message)
         await self._write_status(identity, self._build_status(identity, [accepted, ready], check))
         next_check = self._checks.requeue(check)
         return Requeue(min(poll_s, next_check.after_s) if next_check else poll_s)
@@ -213,7 +195,7 @@ class IdentityReconciler:
         known = account or identity.status.account
         result = await check_token(client, self._context.wall_clock(), known.id if known is not None else None)
         failures = previous.failures + 1 if previous is not None and result.transient else int(result.transient)
-        if previous is not None and result.transient and previous.result.status is ConditionStatus.TRUE:
+        if previous is not None and result.transient and previous.result.reason is IdentityReason.READY:
             result = previous.result
         check = self._checks.record(key, inputs, result, failures, self._next_check_s(result, failures))
         if result.account is None:
@@ -245,15 +227,12 @@ class IdentityReconciler:
     def _build_status(
         self, identity: CloudflareIdentity, desired: list[Condition], check: CredentialCheck[CheckResult] | None
     ) -> CloudflareIdentityStatus:
-        old, generation = identity.status, identity.meta.generation
-        conditions = [condition.model_copy(update={"observed_generation": generation}) for condition in desired]
-        types = {condition.type for condition in conditions}
-        kept = [condition for condition in old.conditions if condition.type in types]
+        old = identity.status
         return CloudflareIdentityStatus(
-            observed_generation=generation,
+            observed_generation=identity.meta.generation,
             account=_select_account(old.account, check.result if check is not None else None),
             access_token=check.result.token if check is not None else None,
-            conditions=merge_conditions(kept, conditions, self._context.now_rfc3339()),
+            conditions=replace_conditions(old.conditions, desired, self._context.now_rfc3339()),
             last_credential_check_time=check.last_check_time if check is not None else old.last_credential_check_time,
             next_credential_check_time=check.next_check_time if check is not None else None,
         )
@@ -268,12 +247,12 @@ def setup_identity_controller(
     client: Client,
     context: ControllerContext,
     watches: Watches,
-    informers: CloudflareInformers,
+    identities: Informer[CloudflareIdentity],
     accounts: AccountRegistry,
     config: CloudflareConfig,
 ) -> Controller[ObjectKey]:
     """Create the CloudflareIdentity controller and register its watches."""
-    identities, limiters = informers.identities, KeyedRateLimiter(config.rate_limit, context.now)
+    limiters = KeyedRateLimiter(config.rate_limit, context.now)
     reconciler = IdentityReconciler(client, context, identities, accounts, limiters, config)
 
     async def report_error(key: ObjectKey, message: str) -> None:
@@ -283,8 +262,3 @@ def setup_identity_controller(
     watches.watch(identities, own_key, controller)
     watches.watch(accounts.token_rejected, reconciler.expire_check, controller)
     return controller
-
-
-def _build_condition(kind: str, ok: bool, reason: IdentityReason, message: str) -> Condition:
-    status = ConditionStatus.TRUE if ok else ConditionStatus.FALSE
-    return Condition(type=str(kind), status=status, reason=reason.value, message=message)

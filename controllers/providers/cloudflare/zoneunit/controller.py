@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from controllers.providers.cloudflare.identity.resource import CloudflareIdentity
 from controllers.providers.cloudflare.session import AccountRegistry
 from controllers.providers.shared.context import ControllerContext
@@ -11,7 +9,7 @@ from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.reconciler import Lifecycle
 from controllers.runtime.controller import BATCH_DELAY_S, Controller, Watches
-from controllers.runtime.writes import PatchSequence, send_patches
+from controllers.runtime.writes import send_patches
 from kube.client import Client
 from kube.informer import Informer
 from kube.objects import ObjectKey
@@ -26,11 +24,7 @@ def setup_zone_unit_controller(
     provider: ApiProvider,
 ) -> Controller[ObjectKey]:
     """Create the ZoneUnit controller and register its watches."""
-
-    async def send(patches: Iterable[PatchSequence]) -> None:
-        await send_patches(client, patches)
-
-    lifecycle = Lifecycle(provider, context, send)
+    lifecycle = Lifecycle(provider, context, lambda patches: send_patches(client, patches))
     controller = Controller(
         "cloudflare-zone-unit", lifecycle.reconcile, report_error=lifecycle.report_error, batch_delay_s=BATCH_DELAY_S
     )

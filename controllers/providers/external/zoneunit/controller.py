@@ -239,15 +239,7 @@ class ZoneUnitReconciler:
             unknown_ttl_s, ttls.longest_s, ttls.history.remaining_s(ANY_ADDRESS, evidence.ended if evidence else now)
         )
         withdrawals = self._observe_withdrawals(view, main, evidence, cached_s)
-        result = ZoneResult(
-            zone.accepted,
-            zone.programmed,
-            zone.name_servers,
-            zone.data,
-            unit_state=ttls.dump(),
-            deferrable=True,
-            withdrawals=withdrawals,
-        )
+        result = replace(zone, unit_state=ttls.dump(), deferrable=True, withdrawals=withdrawals)
         await send_patches(self._kube, self._reporter.report(view.key, view.parts, result, items, results))
 
     def _observe_withdrawals(

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 import dns.tsig
 
-from controllers.api.condition import Condition, ConditionStatus, ConditionType, merge_conditions
+from controllers.api.condition import Condition, ConditionType, replace_conditions
 from controllers.api.group import SECRETS
 from controllers.core.providercontract.field import format_errors
 from controllers.probe.address import parse_server
@@ -23,7 +23,7 @@ from controllers.providers.rfc2136.identity.resource import (
     Rfc2136Identity,
     validate_spec,
 )
-from controllers.providers.shared.api import READY, IdentityStatus
+from controllers.providers.shared.api import READY, IdentityStatus, identity_condition
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.reporter import replace_status, report_identity_error
 from controllers.providers.shared.secret_identity import describe_forbidden, read_secret_text
@@ -106,24 +106,23 @@ def setup_identity_controller(
         if errors := validate_spec({"spec": identity.spec.dump()}, None):
             key_ring.remove(key)
             message = f"{format_errors(errors)}."
-            await report(identity, _condition(ConditionType.ACCEPTED, IdentityReason.INVALID_IDENTITY, message))
+            await report(
+                identity, identity_condition(identity, ConditionType.ACCEPTED, IdentityReason.INVALID_IDENTITY, message)
+            )
             return None
         loaded = await load_primary(client, identity)
         if isinstance(loaded, MissingKey):
             key_ring.remove(key)
-            ready = _condition(READY, loaded.reason, loaded.message)
+            ready = identity_condition(identity, READY, loaded.reason, loaded.message)
         else:
             key_ring.put(loaded)
-            ready = _condition(READY, IdentityReason.READY)
-        await report(identity, _condition(ConditionType.ACCEPTED, IdentityReason.ACCEPTED), ready)
+            ready = identity_condition(identity, READY, IdentityReason.READY)
+        await report(identity, identity_condition(identity, ConditionType.ACCEPTED, IdentityReason.ACCEPTED), ready)
         return Requeue(poll_s)
 
     async def report(identity: Rfc2136Identity, *desired: Condition) -> None:
-        generation = identity.meta.generation
-        current = [each.model_copy(update={"observed_generation": generation}) for each in desired]
-        kept = [each for each in identity.status.conditions if each.type in {one.type for one in desired}]
-        conditions = merge_conditions(kept, current, context.now_rfc3339())
-        status = IdentityStatus(observed_generation=generation, conditions=conditions)
+        conditions = replace_conditions(identity.status.conditions, desired, context.now_rfc3339())
+        status = IdentityStatus(observed_generation=identity.meta.generation, conditions=conditions)
         await send_patches(client, [replace_status(RFC2136_IDENTITIES, identity, status, context.recorder)])
 
     async def report_error(key: ObjectKey, message: str) -> None:
@@ -132,8 +131,3 @@ def setup_identity_controller(
     controller = Controller("rfc2136-identity", reconcile, report_error=report_error, workers=2)
     watches.watch(identities, own_key, controller)
     return controller
-
-
-def _condition(kind: str, reason: IdentityReason, problem: str = "") -> Condition:
-    status = ConditionStatus.FALSE if problem else ConditionStatus.TRUE
-    return Condition(type=str(kind), status=status, reason=reason.value, message=problem)

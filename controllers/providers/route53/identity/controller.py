@@ -7,11 +7,7 @@ from concurrent.futures import Executor
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.condition import (
-    Condition,
-    ConditionStatus,
-    merge_conditions,
-)
+from controllers.api.condition import merge_conditions
 from controllers.providers.route53.config import Intervals, Route53Config
 from controllers.providers.route53.errors import (
     AccessDeniedError,
@@ -29,7 +25,7 @@ from controllers.providers.route53.identity.resource import (
 )
 from controllers.providers.route53.session import CredentialChain, SessionCache, is_region
 from controllers.providers.route53.webhook import IdentityFieldError, format_identity_errors, validate_identity
-from controllers.providers.shared.api import READY
+from controllers.providers.shared.api import READY, identity_condition
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.credential_schedule import CredentialCheck, CredentialSchedule
 from controllers.providers.shared.reporter import replace_status, report_identity_error
@@ -148,10 +144,9 @@ class IdentityReconciler:
 
     def _build_status(self, identity: Route53Identity, cached: CredentialCheck[CheckResult]) -> Route53IdentityStatus:
         check = cached.result
-        status = ConditionStatus.TRUE if check.ready else ConditionStatus.FALSE
         desired = (
-            _build_condition(identity, ACCEPTED_TYPE, ConditionStatus.TRUE, IdentityReason.ACCEPTED, ""),
-            _build_condition(identity, READY, status, check.reason, check.message),
+            identity_condition(identity, ACCEPTED_TYPE, IdentityReason.ACCEPTED),
+            identity_condition(identity, READY, check.reason, check.message),
         )
         return Route53IdentityStatus(
             observed_generation=identity.meta.generation,
@@ -194,24 +189,10 @@ def _build_rejected_status(
     identity: Route53Identity, errors: list[IdentityFieldError], now: str
 ) -> Route53IdentityStatus:
     """Build the status of an invalid identity, which has no Ready condition."""
-    desired = _build_condition(
-        identity, ACCEPTED_TYPE, ConditionStatus.FALSE, errors[0].reason, format_identity_errors(errors)
-    )
+    desired = identity_condition(identity, ACCEPTED_TYPE, errors[0].reason, format_identity_errors(errors))
     previous = [condition for condition in identity.status.conditions if condition.type != READY]
     return Route53IdentityStatus(
         observed_generation=identity.meta.generation,
         conditions=merge_conditions(previous, [desired], now),
         last_credential_check_time=identity.status.last_credential_check_time,
-    )
-
-
-def _build_condition(
-    identity: Route53Identity, kind: str, status: ConditionStatus, reason: IdentityReason, message: str
-) -> Condition:
-    return Condition(
-        type=kind,
-        status=status,
-        observed_generation=identity.meta.generation,
-        reason=reason,
-        message=message,
     )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import Final
 
 from controllers.providers.route53.identity.resource import Route53Identity
@@ -11,7 +10,7 @@ from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.reconciler import Lifecycle
 from controllers.runtime.controller import BATCH_DELAY_S, Controller, Watches
-from controllers.runtime.writes import PatchSequence, send_patches
+from controllers.runtime.writes import send_patches
 from kube.client import Client
 from kube.informer import Informer
 from kube.objects import ObjectKey
@@ -28,11 +27,7 @@ def setup_zone_unit_controller(
     provider: ApiProvider,
 ) -> Controller[ObjectKey]:
     """Create the ZoneUnit controller and register its watches."""
-
-    async def send(patches: Iterable[PatchSequence]) -> None:
-        await send_patches(client, patches)
-
-    lifecycle = Lifecycle(provider, context, send)
+    lifecycle = Lifecycle(provider, context, lambda patches: send_patches(client, patches))
     controller = Controller(
         "route53-zone-unit",
         lifecycle.reconcile,
