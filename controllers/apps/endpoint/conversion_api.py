@@ -135,18 +135,6 @@ class ConversionApi:
 
     conversion: EndpointConversion
 
-    @property
-    def group(self) -> str:
-        return self.conversion.resource.group
-
-    @property
-    def version(self) -> str:
-        return self.conversion.resource.version
-
-    @property
-    def api_version(self) -> str:
-        return self.conversion.resource.api_version
-
     def handle(self, request: Mapping[str, Any]) -> dict[str, Any]:
         """Run the conversion and return the object with its status set. Raises InvalidConversionRequestError."""
         spec = self._parse(request)
@@ -162,7 +150,7 @@ class ConversionApi:
         metadata = {**(request.get("metadata") or {}), "creationTimestamp": format_now()}
         metadata.pop("managedFields", None)
         return {
-            "apiVersion": self.api_version,
+            "apiVersion": self.conversion.resource.api_version,
             "kind": self.conversion.resource.kind,
             "metadata": metadata,
             "spec": spec.dump(),
@@ -203,11 +191,12 @@ class ConversionApi:
 
     def api_group(self) -> dict[str, Any]:
         """Return the APIGroup document."""
-        version = {"groupVersion": self.api_version, "version": self.version}
+        ref = self.conversion.resource
+        version = {"groupVersion": ref.api_version, "version": ref.version}
         return {
             "kind": "APIGroup",
             "apiVersion": "v1",
-            "name": self.group,
+            "name": ref.group,
             "versions": [version],
             "preferredVersion": version,
         }
@@ -224,7 +213,7 @@ class ConversionApi:
         return {
             "kind": "APIResourceList",
             "apiVersion": "v1",
-            "groupVersion": self.api_version,
+            "groupVersion": self.conversion.resource.api_version,
             "resources": [resource],
         }
 

@@ -43,6 +43,7 @@ from kube.errors import (
 )
 from kube.objects import ResourceRef
 from kube.ratelimit import Backoff
+from zonemodel.field import truncate
 from zonemodel.records import RecordType
 
 MAX_MESSAGE_CHARS: Final = 512
@@ -74,7 +75,7 @@ def parse_response(request: ConversionSpec, obj: Mapping[str, Any]) -> EndpointC
     if response.result.status is ConversionStatus.FAILURE:
         message = response.result.message or "The conversion API returned no error message."
         detail = f"{response.result.reason}: {message}" if response.result.reason else message
-        return EndpointFailure(EndpointReason.CONVERSION_FAILED, _truncate(detail))
+        return EndpointFailure(EndpointReason.CONVERSION_FAILED, truncate(detail, MAX_MESSAGE_CHARS))
     fragments = response.output.fragments if response.output is not None else ()
     problem = _validate_fragments(fragments, request.input.name)
     return _invalid_response(problem) if problem else fragments
@@ -116,16 +117,13 @@ def _validate_fragment_body(fragment: Fragment) -> str | None:
 
 def _invalid_response(message: str) -> EndpointFailure:
     return EndpointFailure(
-        EndpointReason.CONVERSION_INVALID, _truncate(f"The conversion API returned an invalid response: {message}")
+        EndpointReason.CONVERSION_INVALID,
+        truncate(f"The conversion API returned an invalid response: {message}", MAX_MESSAGE_CHARS),
     )
 
 
 def _path(parts: tuple[int | str, ...]) -> str:
     return ".".join(map(str, parts))
-
-
-def _truncate(text: str) -> str:
-    return text if len(text) <= MAX_MESSAGE_CHARS else f"{text[:MAX_MESSAGE_CHARS]}..."
 
 
 _log = structlog.get_logger(__name__)
@@ -207,7 +205,9 @@ class EndpointConversionClient:
             async with asyncio.timeout(self._timeout_s):
                 return parse_response(spec, await self._client.create(api, request))
         except InvalidConversionRequestError as error:
-            return EndpointFailure(EndpointReason.CONVERSION_INVALID, _truncate(f"The endpoint is invalid: {error}"))
+            return EndpointFailure(
+                EndpointReason.CONVERSION_INVALID, truncate(f"The endpoint is invalid: {error}", MAX_MESSAGE_CHARS)
+            )
         except TimeoutError:
             return _unavailable(api, f"the request timed out after {self._timeout_s:g} s")
         except KubeError as error:

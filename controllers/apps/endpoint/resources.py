@@ -271,7 +271,7 @@ GROUP_PRIORITY: Final = 1000
 VERSION_PRIORITY: Final = 15
 
 
-def build_api_service(conversion: EndpointConversion, namespace: str = NAMESPACE) -> dict[str, Any]:
+def build_api_service(conversion: EndpointConversion) -> dict[str, Any]:
     """Build the APIService for a conversion API. cert-manager injects the CA bundle."""
     ref = conversion.resource
     return {
@@ -279,13 +279,13 @@ def build_api_service(conversion: EndpointConversion, namespace: str = NAMESPACE
         "kind": "APIService",
         "metadata": {
             "name": f"{ref.version}.{ref.group}",
-            "annotations": {"cert-manager.io/inject-ca-from": f"{namespace}/{CERTIFICATE}"},
+            "annotations": {"cert-manager.io/inject-ca-from": f"{NAMESPACE}/{CERTIFICATE}"},
         },
         "spec": {
             "group": ref.group,
             "version": ref.version,
             "groupPriorityMinimum": GROUP_PRIORITY,
             "versionPriority": VERSION_PRIORITY,
-            "service": {"namespace": namespace, "name": SERVICE, "port": SERVICE_PORT},
+            "service": {"namespace": NAMESPACE, "name": SERVICE, "port": SERVICE_PORT},
         },
     }
