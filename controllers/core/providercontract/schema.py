@@ -509,14 +509,8 @@ def _unknown_keywords(instance: Mapping[str, Any]) -> list[str]:
     ]
 
 
-def _count_schema() -> dict[str, Any]:
-    return {"type": "integer", "minimum": 0}
-
-
-def _schema_list() -> dict[str, Any]:
-    return {"type": "array", "minItems": 1, "items": {"schema": True}}
-
-
+_COUNT_SCHEMA: Final = {"type": "integer", "minimum": 0}
+_SCHEMA_LIST: Final = {"type": "array", "minItems": 1, "items": {"schema": True}}
 META_SCHEMA: Final[dict[str, Any]] = {
     "type": "object",
     "known": True,
@@ -538,21 +532,21 @@ META_SCHEMA: Final[dict[str, Any]] = {
         "exclusiveMinimum": {"type": "boolean"},
         "exclusiveMaximum": {"type": "boolean"},
         "multipleOf": {"type": "number", "minimum": 0, "exclusiveMinimum": True},
-        "minLength": _count_schema(),
-        "maxLength": _count_schema(),
+        "minLength": _COUNT_SCHEMA,
+        "maxLength": _COUNT_SCHEMA,
         "pattern": {"type": "string", "re2": True},
-        "minItems": _count_schema(),
-        "maxItems": _count_schema(),
+        "minItems": _COUNT_SCHEMA,
+        "maxItems": _COUNT_SCHEMA,
         "uniqueItems": {"type": "boolean"},
         "items": {"schema": True},
-        "minProperties": _count_schema(),
-        "maxProperties": _count_schema(),
+        "minProperties": _COUNT_SCHEMA,
+        "maxProperties": _COUNT_SCHEMA,
         "required": {"type": "array", "minItems": 1, "uniqueItems": True, "items": {"type": "string"}},
         "properties": {"type": "object", "additionalProperties": {"schema": True}},
         "additionalProperties": {"schemaOrBoolean": True},
-        "allOf": _schema_list(),
-        "anyOf": _schema_list(),
-        "oneOf": _schema_list(),
+        "allOf": _SCHEMA_LIST,
+        "anyOf": _SCHEMA_LIST,
+        "oneOf": _SCHEMA_LIST,
         "not": {"schema": True},
         "discriminator": {"type": "object"},
         "externalDocs": {"type": "object"},

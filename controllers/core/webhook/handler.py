@@ -129,24 +129,21 @@ def deny(request: AdmissionRequest, errors: Sequence[FieldError]) -> dict[str, A
     lines = [f"- {error}" for error in reported] + ([f"- and {rest} more"] if rest else [])
     count = "1 error" if len(errors) == 1 else f"{len(errors)} errors"
     causes = [{"reason": error.reason.value, "message": error.message, "field": error.field} for error in reported]
-    details = {"name": request.name, "group": request.group, "kind": request.kind, "causes": causes}
     message = f"{request.kind} {request.name or 'without a name'} has {count}:\n" + "\n".join(lines)
-    return _build_denial(request.uid, 422, "Invalid", message, details)
+    return _build_denial(request, 422, "Invalid", message, causes=causes)
 
 
 def forbid(request: AdmissionRequest, message: str) -> dict[str, Any]:
     """Return a 403 Forbidden response."""
-    details = {"name": request.name, "group": request.group, "kind": request.kind}
-    return _build_denial(request.uid, 403, "Forbidden", message, details)
+    return _build_denial(request, 403, "Forbidden", message)
 
 
 def deny_retryable(request: AdmissionRequest, message: str) -> dict[str, Any]:
     """Return a 503 ServiceUnavailable response that asks the client to retry."""
-    details = {"name": request.name, "group": request.group, "kind": request.kind, "retryAfterSeconds": 1}
-    return _build_denial(request.uid, 503, "ServiceUnavailable", message, details)
+    return _build_denial(request, 503, "ServiceUnavailable", message, retryAfterSeconds=1)
 
 
-def _build_denial(uid: str, code: int, reason: str, message: str, details: Mapping[str, Any]) -> dict[str, Any]:
+def _build_denial(request: AdmissionRequest, code: int, reason: str, message: str, **details: object) -> dict[str, Any]:
     status = {
         "apiVersion": "v1",
         "kind": "Status",
@@ -154,10 +151,10 @@ def _build_denial(uid: str, code: int, reason: str, message: str, details: Mappi
         "status": "Failure",
         "message": message,
         "reason": reason,
-        "details": details,
+        "details": {"name": request.name, "group": request.group, "kind": request.kind, **details},
         "code": code,
     }
-    return _build_review({"uid": uid, "allowed": False, "status": status})
+    return _build_review({"uid": request.uid, "allowed": False, "status": status})
 
 
 def _build_review(response: Mapping[str, Any]) -> dict[str, Any]:
@@ -425,8 +422,7 @@ async def _handle_review(
     request = parse_request(review)
     if problem := _find_excess(request):
         message = f"{request.kind} {request.name} cannot be stored: {problem}."
-        details = {"name": request.name, "group": request.group, "kind": request.kind}
-        return _build_denial(request.uid, 422, "Invalid", message, details)
+        return _build_denial(request, 422, "Invalid", message)
     try:
         return await respond(request)
     except LookupUnavailableError as error:

@@ -275,7 +275,8 @@ class WebhookServer:
         async with self._large_review if values > _LARGE_JSON_VALUES else nullcontext(), self._semaphore:
             review = _parse_review(body)
             denial = _check_object_size(parse_request(review)) if values > MAX_OBJECT_VALUES else None
-            return _json_response(denial or await hook.handler(review))
+            response = denial or await hook.handler(review)
+            return web.Response(body=orjson.dumps(response), content_type="application/json")
 
     async def _read(self, request: web.Request) -> bytes:
         if request.content_type != "application/json":
@@ -331,10 +332,6 @@ def _parse_review(body: bytes) -> dict[str, Any]:
     if not isinstance(review, dict):
         raise ReviewError(f"body: must be an AdmissionReview, got {type(review).__name__}")
     return review
-
-
-def _json_response(review: dict[str, Any]) -> web.Response:
-    return web.Response(body=orjson.dumps(review), content_type="application/json")
 
 
 def _text_response(status: int, message: str) -> web.Response:

@@ -375,12 +375,9 @@ class ZoneUnitWriter:
 
     async def _remove_finalizer(self, ref: ResourceRef, meta: ObjectMeta) -> None:
         if CORE_FINALIZERS.intersection(meta.finalizers):
-            try:
-                await self._set_finalizers(
-                    ref, meta, [finalizer for finalizer in meta.finalizers if finalizer not in CORE_FINALIZERS]
-                )
-            except NotFound:
-                return
+            remaining = [finalizer for finalizer in meta.finalizers if finalizer not in CORE_FINALIZERS]
+            with suppress(NotFound):
+                await self._set_finalizers(ref, meta, remaining)
 
     async def _set_finalizers(self, ref: ResourceRef, meta: ObjectMeta, finalizers: list[str]) -> None:
         patch = {"metadata": {"resourceVersion": meta.resource_version, "finalizers": finalizers}}
