@@ -20,7 +20,7 @@ from controllers.api.endpoint_group import (
     ENDPOINT_PROVIDER_CAPABILITIES,
     ENDPOINT_VERSION,
 )
-from controllers.api.meta import ATOMIC, ApiObject, FullRef, ProviderRef, make_parser
+from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBERS, MAX_WEIGHT
 from controllers.api.traits import SettingScope
 from controllers.api.ttl import DEFAULT_TTL_S
@@ -30,6 +30,7 @@ from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.records import MAX_TTL_S, RecordType, decode_rrset
 from zonemodel.records.address import AAAABody, ABody
 from zonemodel.records.cname import CNAMEBody
+from zonemodel.records.model import ATOMIC_LIST
 from zonemodel.records.rdata import MAX_PARTS, MAX_TEXT_CHARS, is_too_large, parse_rdatas
 
 MAX_HOSTNAMES: Final = 500
@@ -175,8 +176,8 @@ class RoutingSet(CompactModel):
         Field(
             max_length=MAX_TARGETS,
             description="Targets of the set. Defaults to all targets of the hostname, which must include its addresses.",
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ] = None
     ttl: Ttl = None
     alias: Annotated[bool | None, Field(description="Replaces options.alias for this set.")] = None
@@ -214,24 +215,18 @@ class EndpointRouting(Model):
         Field(
             max_length=2,
             description="Health check, such as http://:8080/healthz. Two mean that the hostname's sources disagree.",
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ] = None
     backup: Annotated[
         tuple[EndpointTarget, ...] | None,
-        Field(
-            max_length=MAX_CHECKED_VALUES,
-            description="Targets for when all others are unhealthy.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(max_length=MAX_CHECKED_VALUES, description="Targets for when all others are unhealthy."),
+        ATOMIC_LIST,
     ] = None
     sets: Annotated[
         tuple[RoutingSet, ...] | None,
-        Field(
-            max_length=MAX_MEMBERS + 1,
-            description="Members of the routing policy. More than 100 are an error.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(max_length=MAX_MEMBERS + 1, description="Members of the routing policy. More than 100 are an error."),
+        ATOMIC_LIST,
     ] = None
 
 
@@ -268,7 +263,8 @@ class EndpointOptions(CompactModel):
     proxied: Annotated[bool | None, Field(description="Whether Cloudflare proxies the traffic.")] = None
     provider_specific: Annotated[
         tuple[ProviderProperty, ...] | None,
-        Field(max_length=MAX_PROPERTIES, description="Properties for the webhook provider.", json_schema_extra=ATOMIC),
+        Field(max_length=MAX_PROPERTIES, description="Properties for the webhook provider."),
+        ATOMIC_LIST,
     ] = None
     routing: Annotated[
         EndpointRouting | None, Field(description="Health check and routing policy. A provider without them fails.")
@@ -278,8 +274,8 @@ class EndpointOptions(CompactModel):
         Field(
             max_length=len(SettingScope),
             description="Set by sources. The Zones that these settings concern leave the hostname's records unchanged.",
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ] = None
 
     @property
@@ -383,7 +379,8 @@ class EndpointRecords(Model):
     ttl: Ttl = None
     rdata: Annotated[
         tuple[str, ...],
-        Field(min_length=1, description="Records in zone file syntax, with absolute names.", json_schema_extra=ATOMIC),
+        Field(min_length=1, description="Records in zone file syntax, with absolute names."),
+        ATOMIC_LIST,
     ]
 
     def body(self) -> dict[str, Any]:
@@ -421,8 +418,8 @@ class Origin(CompactModel):
         Field(
             max_length=MAX_TARGETS,
             description="Values of the hostname's targets that belong to this Gateway. Defaults to all of them.",
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ] = None
     service_type: Annotated[ServiceType | None, Field(description="Type of the Service.")] = None
     inferred: Annotated[
@@ -434,8 +431,8 @@ class Origin(CompactModel):
         Field(
             max_length=MAX_TARGETS,
             description="The targets that a target annotation replaces, for the Zones that ignore such annotations.",
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ] = None
     lost_at: Annotated[
         str | None,
@@ -474,8 +471,8 @@ Origins = Annotated[
         max_length=MAX_ORIGINS,
         description="The object that requested the hostnames, once for each Gateway of a route. Sources set this field. "
         "Without it, Zones select this object by its own kind and labels.",
-        json_schema_extra=ATOMIC,
     ),
+    ATOMIC_LIST,
 ]
 
 
@@ -485,12 +482,11 @@ class HostnameSpec(CompactModel):
     hostname: Annotated[str, Field(description="An item of spec.hostnames.")]
     targets: Annotated[
         tuple[EndpointTarget, ...] | None,
-        Field(max_length=MAX_TARGETS, description="Targets to use instead of spec.targets.", json_schema_extra=ATOMIC),
+        Field(max_length=MAX_TARGETS, description="Targets to use instead of spec.targets."),
+        ATOMIC_LIST,
     ] = None
     options: Annotated[EndpointOptions, Field(description="Settings of the records for the targets.")] = NO_OPTIONS
-    records: Annotated[
-        tuple[EndpointRecords, ...], Field(description="Records of other types.", json_schema_extra=ATOMIC)
-    ] = ()
+    records: Annotated[tuple[EndpointRecords, ...], Field(description="Records of other types."), ATOMIC_LIST] = ()
     standby: Annotated[
         bool | None,
         Field(description="Whether to omit these targets once another EndpointRecordSet in the namespace has some."),
@@ -505,9 +501,9 @@ class HostnameSpec(CompactModel):
         tuple[str, ...] | None,
         Field(
             description="Sources that generated the hostname, unless that is only the main one for the object's kind. "
-            "The hostname is kept while one of them is disabled.",
-            json_schema_extra=ATOMIC,
+            "The hostname is kept while one of them is disabled."
         ),
+        ATOMIC_LIST,
     ] = None
     origins: Origins = None
 
@@ -534,12 +530,13 @@ class EndpointRecordSetSpec(CompactModel):
         Field(
             max_length=MAX_TARGETS,
             description="Targets of the hostnames: IP addresses or a single hostname. May be empty with overrides or origins.",
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ] = ()
     overrides: Annotated[
         tuple[HostnameSpec, ...] | None,
-        Field(max_length=MAX_HOSTNAMES, description="Settings of individual hostnames.", json_schema_extra=ATOMIC),
+        Field(max_length=MAX_HOSTNAMES, description="Settings of individual hostnames."),
+        ATOMIC_LIST,
     ] = None
     origins: Origins = None
     skipped_origins: Annotated[
@@ -547,11 +544,8 @@ class EndpointRecordSetSpec(CompactModel):
     ] = None
     tls_only_hostnames: Annotated[
         tuple[str, ...] | None,
-        Field(
-            max_length=2 * MAX_HOSTNAMES,
-            description="Hostnames that the Ingress lists only in spec.tls.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(max_length=2 * MAX_HOSTNAMES, description="Hostnames that the Ingress lists only in spec.tls."),
+        ATOMIC_LIST,
     ] = None
     selector_results: Annotated[
         dict[str, bool] | None,
@@ -667,14 +661,11 @@ class HostnameStatus(CompactModel):
     ] = None
     placements: Annotated[
         tuple[HostnamePlacement, ...] | None,
-        Field(
-            description="Where the hostname is published, and why. Omitted if the only Zone simply publishes it.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(description="Where the hostname is published, and why. Omitted if the only Zone simply publishes it."),
+        ATOMIC_LIST,
     ] = None
     record_sets: Annotated[
-        tuple[HostnameRecordSet, ...],
-        Field(description="RecordSets generated for the hostname.", json_schema_extra=ATOMIC),
+        tuple[HostnameRecordSet, ...], Field(description="RecordSets generated for the hostname."), ATOMIC_LIST
     ] = ()
     conditions: Conditions = ()
 
@@ -692,10 +683,8 @@ class EndpointRecordSetStatus(CompactModel):
     generated_record_set_count: Annotated[int | None, Field(ge=0, description="Number of generated RecordSets.")] = None
     hostnames: Annotated[
         tuple[HostnameStatus, ...],
-        Field(
-            description="Status of each hostname, including those that the source skipped.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(description="Status of each hostname, including those that the source skipped."),
+        ATOMIC_LIST,
     ] = ()
     conditions: Conditions = ()
 
@@ -755,12 +744,8 @@ class ConversionInput(CompactModel):
     zone: Annotated[ConversionZone, INTERNED, Field(description="Zone of the hostname.")]
     targets: Annotated[
         tuple[EndpointTarget, ...],
-        Field(
-            min_length=1,
-            max_length=MAX_TARGETS,
-            description="Targets that the hostname resolves to.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(min_length=1, max_length=MAX_TARGETS, description="Targets that the hostname resolves to."),
+        ATOMIC_LIST,
     ]
     options: Annotated[EndpointOptions | None, Field(description="Requested settings of the records.")] = None
 
@@ -797,9 +782,8 @@ class ConversionOutput(Model):
 
     fragments: Annotated[
         tuple[Fragment, ...],
-        Field(
-            max_length=MAX_FRAGMENTS, description="One entry for each RecordSet to generate.", json_schema_extra=ATOMIC
-        ),
+        Field(max_length=MAX_FRAGMENTS, description="One entry for each RecordSet to generate."),
+        ATOMIC_LIST,
     ] = ()
 
 

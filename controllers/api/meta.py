@@ -12,10 +12,10 @@ from pydantic import Field
 
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.model import Model
+from zonemodel.records.model import ATOMIC_LIST
 
 SpecT = TypeVar("SpecT", bound=Model)
 StatusT = TypeVar("StatusT", bound=Model)
-ATOMIC: Final[dict[str, Any]] = {"x-kubernetes-list-type": "atomic"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,9 +99,7 @@ class SelectorRequirement(Model):
 
     key: Annotated[str, Field(description="Label key that the requirement applies to.")]
     operator: Annotated[SelectorOperator, Field(description="In, NotIn, Exists or DoesNotExist.")]
-    values: Annotated[
-        tuple[str, ...], Field(description="Label values for In and NotIn.", json_schema_extra=ATOMIC)
-    ] = ()
+    values: Annotated[tuple[str, ...], Field(description="Label values for In and NotIn."), ATOMIC_LIST] = ()
 
 
 class LabelSelector(Model):
@@ -111,8 +109,7 @@ class LabelSelector(Model):
         dict[str, str], Field(default_factory=dict, description="Labels that must be present with these values.")
     ]
     match_expressions: Annotated[
-        tuple[SelectorRequirement, ...],
-        Field(description="Requirements that must all match.", json_schema_extra=ATOMIC),
+        tuple[SelectorRequirement, ...], Field(description="Requirements that must all match."), ATOMIC_LIST
     ] = ()
 
 

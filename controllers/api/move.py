@@ -8,10 +8,11 @@ from typing import Annotated, Any, Final
 
 from pydantic import Field
 
-from controllers.api.meta import ATOMIC, FullRef, NamespacedRef, ProviderRef
+from controllers.api.meta import FullRef, NamespacedRef, ProviderRef
 from controllers.api.ownership import OwnershipStatus
 from kube.objects import ObjectKey
 from zonemodel.model import Model
+from zonemodel.records.model import ATOMIC_LIST
 
 MAX_MOVES: Final = 100
 
@@ -76,7 +77,7 @@ class StandbyStatus(Model):
 
     place: Annotated[int, Field(ge=0, description="Number in the names of its ZoneUnits.")]
     zone_class_ref: Annotated[FullRef, Field(description="Its ZoneClass.")]
-    name_servers: Annotated[tuple[str, ...], Field(description="Its name servers.", json_schema_extra=ATOMIC)] = ()
+    name_servers: Annotated[tuple[str, ...], Field(description="Its name servers."), ATOMIC_LIST] = ()
     ownership: Annotated[
         OwnershipStatus | None, Field(description="Set before the switch, if the destination tracks ownership.")
     ] = None
@@ -98,8 +99,7 @@ class MoveStatus(Model):
     place: Annotated[int, Field(ge=0, description="Number in the names of the active ZoneUnits.")]
     message: Annotated[str, Field(description="What the move is waiting for.")] = ""
     problems: Annotated[
-        tuple[str, ...],
-        Field(description="What someone must fix before the move can go on.", json_schema_extra=ATOMIC),
+        tuple[str, ...], Field(description="What someone must fix before the move can go on."), ATOMIC_LIST
     ] = ()
     standby: Annotated[StandbyStatus | None, Field(description="The other place, while there are two.")] = None
     drain_until: Annotated[

@@ -7,8 +7,8 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
-from controllers.api.meta import ATOMIC
 from zonemodel.model import Model
+from zonemodel.records.model import ATOMIC_LIST
 
 MAX_LISTED_ORPHANS: Final = 100
 MAX_ORPHAN_VALUES: Final = 5
@@ -45,9 +45,7 @@ class OrphanedRecords(Model):
 
     name: Annotated[str, Field(description="Absolute name of the records.")]
     type: Annotated[str, Field(description="Record type.")]
-    values: Annotated[
-        tuple[str, ...], Field(description="The first values, shortened for display.", json_schema_extra=ATOMIC)
-    ] = ()
+    values: Annotated[tuple[str, ...], Field(description="The first values, shortened for display."), ATOMIC_LIST] = ()
     retained: Annotated[
         bool | None, Field(description="Whether recordDeletionPolicy Retain kept the records. A removal skips them.")
     ] = None
@@ -63,7 +61,8 @@ class OwnershipStatus(Model):
     ] = None
     orphans: Annotated[
         tuple[OrphanedRecords, ...],
-        Field(description="The first 100 orphaned record sets. Retained ones come last.", json_schema_extra=ATOMIC),
+        Field(description="The first 100 orphaned record sets. Retained ones come last."),
+        ATOMIC_LIST,
     ] = ()
     removal_token: Annotated[
         str | None,

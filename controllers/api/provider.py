@@ -8,10 +8,11 @@ from pydantic import Field
 
 from controllers.api.condition import ConditionStatus
 from controllers.api.group import PROVIDERS
-from controllers.api.meta import ATOMIC, ApiObject, make_parser
+from controllers.api.meta import ApiObject, make_parser
 from controllers.api.schema import structural_schema
 from zonemodel.model import Model
 from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
+from zonemodel.records.model import ATOMIC_LIST
 
 _MAP_BY_NAME = {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]}
 
@@ -122,7 +123,7 @@ class KindContract(Model):
     """The validation rules and the conversion that a Provider can declare for ZoneClasses, Zones and RecordSets."""
 
     validation_rules: Annotated[
-        tuple[ValidationRule, ...], Field(description="CEL rules that validate the object.", json_schema_extra=ATOMIC)
+        tuple[ValidationRule, ...], Field(description="CEL rules that validate the object."), ATOMIC_LIST
     ] = ()
     conversion: Annotated[Conversion | None, Field(description="Conversion of the payload to the storage version.")] = (
         None
@@ -133,7 +134,7 @@ class ClaimContract(KindContract):
     """What a Provider can declare for Zones and RecordSets, but not for ZoneClasses: additional condition reasons."""
 
     additional_condition_reasons: Annotated[
-        tuple[ConditionReason, ...], Field(description="Provider-specific condition reasons.", json_schema_extra=ATOMIC)
+        tuple[ConditionReason, ...], Field(description="Provider-specific condition reasons."), ATOMIC_LIST
     ] = ()
 
 
@@ -182,24 +183,22 @@ class RecordSetContract(ClaimContract):
 
     supported_types: Annotated[
         tuple[RecordType, ...],
-        Field(
-            description="Supported record types among A, AAAA, TXT, CNAME, MX, CAA and NS.", json_schema_extra=ATOMIC
-        ),
+        Field(description="Supported record types among A, AAAA, TXT, CNAME, MX, CAA and NS."),
+        ATOMIC_LIST,
     ]
     extended_types: Annotated[
         tuple[str, ...] | None,
         Field(
-            description='Other supported record types, or "*" for all. Listing TXT, MX or CAA allows spec.rdata for that type.',
-            json_schema_extra=ATOMIC,
+            description='Other supported record types, or "*" for all. Listing TXT, MX or CAA allows spec.rdata for that type.'
         ),
+        ATOMIC_LIST,
     ] = None
     escaped_names: Annotated[
         bool | None, Field(description="Whether spec.name can contain the decimal escapes of DNS-SD instance names.")
     ] = None
     schemas: Annotated[RecordSetSchemas, Field(description="Schemas of provider-specific fields.")] = RecordSetSchemas()
     disable_validations: Annotated[
-        tuple[ValidationToggle, ...],
-        Field(description="Core validations that the provider disables.", json_schema_extra=ATOMIC),
+        tuple[ValidationToggle, ...], Field(description="Core validations that the provider disables."), ATOMIC_LIST
     ] = ()
 
     @property
@@ -257,15 +256,12 @@ class ZoneUnitContract(Model):
         bool | None, Field(description="Whether a Zone can set spec.secondary or spec.catalog.")
     ] = None
     disable_validations: Annotated[
-        tuple[ValidationToggle, ...],
-        Field(description="Core validations that the provider disables.", json_schema_extra=ATOMIC),
+        tuple[ValidationToggle, ...], Field(description="Core validations that the provider disables."), ATOMIC_LIST
     ] = ()
     validation_rules: Annotated[
         tuple[ValidationRule, ...],
-        Field(
-            description="CEL rules that validate each pair of RecordSets with the same DNS name.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(description="CEL rules that validate each pair of RecordSets with the same DNS name."),
+        ATOMIC_LIST,
     ] = ()
 
 

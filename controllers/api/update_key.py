@@ -10,10 +10,11 @@ from pydantic import Field
 
 from controllers.api.condition import Conditions, ObservedGeneration
 from controllers.api.group import GROUP, VERSION
-from controllers.api.meta import ATOMIC, ApiObject, NamespacedRef, make_parser
+from controllers.api.meta import ApiObject, NamespacedRef, make_parser
 from kube.objects import ObjectKey, ResourceRef
 from zonemodel.model import Model
 from zonemodel.records import MAX_LISTED_TYPES, MAX_TTL_S, RecordType
+from zonemodel.records.model import ATOMIC_LIST
 
 UPDATE_KEYS: Final = ResourceRef(GROUP, VERSION, "updatekeys", "UpdateKey")
 
@@ -96,17 +97,13 @@ class UpdateKeySpec(Model):
             min_length=1,
             max_length=64,
             description="Allowed names, relative to the zone. @ is the apex, and * matches any characters, including dots.",
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ]
     types: Annotated[
         tuple[Annotated[str, Field(pattern=f"^([*]|{'|'.join(RecordType)}|TYPE[1-9][0-9]*)$")], ...],
-        Field(
-            min_length=1,
-            max_length=MAX_LISTED_TYPES,
-            description="Allowed record types, or * for all types.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(min_length=1, max_length=MAX_LISTED_TYPES, description="Allowed record types, or * for all types."),
+        ATOMIC_LIST,
     ]
     max_records: Annotated[
         int, Field(ge=0, le=10_000, description="Maximum number of records that the key can have in the zone.")
@@ -160,7 +157,8 @@ class UpdateKeyStatus(Model):
     conditions: Conditions = ()
     recent_updates: Annotated[
         tuple[RecentUpdate, ...],
-        Field(description="Latest updates, used to detect replays after a restart.", json_schema_extra=ATOMIC),
+        Field(description="Latest updates, used to detect replays after a restart."),
+        ATOMIC_LIST,
     ] = ()
 
 

@@ -20,21 +20,14 @@ from controllers.api.condition import (
     find_condition,
 )
 from controllers.api.group import CONFIRM_CHANGE
-from controllers.api.meta import (
-    ATOMIC,
-    ApiObject,
-    LabelSelector,
-    NamespacedRef,
-    ProviderRef,
-    make_parser,
-    selector_matches,
-)
+from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser, selector_matches
 from controllers.api.move import Move, MoveStatus, MoveStep, Place, place_name
 from controllers.api.ownership import OwnershipStatus
 from controllers.api.zone_sources import SourceHistory, ZoneSources
 from kube.objects import ObjectKey
 from zonemodel.hostname import hostnames_of
 from zonemodel.model import Model
+from zonemodel.records.model import ATOMIC_LIST
 
 DEFAULT_DELEGATION_TTL_S: Final = 300
 MAX_DELEGATION_TTL_S: Final = 7 * 86400
@@ -92,9 +85,7 @@ class RecordGrant(Model):
     """Names and types of record sets that a grant covers."""
 
     name: Annotated[NamePattern, Field(description="Names that the grant covers.")]
-    types: Annotated[
-        tuple[str, ...], Field(description="Record types that the grant covers.", json_schema_extra=ATOMIC)
-    ]
+    types: Annotated[tuple[str, ...], Field(description="Record types that the grant covers."), ATOMIC_LIST]
 
 
 HOSTNAMES: Final = RecordGrant(name=NamePattern(pattern="[a-z0-9][a-z0-9.-]*"), types=("A", "AAAA", "CNAME"))
@@ -118,9 +109,9 @@ class AllowedRecordSets(Model):
         tuple[RecordGrant, ...] | None,
         Field(
             description="Allowed names and types. A RecordSet must match one entry. Required unless namespaces.from is "
-            "All, where the default is A, AAAA and CNAME for all names but the apex, wildcards and those with an underscore.",
-            json_schema_extra=ATOMIC,
+            "All, where the default is A, AAAA and CNAME for all names but the apex, wildcards and those with an underscore."
         ),
+        ATOMIC_LIST,
     ] = None
     open: Annotated[
         bool | None,
@@ -218,9 +209,9 @@ class Secondary(Model):
     primaries: Annotated[
         tuple[str, ...],
         Field(
-            description="IP addresses, with an optional port, that are tried in order. The ZoneClass must allow them.",
-            json_schema_extra=ATOMIC,
+            description="IP addresses, with an optional port, that are tried in order. The ZoneClass must allow them."
         ),
+        ATOMIC_LIST,
     ]
     tsig_secret_ref: Annotated[
         TsigSecretRef | None, Field(description="TSIG key that signs the requests to the primaries (RFC 8945).")
@@ -284,9 +275,9 @@ class Reverse(Model):
         tuple[str, ...] | None,
         Field(
             description="Names of Zones in the same namespace. If omitted, all of its Zones that have the same server "
-            "group or, at other providers, the same ZoneClass.",
-            json_schema_extra=ATOMIC,
+            "group or, at other providers, the same ZoneClass."
         ),
+        ATOMIC_LIST,
     ] = None
 
 
@@ -312,25 +303,21 @@ class ZoneSpec(Model):
     ] = None
     allowed_record_sets: Annotated[
         tuple[AllowedRecordSets, ...],
-        Field(
-            description="Grants for RecordSets in other namespaces. The Zone's own namespace is always allowed.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(description="Grants for RecordSets in other namespaces. The Zone's own namespace is always allowed."),
+        ATOMIC_LIST,
     ] = ()
     evictions: Annotated[
         tuple[Eviction, ...] | None,
-        Field(
-            description="Records of other namespaces to delete and keep out. The change guard does not apply.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(description="Records of other namespaces to delete and keep out. The change guard does not apply."),
+        ATOMIC_LIST,
     ] = None
     takeovers: Annotated[
         tuple[Takeover, ...] | None,
         Field(
             description="Hostnames that a namespace gets although the provider has other A, AAAA or CNAME records for them. "
-            "An entry can be removed once its hostname is live.",
-            json_schema_extra=ATOMIC,
+            "An entry can be removed once its hostname is live."
         ),
+        ATOMIC_LIST,
     ] = None
     sources: Annotated[
         ZoneSources | None,
@@ -378,9 +365,9 @@ class ZoneSpec(Model):
         tuple[Move, ...] | None,
         Field(
             description="Moves to other ZoneClasses, oldest first. The last finished one overrides zoneClassRef, "
-            "provider and adoption, so keep the entries in the manifest.",
-            json_schema_extra=ATOMIC,
+            "provider and adoption, so keep the entries in the manifest."
         ),
+        ATOMIC_LIST,
     ] = None
 
     @property
@@ -536,9 +523,9 @@ class ZoneStatus(Model):
         tuple[Removal, ...] | None,
         Field(
             description="What controllers can now remove, because nothing else delays the Zone's deletion: "
-            "its Delegation, or the Standby place of a move.",
-            json_schema_extra=ATOMIC,
+            "its Delegation, or the Standby place of a move."
         ),
+        ATOMIC_LIST,
     ] = None
     move: Annotated[MoveStatus | None, Field(description="State of the latest entry of spec.moves.")] = None
     ownership: Annotated[OwnershipStatus | None, Field(description="Set if the zone tracks ownership.")] = None

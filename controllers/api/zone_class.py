@@ -8,9 +8,10 @@ from typing import Annotated, Any, Final
 from pydantic import Field
 
 from controllers.api.condition import Conditions, ObservedGeneration
-from controllers.api.meta import ATOMIC, ApiObject, LabelSelector, ProviderRef, make_parser
+from controllers.api.meta import ApiObject, LabelSelector, ProviderRef, make_parser
 from zonemodel.model import Model
 from zonemodel.name import is_at_or_below
+from zonemodel.records.model import ATOMIC_LIST
 
 
 class NamespacesFrom(StrEnum):
@@ -43,7 +44,8 @@ class AllowedDomains(Model):
     selector: Annotated[LabelSelector, Field(description="Namespace label selector. Must not be empty.")]
     names: Annotated[
         tuple[str, ...],
-        Field(description="Domain names; each includes its subdomains, unless exact is set.", json_schema_extra=ATOMIC),
+        Field(description="Domain names; each includes its subdomains, unless exact is set."),
+        ATOMIC_LIST,
     ]
     exact: Annotated[bool | None, Field(description="Allows only the names themselves, without subdomains.")] = None
 
@@ -60,9 +62,9 @@ class AllowedZones(Model):
     domains: Annotated[
         tuple[AllowedDomains, ...] | None,
         Field(
-            description="Domains per namespace. If set, a Zone must match an entry; if omitted, any domain is allowed.",
-            json_schema_extra=ATOMIC,
+            description="Domains per namespace. If set, a Zone must match an entry; if omitted, any domain is allowed."
         ),
+        ATOMIC_LIST,
     ] = None
     adoption: Annotated[
         AllowedNamespaces | None,

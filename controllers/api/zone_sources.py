@@ -13,11 +13,12 @@ from typing import TYPE_CHECKING, Annotated, Final
 from pydantic import Field, WithJsonSchema
 
 from controllers.api.endpoint_group import ENDPOINT_GROUP, MANAGED_BY_LABEL
-from controllers.api.meta import ATOMIC, LabelSelector, NamespacedRef
+from controllers.api.meta import LabelSelector, NamespacedRef
 from controllers.api.traits import Aliases, traits_of
 from kube.objects import ObjectKey
 from zonemodel.model import Model, encode_canonical
 from zonemodel.records import MAX_TTL_S
+from zonemodel.records.model import ATOMIC_LIST
 
 if TYPE_CHECKING:
     from controllers.api.pattern import Pattern
@@ -105,25 +106,19 @@ class AddressFamily(StrEnum):
 class SourceSelector(Model):
     """A selector for sources. A source must match every field that is set, so an empty selector matches all."""
 
-    kinds: Annotated[
-        tuple[SourceKind, ...] | None, Field(description="Kinds of objects to match.", json_schema_extra=ATOMIC)
-    ] = None
+    kinds: Annotated[tuple[SourceKind, ...] | None, Field(description="Kinds of objects to match."), ATOMIC_LIST] = None
     parent_kinds: Annotated[
         tuple[ParentKind, ...] | None,
-        Field(
-            description="Matches the routes that are attached directly to a Gateway, or through a ListenerSet.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(description="Matches the routes that are attached directly to a Gateway, or through a ListenerSet."),
+        ATOMIC_LIST,
     ] = None
     ingress_classes: Annotated[
-        tuple[str, ...] | None, Field(description="Matches the Ingresses of these classes.", json_schema_extra=ATOMIC)
+        tuple[str, ...] | None, Field(description="Matches the Ingresses of these classes."), ATOMIC_LIST
     ] = None
     gateways: Annotated[
         tuple[NamespacedRef, ...] | None,
-        Field(
-            description="Matches the routes that are attached to these Gateways. A namespace or name can be *.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(description="Matches the routes that are attached to these Gateways. A namespace or name can be *."),
+        ATOMIC_LIST,
     ] = None
     labels: Annotated[
         LabelSelector | None, Field(description="Matches the labels of the Service, Ingress, route or other object.")
@@ -133,14 +128,13 @@ class SourceSelector(Model):
         Field(description="Matches the annotations of that object. Never matches an EndpointRecordSet that you wrote."),
     ] = None
     namespaces: Annotated[
-        tuple[str, ...] | None, Field(description="Matches the objects in these namespaces.", json_schema_extra=ATOMIC)
+        tuple[str, ...] | None, Field(description="Matches the objects in these namespaces."), ATOMIC_LIST
     ] = None
     gateway_labels: Annotated[
         LabelSelector | None, Field(description="Matches the routes that are attached to Gateways with these labels.")
     ] = None
     service_types: Annotated[
-        tuple[ServiceType, ...] | None,
-        Field(description="Matches the Services of these types.", json_schema_extra=ATOMIC),
+        tuple[ServiceType, ...] | None, Field(description="Matches the Services of these types."), ATOMIC_LIST
     ] = None
 
 
@@ -151,12 +145,12 @@ class HostnameFilter(Model):
     """RE2 patterns, each of which must match a whole hostname without its trailing dot."""
 
     include: Annotated[
-        tuple[str, ...] | None,
-        Field(description="Patterns of the hostnames to publish. Defaults to all.", json_schema_extra=ATOMIC),
+        tuple[str, ...] | None, Field(description="Patterns of the hostnames to publish. Defaults to all."), ATOMIC_LIST
     ] = None
     exclude: Annotated[
         tuple[str, ...] | None,
-        Field(description="Patterns of the hostnames to leave out, even if included.", json_schema_extra=ATOMIC),
+        Field(description="Patterns of the hostnames to leave out, even if included."),
+        ATOMIC_LIST,
     ] = None
 
     @cached_property
@@ -180,7 +174,8 @@ class SourceDefaults(Model):
     ] = None
     targets: Annotated[
         tuple[str, ...] | None,
-        Field(description="IP addresses, or one hostname, for sources without an address.", json_schema_extra=ATOMIC),
+        Field(description="IP addresses, or one hostname, for sources without an address."),
+        ATOMIC_LIST,
     ] = None
     override_addresses: Annotated[
         bool | None, Field(description="Whether targets also replaces discovered addresses, such as a load balancer's.")
@@ -190,9 +185,8 @@ class SourceDefaults(Model):
     ] = None
     address_families: Annotated[
         tuple[AddressFamily, ...] | None,
-        Field(
-            description="Families of the addresses and aliases to publish. Defaults to both.", json_schema_extra=ATOMIC
-        ),
+        Field(description="Families of the addresses and aliases to publish. Defaults to both."),
+        ATOMIC_LIST,
     ] = None
     alias: Annotated[
         bool | None,
@@ -214,24 +208,22 @@ class ZoneSources(Model):
         tuple[SourceSelector, ...] | None,
         Field(
             description="The Zone publishes the sources that match one of these selectors. Without select and "
-            "fallback, it publishes those that no other Zone of its domain selects.",
-            json_schema_extra=ATOMIC,
+            "fallback, it publishes those that no other Zone of its domain selects."
         ),
+        ATOMIC_LIST,
     ] = None
     fallback: Annotated[
         tuple[SourceSelector, ...] | None,
-        Field(
-            description="Further sources, which are published only for hostnames that no selected source has.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(description="Further sources, which are published only for hostnames that no selected source has."),
+        ATOMIC_LIST,
     ] = None
     exclude_networks: Annotated[
         tuple[str, ...] | None,
         Field(
             description="Networks such as 10.0.0.0/8 whose addresses are not published for sources or copied from "
-            "an included Zone. The entry `private` stands for all private, shared, link-local and loopback networks.",
-            json_schema_extra=ATOMIC,
+            "an included Zone. The entry `private` stands for all private, shared, link-local and loopback networks."
         ),
+        ATOMIC_LIST,
     ] = None
     hostnames: Annotated[HostnameFilter | None, Field(description="The hostnames that sources can publish.")] = None
     ignore_ingress_tls: Annotated[
@@ -289,11 +281,13 @@ class SourceSettings(Model):
     sources: Annotated[ZoneSources | None, Field(description="The Zone's spec.sources.")] = None
     selected_elsewhere: Annotated[
         tuple[SourceSelector, ...] | None,
-        Field(description="The selectors of the domain's other Zones, if this one has none.", json_schema_extra=ATOMIC),
+        Field(description="The selectors of the domain's other Zones, if this one has none."),
+        ATOMIC_LIST,
     ] = None
     child_zones: Annotated[
         tuple[str, ...] | None,
-        Field(description="The domains below this Zone that have only Zones of other views.", json_schema_extra=ATOMIC),
+        Field(description="The domains below this Zone that have only Zones of other views."),
+        ATOMIC_LIST,
     ] = None
 
     @cached_property
@@ -329,10 +323,8 @@ class SourceHistory(Model):
         # Only the manager writes these settings, so the CRD accepts any object here instead of repeating the large
         # schema of `spec.sources`.
         tuple[Annotated[SourceSettings, WithJsonSchema({"type": "object", "additionalProperties": True})], ...] | None,
-        Field(
-            description="The current settings, and earlier ones that were the last to select a published name.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(description="The current settings, and earlier ones that were the last to select a published name."),
+        ATOMIC_LIST,
     ] = None
     confirmed: Annotated[
         str | None,

@@ -27,7 +27,7 @@ from controllers.api.condition import (
     find_provider_conflict,
     is_condition_true,
 )
-from controllers.api.meta import ATOMIC, ApiObject, FullRef, ProviderRef, make_parser
+from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.move import place_name
 from controllers.api.ownership import OwnershipStatus
 from controllers.api.record_set import RecordSet
@@ -44,6 +44,7 @@ from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
+from zonemodel.records.model import ATOMIC_LIST
 
 PART_NAME: Final = re.compile(r".+\.(part|place)-[0-9]+\Z")
 """Matches the names of a zone's additional parts and places, such as `example.part-1`. No Zone may have such a name."""
@@ -86,9 +87,9 @@ class UnitZone(Model):
     parent_refs: Annotated[
         tuple[FullRef, ...] | None,
         Field(
-            description="Zones that enclosed this zone when it was first accepted. Only they can revoke consent to it.",
-            json_schema_extra=ATOMIC,
+            description="Zones that enclosed this zone when it was first accepted. Only they can revoke consent to it."
         ),
+        ATOMIC_LIST,
     ] = None
     deletion_protection: Annotated[
         bool | None, Field(description="Setting of the ZoneClass, which stays in effect if the ZoneClass is deleted.")
@@ -103,9 +104,9 @@ class UnitZone(Model):
     replaces: Annotated[
         tuple[FullRef, ...] | None,
         Field(
-            description="Zones whose domain this zone has taken over, or waits to. It becomes the parent of their children.",
-            json_schema_extra=ATOMIC,
+            description="Zones whose domain this zone has taken over, or waits to. It becomes the parent of their children."
         ),
+        ATOMIC_LIST,
     ] = None
     secondary: Annotated[Secondary | None, Field(description="Source of a secondary zone.")] = None
     catalog: Annotated[bool | None, Field(description="Whether this is the catalog zone of its ZoneClass.")] = None
@@ -135,8 +136,7 @@ class UnitZone(Model):
         Field(description="The Zone's spec.sources.hostnames. Other names are not imported from external-dns."),
     ] = None
     takeovers: Annotated[
-        tuple[Takeover, ...] | None,
-        Field(description="The Zone's spec.takeovers. Set only on part 0.", json_schema_extra=ATOMIC),
+        tuple[Takeover, ...] | None, Field(description="The Zone's spec.takeovers. Set only on part 0."), ATOMIC_LIST
     ] = None
     remove_orphans: Annotated[
         str | None,

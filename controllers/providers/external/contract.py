@@ -8,7 +8,6 @@ from typing import Annotated, Any, Final
 from pydantic import Field
 
 from controllers.api.endpoint import EndpointConversion, convert_to_standard_records
-from controllers.api.meta import ATOMIC
 from controllers.api.provider import (
     ProviderVersion,
     RecordSetContract,
@@ -30,6 +29,7 @@ from controllers.providers.external.parameters import Parameters
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.model import Model
 from zonemodel.records import ALL_TYPES, CORE_TYPES
+from zonemodel.records.model import ATOMIC_LIST
 
 convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=False)
 
@@ -54,8 +54,7 @@ class ExternalZoneProviderData(Model):
     """Observed state of an external zone."""
 
     servers: Annotated[
-        tuple[ServerData, ...],
-        Field(max_length=64, description="Results for each queried name server.", json_schema_extra=ATOMIC),
+        tuple[ServerData, ...], Field(max_length=64, description="Results for each queried name server."), ATOMIC_LIST
     ] = ()
 
 
@@ -67,8 +66,8 @@ class RecordSetData(Model):
         Field(
             max_length=MAX_PENDING_LINES,
             description="Zone file lines to add to the zone. Comment lines list records to remove.",
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ] = ()
 
 

@@ -11,13 +11,13 @@ from typing import Annotated, Final, TypeVar
 from pydantic import Field, ValidationError
 
 from controllers.api.condition import ConditionResult
-from controllers.api.meta import ATOMIC
 from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import ADDRESS_SYNTAX, Address, ServerName, parse_server
 from controllers.providers.shared.api import Payload
 from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
 from controllers.providers.shared.zoneclass_errors import forbid_identity_ref, invalid_parameters
 from zonemodel.field import FieldError, FieldErrorType, describe_value
+from zonemodel.records.model import ATOMIC_LIST
 
 DURATION_PATTERN: Final = r"^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$"
 _UNITS_S: Final = (3600, 60, 1)
@@ -41,8 +41,8 @@ class Parameters(Payload):
                 "Name servers to query, each an IP address or host name with an optional :port. "
                 "Defaults to the servers in the zone's delegation."
             ),
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ] = ()
     resolvers: Annotated[
         tuple[str, ...],
@@ -52,8 +52,8 @@ class Parameters(Payload):
                 "Recursive resolvers used to discover name servers, each an IP address with an optional :port. "
                 "Defaults to the controller's system resolvers."
             ),
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ] = ()
     probe_interval: Annotated[
         str,

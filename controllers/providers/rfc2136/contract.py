@@ -11,7 +11,6 @@ from pydantic import Field
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.delegation import DelegationData
 from controllers.api.endpoint import EndpointConversion, convert_to_standard_records
-from controllers.api.meta import ATOMIC
 from controllers.api.provider import (
     IdentityResource,
     ProviderIdentity,
@@ -40,6 +39,7 @@ from controllers.providers.shared.ownership import (
     OwnershipTracking,
 )
 from zonemodel.records import ALL_TYPES, CORE_TYPES
+from zonemodel.records.model import ATOMIC_LIST
 
 MAX_NAME_SERVERS: Final = 32
 ENDPOINT: Final = EndpointConversion(BINDING.provider, partial(convert_to_standard_records, apex_alias=False))
@@ -57,8 +57,8 @@ class Parameters(ExistingZoneParameters):
                 "Servers that must answer with a record before it is Programmed, each an IP address or host name "
                 "with an optional :port. Defaults to the identity's server."
             ),
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ] = ()
     ownership: OwnershipTracking = OwnershipParameter()
     import_registries: ImportRegistries = ()

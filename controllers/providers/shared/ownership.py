@@ -15,7 +15,6 @@ from typing import Annotated, Final
 from pydantic import Field
 
 from controllers.api.condition import Cause, ConditionResult, Reason, condition_false, condition_unknown
-from controllers.api.meta import ATOMIC
 from controllers.api.ownership import TRACKING_BLOCKED, TrackingFault, TrackingProblem
 from controllers.api.provider import ValidationRule
 from controllers.api.zone_unit import ZoneUnit
@@ -32,6 +31,7 @@ from ownership.errors import (
 )
 from ownership.external_dns import Affix
 from ownership.naming import MAX_OWNER_OCTETS, OwnerID, parse_writer_id
+from zonemodel.records.model import ATOMIC_LIST
 
 OWNER_PATTERN: Final = "^[ -+\\--<>-~]+$"
 """Printable ASCII except the comma and the equals sign, which are separators in ownership markers."""
@@ -124,8 +124,8 @@ class ImportRegistry(Payload):
         Field(
             max_length=MAX_REPEAT_TOKENS,
             description="Set by the trial after a rollback. When they change, each Zone imports once more.",
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ] = ()
 
     @property
@@ -138,8 +138,8 @@ ImportRegistries = Annotated[
     Field(
         max_length=MAX_REGISTRIES,
         description="external-dns instances whose records a Zone takes over when it first connects.",
-        json_schema_extra=ATOMIC,
     ),
+    ATOMIC_LIST,
 ]
 
 

@@ -27,7 +27,6 @@ import dns.rdatatype
 from pydantic import Field
 
 from controllers.api.condition import Condition, ConditionStatus, replace_conditions
-from controllers.api.meta import ATOMIC
 from controllers.api.record_withdrawal import (
     MAX_SERVERS,
     ClassBinding,
@@ -55,6 +54,7 @@ from kube.timestamp import format_micro_time, format_time
 from zonemodel.model import Model
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
+from zonemodel.records.model import ATOMIC_LIST
 
 MIN_TTL_S: Final = 60
 MAX_EVIDENCE_AGE_S: Final = 600
@@ -98,10 +98,9 @@ class Evidence(Model):
     servers: Annotated[
         tuple[ServerEvidence, ...],
         Field(
-            max_length=MAX_SERVERS,
-            description="Response of each name server. The list is truncated if there are many.",
-            json_schema_extra=ATOMIC,
+            max_length=MAX_SERVERS, description="Response of each name server. The list is truncated if there are many."
         ),
+        ATOMIC_LIST,
     ] = ()
     serial: Annotated[int | None, Field(ge=0, description="SOA serial of the zone when it was queried.")] = None
 

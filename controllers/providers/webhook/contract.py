@@ -18,7 +18,6 @@ from controllers.api.endpoint import (
     Unconvertible,
     convert_to_standard_records,
 )
-from controllers.api.meta import ATOMIC
 from controllers.api.provider import (
     ProviderVersion,
     RecordSetContract,
@@ -43,6 +42,7 @@ from controllers.providers.shared.ownership import (
 )
 from controllers.providers.webhook.config import BINDING, NAME_PATTERN, WebhookEndpoint
 from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
+from zonemodel.records.model import ATOMIC_LIST
 
 _DESCRIPTION: Final = "Manages records in existing zones through an external-dns webhook that the operator configured."
 
@@ -62,11 +62,8 @@ class Options(Payload):
 
     provider_specific: Annotated[
         tuple[ProviderProperty, ...],
-        Field(
-            max_length=MAX_PROPERTIES,
-            description="Properties to send with the records, as in a DNSEndpoint.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(max_length=MAX_PROPERTIES, description="Properties to send with the records, as in a DNSEndpoint."),
+        ATOMIC_LIST,
     ] = ()
 
 

@@ -9,11 +9,12 @@ from pydantic import Field
 
 from controllers.api.condition import ConditionStatus
 from controllers.api.crd import ACCEPTED, STATUS_COLUMNS, KindDefinition, PrinterColumn, condition_column
-from controllers.api.meta import ATOMIC, ApiObject, make_parser
+from controllers.api.meta import ApiObject, make_parser
 from controllers.providers.route53.config import GROUP
 from controllers.providers.shared.api import READY, IdentityStatus
 from kube.objects import ResourceRef
 from zonemodel.model import Model
+from zonemodel.records.model import ATOMIC_LIST
 
 ROUTE53_IDENTITIES: Final = ResourceRef(GROUP, "v1alpha1", "route53identities", "Route53Identity")
 ACCEPTED_TYPE: Final = "Accepted"
@@ -100,10 +101,8 @@ class IdentitySpec(Model):
     credentials: Annotated[Credentials, Field(description="Source of the base credential.")] = Credentials()
     assume_role_chain: Annotated[
         tuple[Role, ...],
-        Field(
-            description="IAM roles to assume, in order. If empty, the base credentials are used directly.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(description="IAM roles to assume, in order. If empty, the base credentials are used directly."),
+        ATOMIC_LIST,
     ] = ()
 
 
