@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Annotated, Final, TypeVar
+from typing import Annotated, Final
 
 from pydantic import Field, ValidationError
 
@@ -15,7 +15,7 @@ from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import ADDRESS_SYNTAX, Address, ServerName, parse_server
 from controllers.providers.shared.api import Payload
 from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
-from controllers.providers.shared.zoneclass_errors import forbid_identity_ref, invalid_parameters
+from controllers.providers.shared.zoneclass_errors import forbid_identity_ref, invalid_parameters, validate_entries
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.records.model import ATOMIC_LIST
 
@@ -108,8 +108,6 @@ MAX_INTERVAL_S: Final = 86_400
 MAX_TIMEOUT_S: Final = 30
 RESOLVER_DESCRIPTION: Final = "an IP address with an optional :port"
 
-T = TypeVar("T", bound=Address | ServerName)
-
 
 def evaluate_parameters(zone_class: ZoneClass) -> ProbeSettings | ConditionResult:
     """Parse a ZoneClass in the storage version, or return the condition that rejects it."""
@@ -119,41 +117,24 @@ def evaluate_parameters(zone_class: ZoneClass) -> ProbeSettings | ConditionResul
         parameters = Parameters.model_validate(zone_class.spec.parameters or {}, strict=False)
     except ValidationError as error:
         return invalid_parameters(_schema_errors(error))
-    errors: list[FieldError] = []
-    settings = ProbeSettings(
-        name_servers=tuple(_parse_unique("nameServers", parameters.name_servers, parse_server, ADDRESS_SYNTAX, errors)),
-        resolvers=tuple(
-            _parse_unique("resolvers", parameters.resolvers, _parse_resolver, RESOLVER_DESCRIPTION, errors)
-        ),
-        interval_s=_parse_bounded_duration(
-            "probeInterval", parameters.probe_interval, MIN_INTERVAL_S, MAX_INTERVAL_S, errors
-        ),
-        timeout_s=_parse_bounded_duration("probeTimeout", parameters.probe_timeout, 1, MAX_TIMEOUT_S, errors),
+    servers, resolvers = parameters.name_servers, parameters.resolvers
+    errors = [
+        *validate_entries(f"{PARAMETERS_PATH}.nameServers", servers, ADDRESS_SYNTAX, parse_server, "server"),
+        *validate_entries(f"{PARAMETERS_PATH}.resolvers", resolvers, RESOLVER_DESCRIPTION, _parse_resolver, "server"),
+        *_validate_duration("probeInterval", parameters.probe_interval, MIN_INTERVAL_S, MAX_INTERVAL_S),
+        *_validate_duration("probeTimeout", parameters.probe_timeout, 1, MAX_TIMEOUT_S),
+    ]
+    if errors:
+        return invalid_parameters(errors)
+    return ProbeSettings(
+        name_servers=tuple(map(parse_server, servers)),
+        resolvers=tuple(map(_parse_resolver, resolvers)),
+        interval_s=parse_duration(parameters.probe_interval),
+        timeout_s=parse_duration(parameters.probe_timeout),
         require_all=parameters.require_all_servers,
         deletion_policy=parameters.deletion_policy,
         unknown_ttl_s=parameters.unknown_ttl,
     )
-    return invalid_parameters(errors) if errors else settings
-
-
-def _parse_unique(
-    name: str, texts: tuple[str, ...], parse: Callable[[str], T], syntax: str, errors: list[FieldError]
-) -> Iterator[T]:
-    """Yield parsed entries, appending invalid and duplicate ones to `errors`."""
-    first: dict[T, int] = {}
-    for index, text in enumerate(texts):
-        path = f"{PARAMETERS_PATH}.{name}[{index}]"
-        try:
-            parsed = parse(text)
-        except ValueError:
-            errors.append(FieldError(path, describe_value(text), syntax))
-            continue
-        if parsed in first:
-            expected = f"a unique server; it is the same as {PARAMETERS_PATH}.{name}[{first[parsed]}]"
-            errors.append(FieldError(path, describe_value(text), expected, FieldErrorType.DUPLICATE))
-            continue
-        first[parsed] = index
-        yield parsed
 
 
 def _parse_resolver(text: str) -> Address:
@@ -163,15 +144,14 @@ def _parse_resolver(text: str) -> Address:
     return server
 
 
-def _parse_bounded_duration(name: str, text: str, min_s: int, max_s: int, errors: list[FieldError]) -> int:
+def _validate_duration(name: str, text: str, min_s: int, max_s: int) -> Iterator[FieldError]:
     allowed = f"a duration of {min_s} s to {max_s} s, such as 90s, 5m or 1h30m"
     try:
         duration_s = parse_duration(text)
     except ValueError:
         duration_s = -1
     if not min_s <= duration_s <= max_s:
-        errors.append(FieldError(f"{PARAMETERS_PATH}.{name}", describe_value(text), allowed))
-    return duration_s
+        yield FieldError(f"{PARAMETERS_PATH}.{name}", describe_value(text), allowed)
 
 
 def _schema_errors(error: ValidationError) -> Iterator[FieldError]:

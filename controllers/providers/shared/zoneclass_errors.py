@@ -5,12 +5,12 @@ The CLI also parses ZoneClass parameters, so this module must not import the cod
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Iterator
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.zone_class import ZoneClass
 from controllers.core.providercontract.field import format_errors
-from zonemodel.field import FieldError
+from zonemodel.field import FieldError, FieldErrorType, describe_value
 
 
 def forbid_identity_ref(zone_class: ZoneClass) -> ConditionResult | None:
@@ -25,3 +25,20 @@ def forbid_identity_ref(zone_class: ZoneClass) -> ConditionResult | None:
 
 def invalid_parameters(errors: Iterable[FieldError]) -> ConditionResult:
     return condition_false(Reason.INVALID_PARAMETERS, format_errors(errors))
+
+
+def validate_entries(
+    path: str, texts: tuple[str, ...], allowed: str, parse: Callable[[str], object], noun: str = "entry"
+) -> Iterator[FieldError]:
+    """Yield errors for duplicates and for entries on which `parse` raises ValueError."""
+    first: dict[object, int] = {}
+    for index, text in enumerate(texts):
+        try:
+            parsed = parse(text)
+        except ValueError:
+            yield FieldError(f"{path}[{index}]", describe_value(text), allowed)
+            continue
+        if parsed in first:
+            expected = f"a unique {noun}; it is the same as {path}[{first[parsed]}]"
+            yield FieldError(f"{path}[{index}]", describe_value(text), expected, FieldErrorType.DUPLICATE)
+        first.setdefault(parsed, index)
