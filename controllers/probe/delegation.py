@@ -224,13 +224,10 @@ class ApexResolver:
 
     async def _resolve(self, name: str, authoritative: Sequence[Address]) -> HostAddresses:
         if is_within(name, self._zone):
-            if (
-                authoritative
-                and (
-                    hosts := await self._address_resolver.resolve_authoritative(authoritative, name, self._zone)
-                ).complete
-            ):
-                return hosts
+            if authoritative:
+                hosts = await self._address_resolver.resolve_authoritative(authoritative, name, self._zone)
+                if hosts.complete:
+                    return hosts
             if name in self._glue:
                 return UNKNOWN
         return await self._address_resolver.resolve(name)
@@ -327,11 +324,8 @@ class DelegationResolver:
         """Resolve an explicitly configured list of name servers."""
         fixed = list(dict.fromkeys(servers))
         names = [each for each in fixed if isinstance(each, ServerName)]
-        found = dict(
-            zip(
-                names, await asyncio.gather(*(self._address_resolver.resolve(each.name) for each in names)), strict=True
-            )
-        )
+        hosts = await asyncio.gather(*(self._address_resolver.resolve(each.name) for each in names))
+        found = dict(zip(names, hosts, strict=True))
         result, errors = [], []
         for each in fixed:
             if isinstance(each, Address):

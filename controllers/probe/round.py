@@ -54,15 +54,10 @@ class Server:
     @property
     def unqueried(self) -> tuple[str, Answer] | None:
         """A label and placeholder answer for the addresses that are not queried, if any."""
-        if not self.addresses:
-            return self.name, Answer(
-                AnswerKind.NOT_QUERIED, self.incomplete_reason
-            ) if self.incomplete_reason else NO_ADDRESS
-        return (
-            (f"{self.name} (other addresses)", Answer(AnswerKind.NOT_QUERIED, self.incomplete_reason))
-            if self.incomplete_reason
-            else None
-        )
+        if not self.incomplete_reason:
+            return None if self.addresses else (self.name, NO_ADDRESS)
+        label = f"{self.name} (other addresses)" if self.addresses else self.name
+        return label, Answer(AnswerKind.NOT_QUERIED, self.incomplete_reason)
 
 
 @dataclass(frozen=True, slots=True)
