@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
-from ipaddress import ip_address
 from typing import Final
 
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import ROUTING
+from zonemodel.records.model import is_address
 
 _HINTS: Final = re.compile(r'ipv[46]hint="?([^\s"]+)')
 
@@ -24,12 +23,8 @@ def list_addresses(spec: RecordSetSpec) -> list[str]:
     if bindings := spec.https or spec.svcb:
         for hints in _HINTS.findall(" ".join(each.params or "" for each in bindings.records)):
             texts += hints.split(",")
-    addresses = []
-    for text in dict.fromkeys(texts):
-        with suppress(ValueError):  # A routing policy also has other text, such as the IDs of its members.
-            ip_address(text)
-            addresses.append(text)
-    return addresses
+    # A routing policy also has other text, such as the IDs of its members.
+    return list(filter(is_address, dict.fromkeys(texts)))
 
 
 def _walk_strings(value: object) -> Iterator[str]:

@@ -30,7 +30,7 @@ from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.records import MAX_TTL_S, RecordType, decode_rrset
 from zonemodel.records.address import AAAABody, ABody
 from zonemodel.records.cname import CNAMEBody
-from zonemodel.records.model import ATOMIC_LIST
+from zonemodel.records.model import ATOMIC_LIST, is_address
 from zonemodel.records.rdata import MAX_PARTS, MAX_TEXT_CHARS, is_too_large, parse_rdatas
 
 MAX_HOSTNAMES: Final = 500
@@ -862,11 +862,9 @@ def split_targets(endpoint: ConversionInput) -> tuple[tuple[str, ...], tuple[str
     names = tuple(dict.fromkeys(item.value for item in endpoint.targets if item.type is TargetType.HOSTNAME))
     if addresses and names:
         return Unconvertible("MixedTargets", "Targets must be either IP addresses or hostnames, not both.")
-    try:
-        for item in addresses:
-            ip_address(item)
-    except ValueError:
-        return Unconvertible("InvalidTarget", f"Target {item!r} is not a valid IPv4 or IPv6 address.")
+    for item in addresses:
+        if not is_address(item):
+            return Unconvertible("InvalidTarget", f"Target {item!r} is not a valid IPv4 or IPv6 address.")
     return addresses, names
 
 

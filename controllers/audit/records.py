@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from controllers.api.condition import ConditionStatus, ConditionType, find_condition
+from controllers.api.condition import ConditionType, is_condition_true
 from controllers.api.derived import derivation_of
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.group import GROUP
@@ -37,8 +37,7 @@ _NOTHING: Final = frozenset[str]()
 
 def is_audited(zone: Zone) -> bool:
     """Return whether a Zone speaks for its domain. Anyone can create one that is then rejected."""
-    accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
-    is_accepted = accepted is not None and accepted.status is ConditionStatus.TRUE
+    is_accepted = is_condition_true(zone.status.conditions, ConditionType.ACCEPTED)
     return not zone.deleting and (is_accepted or bool(zone.status.name_servers))
 
 

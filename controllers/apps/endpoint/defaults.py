@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from ipaddress import ip_address
 from typing import Any, TypeVar
 
 from controllers.api.endpoint import EndpointOptions, EndpointTarget, HostnameSpec, RoutingSet, TargetType
@@ -15,6 +14,7 @@ from controllers.api.zone_sources import (
     is_private_address,
 )
 from controllers.apps.endpoint.routing import has_own_options
+from zonemodel.records.model import is_address
 
 Settings = TypeVar("Settings", EndpointOptions, RoutingSet)
 
@@ -28,11 +28,7 @@ def default_targets(zone: Zone) -> tuple[EndpointTarget, ...]:
 
 
 def _parse_target(value: str) -> EndpointTarget:
-    try:
-        ip_address(value)
-    except ValueError:
-        return EndpointTarget(type=TargetType.HOSTNAME, value=value)
-    return EndpointTarget(type=TargetType.IP_ADDRESS, value=value)
+    return EndpointTarget(type=TargetType.IP_ADDRESS if is_address(value) else TargetType.HOSTNAME, value=value)
 
 
 def apply_defaults(spec: HostnameSpec, zone: Zone) -> HostnameSpec:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Set
-from ipaddress import ip_address
 from typing import Any, Final
 
 from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus, is_health_condition
@@ -47,6 +46,7 @@ from zonemodel.field import (
     validate_unique,
 )
 from zonemodel.name import validate_absolute_name, validate_domain_name
+from zonemodel.records.model import is_address
 from zonemodel.records.rdata import is_too_large
 
 MAX_OVERRIDE_TARGETS: Final = 10_000
@@ -227,11 +227,7 @@ def _target_identity(target: Field) -> tuple[str | None, str | None]:
 
 
 def _validate_target_name(text: str) -> str | None:
-    try:
-        ip_address(text)
-    except ValueError:
-        return validate_domain_name(text)
-    return "is an IP address, so use type IPAddress"
+    return "is an IP address, so use type IPAddress" if is_address(text) else validate_domain_name(text)
 
 
 def _validate_condition(condition: Field, generation: int) -> Iterator[FieldError]:

@@ -12,7 +12,6 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from enum import Enum
 from functools import lru_cache
-from ipaddress import AddressValueError, IPv4Address, IPv6Address
 from typing import Any, Final
 
 import cel_expr_python.cel as engine
@@ -45,24 +44,18 @@ from controllers.core.celruntime.shape import (
     convert_input,
 )
 from zonemodel.name import validate_domain_name
+from zonemodel.records.model import is_address
 
 PATTERN_CACHE_SIZE: Final = 256
 
 
 def is_ipv4(text: str) -> bool:
-    try:
-        IPv4Address(text)
-    except AddressValueError:
-        return False
-    return True
+    return ":" not in text and is_address(text)
 
 
 def is_ipv6(text: str) -> bool:
     """Return whether `text` is an IPv6 address without a scope ID."""
-    try:
-        return IPv6Address(text).scope_id is None
-    except AddressValueError:
-        return False
+    return ":" in text and "%" not in text and is_address(text)
 
 
 def is_ip(text: str) -> bool:

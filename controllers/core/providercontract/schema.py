@@ -15,7 +15,6 @@ from dataclasses import dataclass
 from datetime import datetime
 from difflib import get_close_matches
 from functools import lru_cache
-from ipaddress import AddressValueError, IPv4Address, IPv6Address
 from typing import Any, Final
 
 import orjson
@@ -29,6 +28,7 @@ from jsonschema import (  # type: ignore[import-untyped] # no stubs are installe
 from controllers.api.pattern import Pattern, PatternError
 from kube.text import format_list
 from zonemodel.field import Field, FieldError, FieldErrorType, describe_value
+from zonemodel.records.model import is_address
 
 
 def _is_date_time(value: object) -> bool:
@@ -41,19 +41,11 @@ def _is_date_time(value: object) -> bool:
 
 
 def _is_ipv4(value: object) -> bool:
-    return not isinstance(value, str) or _is_address(IPv4Address, value)
+    return not isinstance(value, str) or (":" not in value and is_address(value))
 
 
 def _is_ipv6(value: object) -> bool:
-    return not isinstance(value, str) or ("%" not in value and _is_address(IPv6Address, value))
-
-
-def _is_address(kind: type[IPv4Address] | type[IPv6Address], text: str) -> bool:
-    try:
-        kind(text)
-    except AddressValueError:
-        return False
-    return True
+    return not isinstance(value, str) or (":" in value and "%" not in value and is_address(value))
 
 
 def _int_range_check(bits: int) -> Callable[[object], bool]:

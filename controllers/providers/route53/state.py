@@ -61,7 +61,24 @@ class Route53Format(StateFormat):
         return StoredZone(public_data, unit_state=fields)
 
     def load_record_set(self, item: Item, stored: Stored) -> RecordSetState:
-        return _load_record_set(item, stored.state)
+        fields = stored.state
+        name, record_type = fields.get("name"), fields.get("type")
+        if go_name := _as_string(fields.get("recordName")):  # written by the Go implementation
+            name, record_type = go_name.replace(r"\052", "*").removesuffix("."), fields.get("recordType")
+        zone_id = _as_string(fields.get("hostedZoneID"))
+        if zone_id is None or (name, record_type) != item.name_and_type:
+            return NO_RECORDS
+        intent, change_id = _as_string(fields.get("intent")), _as_string(fields.get("change"))
+        if "setIdentifiers" in fields:
+            simple_id = RecordKey(*item.name_and_type).id
+            ids = tuple(f"{simple_id} {each}" if each else simple_id for each in as_strings(fields["setIdentifiers"]))
+            intents = as_strings(fields.get("setIntents"))
+            return RecordSetState(zone_id, ids, Intent(intents) if intents else None, change_id)
+        if intent is None:
+            return RecordSetState(zone_id, ids=(RecordKey(*item.name_and_type).id,), change_id=change_id)
+        if intent == OWNS_NOTHING:
+            return RecordSetState(zone_id, change_id=change_id)
+        return RecordSetState(zone_id, intent=Intent((intent,)), change_id=change_id)
 
     def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
         fields: dict[str, Any] = {"hostedZoneID": state.zone_id, "name": item.name, "type": item.source.type.value}
@@ -78,26 +95,6 @@ class Route53Format(StateFormat):
         if state.change_id is not None:
             fields["change"] = state.change_id
         return Stored(state=fields)
-
-
-def _load_record_set(item: Item, fields: ProviderFields) -> RecordSetState:
-    name, record_type = fields.get("name"), fields.get("type")
-    if go_name := _as_string(fields.get("recordName")):  # written by the Go implementation
-        name, record_type = go_name.replace(r"\052", "*").removesuffix("."), fields.get("recordType")
-    zone_id = _as_string(fields.get("hostedZoneID"))
-    if zone_id is None or (name, record_type) != item.name_and_type:
-        return NO_RECORDS
-    intent, change_id = _as_string(fields.get("intent")), _as_string(fields.get("change"))
-    if "setIdentifiers" in fields:
-        simple_id = RecordKey(*item.name_and_type).id
-        ids = tuple(f"{simple_id} {each}" if each else simple_id for each in as_strings(fields["setIdentifiers"]))
-        intents = as_strings(fields.get("setIntents"))
-        return RecordSetState(zone_id, ids, Intent(intents) if intents else None, change_id)
-    if intent is None:
-        return RecordSetState(zone_id, ids=(RecordKey(*item.name_and_type).id,), change_id=change_id)
-    if intent == OWNS_NOTHING:
-        return RecordSetState(zone_id, change_id=change_id)
-    return RecordSetState(zone_id, intent=Intent((intent,)), change_id=change_id)
 
 
 def _load_zone_change(change: Mapping[str, Any]) -> ZoneChange | None:

@@ -19,7 +19,6 @@ from controllers.probe.address import Address
 from controllers.providers.hosted.parameters import is_allowed_primary, parse_address_port
 from controllers.providers.hosted.secondary.copy import ZoneCopy
 from controllers.providers.hosted.secondary.primary import Primary
-from controllers.providers.hosted.zoneunit.serial import is_ahead
 from controllers.runtime.controller import Controller, Requeue
 from kube import system
 from kube.client import Client
@@ -29,6 +28,7 @@ from kube.ratelimit import Backoff
 from zonemodel.name import to_wire
 from zonemodel.protocol.client import Budget, PrimaryError
 from zonemodel.protocol.client import Client as DnsClient
+from zonemodel.protocol.record import is_newer
 from zonemodel.protocol.tsig import TsigKey
 
 ALGORITHMS: Final = ("hmac-sha256", "hmac-sha384", "hmac-sha512")
@@ -215,10 +215,10 @@ async def fetch_latest(primary: Primary, current: ZoneCopy | None, *, has_expire
         return current
     if has_expired:
         return await primary.transfer()
-    if is_ahead(serial, current.serial):
+    if is_newer(serial, current.serial):
         copy = await primary.transfer(current)
         serial = copy.serial
-        if is_ahead(serial, current.serial):
+        if is_newer(serial, current.serial):
             return copy
     fix = "raise it on the primary, or run `dns-api zone retransfer ZONE`"
     raise PrimaryError(f"its serial {serial} is not greater than ours, {current.serial}; {fix}")

@@ -19,7 +19,7 @@ from typing import Final
 
 from controllers.api.condition import Reason
 from controllers.api.equal_requests import is_answered_by
-from controllers.api.replacement import find_replacements, involves_cname
+from controllers.api.replacement import can_replace, find_replacements
 from controllers.providers.hosted.zoneunit.name_servers import redirecting_keys
 from controllers.providers.hosted.zoneunit.snapshot import (
     DerivedEntries,
@@ -238,11 +238,7 @@ def _pair_replacements(items: Sequence[DesiredRecordSet]) -> Iterator[tuple[Desi
         candidates = [by_key[key] for key in group.new]
         for key in group.old:
             replaced = by_key[key]
-            yield replaced, [each for each in candidates if _exclude_each_other(replaced.source.type, each.source.type)]
-
-
-def _exclude_each_other(first: RecordType, second: RecordType) -> bool:
-    return first == second or involves_cname(first, second)
+            yield replaced, [each for each in candidates if can_replace(replaced.source.type, each.source.type)]
 
 
 def _blocking_replacement(

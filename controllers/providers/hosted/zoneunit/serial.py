@@ -8,6 +8,7 @@ from typing import Final
 
 from controllers.providers.hosted.zoneunit.view import ManifestObject
 from zonemodel.hosted_zone import SOA, ServerState, ServerStatus
+from zonemodel.protocol.record import is_newer
 from zonemodel.snapshot import next_serial
 
 SERIAL_MODULUS: Final = 2**32
@@ -52,7 +53,7 @@ class SerialAllocator:
         # A minimum applies only once, because serials wrap around and would eventually fall behind it again.
         if published is not None and published.min_serial == minimum:
             return serial
-        if is_ahead(minimum, serial):
+        if is_newer(minimum, serial):
             return self.next(domain, minimum - 1)
         return serial
 
@@ -91,7 +92,7 @@ class SerialAllocator:
         """Return whether a serial that a name server reports is plausible. A stolen credential can forge reports."""
         now_s = self._now_s()
         expected = now_s + offset + MAX_SERIAL_LEAD_S - 1
-        is_explained_by_clock = is_ahead(expected, published) and _lead(serial, published) <= _lead(expected, published)
+        is_explained_by_clock = is_newer(expected, published) and _lead(serial, published) <= _lead(expected, published)
         if is_explained_by_clock:
             return True
         # An accepted jump raises the offset. Measuring from the earlier one keeps repeated reports from adding up.
@@ -105,15 +106,10 @@ class SerialAllocator:
         """Drop the oldest entries until reaching one that is still ahead of the clock."""
         while self._newest:
             domain, serial = next(iter(self._newest.items()))
-            clock_has_passed = is_ahead(now_s, serial)
+            clock_has_passed = is_newer(now_s, serial)
             if not clock_has_passed:
                 return
             del self._newest[domain]
-
-
-def is_ahead(serial: int, other: int) -> bool:
-    """Return whether `serial` is greater than `other` (RFC 1982 section 3.2)."""
-    return 0 < _lead(serial, other) <= MAX_INCREMENT
 
 
 def supersedes(manifest: ManifestObject | None, replaced: ManifestObject) -> bool:
@@ -122,7 +118,7 @@ def supersedes(manifest: ManifestObject | None, replaced: ManifestObject) -> boo
         return False
     if manifest.spec.secondary is not None:  # Its primary chooses the serial.
         return True
-    return replaced.spec.serial is None or is_ahead(manifest.spec.serial, replaced.spec.serial)
+    return replaced.spec.serial is None or is_newer(manifest.spec.serial, replaced.spec.serial)
 
 
 def _lead(serial: int, other: int) -> int:

@@ -198,10 +198,8 @@ class HostedZoneWriter:
 
     async def delete(self, meta: ObjectMeta) -> None:
         """Delete a HostedZone unless it has already been deleted or recreated."""
-        try:
+        with suppress(NotFound, Conflict):
             await self._client.delete(HOSTED_ZONES, name=meta.name, namespace=meta.namespace, uid=meta.uid)
-        except (NotFound, Conflict):
-            return
 
 
 def _name_conflict_error(parsed: HostedObject) -> KubeError:

@@ -20,6 +20,7 @@ from controllers.providers.shared.lifecycle.peers import desired_members_of
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from kube.objects import ObjectKey
+from kube.text import format_list
 from ownership.member import Member
 from ownership.naming import quote
 
@@ -242,5 +243,4 @@ def _describe_difference(provider: ApiProvider, plan: Plan) -> str:
 
 def _format_values(members: Collection[Member | None]) -> str:
     texts = sorted("another value" if member is None else quote(member.text) for member in members)
-    shown, omitted = texts[:MAX_VALUES_IN_MESSAGE], texts[MAX_VALUES_IN_MESSAGE:]
-    return ", ".join(shown) + (f" and {len(omitted)} more" if omitted else "")
+    return format_list(texts, MAX_VALUES_IN_MESSAGE)
