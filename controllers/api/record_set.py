@@ -18,7 +18,7 @@ from controllers.api.condition import (
     find_condition,
 )
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
-from controllers.api.zone import ProviderData
+from controllers.api.zone import ProviderData, Zone
 from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.records import BODY_FIELDS, MAX_TTL_S, RecordBodies, RecordType
 
@@ -137,9 +137,9 @@ def is_live(record_set: RecordSet) -> bool:
     return is_programmed(record_set) and is_active(record_set)
 
 
-def accepted_reason(record_set: RecordSet) -> str | None:
-    """Return the reason of a RecordSet's Accepted condition, even if outdated, or None if it has no such condition."""
-    accepted = find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
+def accepted_reason(claim: Zone | RecordSet) -> str | None:
+    """Return the reason of an object's Accepted condition, even if outdated, or None if it has no such condition."""
+    accepted = find_condition(claim.status.conditions, ConditionType.ACCEPTED)
     return accepted.reason if accepted is not None else None
 
 

@@ -11,10 +11,10 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from controllers.api.condition import ConditionType, Reason, find_condition
+from controllers.api.condition import Reason
 from controllers.api.derived import TENANT_LABEL, Derivation, derivation_of, source_of, tenant_of
 from controllers.api.group import API_VERSION, RECORD_SETS
-from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.record_set import RecordSet, RecordSetSpec, accepted_reason
 from controllers.api.translation import restate
 from controllers.generated.writes import REJECTION_ERRORS, write_generated
 from controllers.runtime.writes import delete_unchanged, run_concurrently
@@ -62,8 +62,7 @@ class DerivedRecord:
             return None
         if existing.spec.provider == self.spec.provider:
             return self
-        accepted = find_condition(existing.status.conditions, ConditionType.ACCEPTED)
-        if accepted is not None and accepted.reason == Reason.PROVIDER_MISMATCH:
+        if accepted_reason(existing) == Reason.PROVIDER_MISMATCH:
             return None  # The Zone has not moved, but was created again.
         spec = restate(self.spec, existing.spec)
         return replace(self, spec=spec) if spec is not None else None

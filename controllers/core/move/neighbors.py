@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from controllers.api.condition import ConditionType, Reason, find_condition
+from controllers.api.condition import Reason
 from controllers.api.delegation import read_dnskeys
+from controllers.api.record_set import accepted_reason
 from controllers.api.zone import Zone
 from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import items_of
@@ -37,8 +38,7 @@ def find_missing_cuts(
 
 def is_revoked_tenant(child: Zone, owner: str) -> bool:
     """Return whether a Zone outside the namespace `owner` has lost its consent, and so must not stall that one's move."""
-    accepted = find_condition(child.status.conditions, ConditionType.ACCEPTED)
-    return child.meta.namespace != owner and accepted is not None and accepted.reason == Reason.DENIED_BY_POLICY
+    return child.meta.namespace != owner and accepted_reason(child) == Reason.DENIED_BY_POLICY
 
 
 def _servers_of(place: ZoneInputs) -> Servers:

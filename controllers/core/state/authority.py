@@ -30,7 +30,7 @@ from controllers.api.derived import is_generated_delegation
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import MOVE_TO
 from controllers.api.meta import FullRef
-from controllers.api.record_set import RecordSet
+from controllers.api.record_set import RecordSet, accepted_reason
 from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, covers_child, is_usable
 from controllers.api.zone_class import ZoneClass
@@ -271,7 +271,7 @@ class ZoneDirectory:
         """
         domain = zone.spec.domain_name
         holders = self._holders(domain)
-        if not holders and not refs and _was_denied(zone):
+        if not holders and not refs and accepted_reason(zone) == Reason.DENIED_BY_POLICY:
             # Suppose that a Zone of `blog` was denied because `shop` has the domain, and `shop` deletes its Zone in
             # order to recreate it. The Zone of `blog` must stay denied, or it would take the domain in between.
             yield _denied(
@@ -575,11 +575,6 @@ def consent_inputs(unit: ZoneUnit) -> tuple[set[str], list[UnitRecordSet]]:
     When these values change, the core controller reconciles the Zones at, above and below the domain again.
     """
     return _name_servers(unit), [item for item in unit.spec.record_sets if item.type is RecordType.NS]
-
-
-def _was_denied(zone: Zone) -> bool:
-    accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
-    return accepted is not None and accepted.reason == Reason.DENIED_BY_POLICY
 
 
 def _name_servers(unit: ZoneUnit | None) -> set[str]:

@@ -21,7 +21,7 @@ from controllers.api.condition import (
 )
 from controllers.api.derived import INCLUDED, derivation_of, gives_way, included_from
 from controllers.api.include import may_displace_copy, overrides
-from controllers.api.record_set import RecordSet, is_active
+from controllers.api.record_set import RecordSet, accepted_reason, is_active
 from controllers.api.replacement import can_replace
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.zoneunit.draft import Draft, ZoneState
@@ -83,8 +83,7 @@ def _is_waiting_override(claim: RecordSet) -> bool:
 
     This reads the RecordSet's stored status, as the include controller does when it decides what to copy.
     """
-    accepted = find_condition(claim.status.conditions, ConditionType.ACCEPTED)
-    has_conflict = accepted is not None and accepted.reason == Reason.RECORD_SET_CONFLICT
+    has_conflict = accepted_reason(claim) == Reason.RECORD_SET_CONFLICT
     can_override = derivation_of(claim) is not INCLUDED and not gives_way(claim)
     return has_conflict and can_override and is_active(claim)
 
