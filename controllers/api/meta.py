@@ -12,6 +12,7 @@ from pydantic import Field
 
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.model import Model
+from zonemodel.records.model import ATOMIC_LIST
 
 SpecT = TypeVar("SpecT", bound=Model)
 StatusT = TypeVar("StatusT", bound=Model)
@@ -98,10 +99,7 @@ class SelectorRequirement(Model):
 
     key: Annotated[str, Field(description="Label key that the requirement applies to.")]
     operator: Annotated[SelectorOperator, Field(description="In, NotIn, Exists or DoesNotExist.")]
-    values: Annotated[
-        tuple[str, ...],
-        Field(description="Label values for In and NotIn.", json_schema_extra={"x-kubernetes-list-type": "atomic"}),
-    ] = ()
+    values: Annotated[tuple[str, ...], Field(description="Label values for In and NotIn."), ATOMIC_LIST] = ()
 
 
 class LabelSelector(Model):
@@ -111,8 +109,7 @@ class LabelSelector(Model):
         dict[str, str], Field(default_factory=dict, description="Labels that must be present with these values.")
     ]
     match_expressions: Annotated[
-        tuple[SelectorRequirement, ...],
-        Field(description="Requirements that must all match.", json_schema_extra={"x-kubernetes-list-type": "atomic"}),
+        tuple[SelectorRequirement, ...], Field(description="Requirements that must all match."), ATOMIC_LIST
     ] = ()
 
 
@@ -133,3 +130,15 @@ def _requirement_matches(requirement: SelectorRequirement, labels: Mapping[str, 
             return value is not None
         case SelectorOperator.DOES_NOT_EXIST:
             return value is None
+
+
+def as_mapping(value: object) -> Mapping[str, Any]:
+    return value if isinstance(value, Mapping) else {}
+
+
+def as_list(value: object) -> list[Any]:
+    return value if isinstance(value, list) else []
+
+
+def as_strings(value: object) -> tuple[str, ...]:
+    return tuple(each for each in as_list(value) if isinstance(each, str))

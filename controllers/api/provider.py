@@ -12,12 +12,9 @@ from controllers.api.meta import ApiObject, make_parser
 from controllers.api.schema import structural_schema
 from zonemodel.model import Model
 from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
+from zonemodel.records.model import ATOMIC_LIST
 
-ATOMIC = {"x-kubernetes-list-type": "atomic"}
-
-
-def _list_map_by_name() -> dict[str, Any]:
-    return {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]}
+_MAP_BY_NAME = {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]}
 
 
 class Logo(Model):
@@ -126,7 +123,7 @@ class KindContract(Model):
     """The validation rules and the conversion that a Provider can declare for ZoneClasses, Zones and RecordSets."""
 
     validation_rules: Annotated[
-        tuple[ValidationRule, ...], Field(description="CEL rules that validate the object.", json_schema_extra=ATOMIC)
+        tuple[ValidationRule, ...], Field(description="CEL rules that validate the object."), ATOMIC_LIST
     ] = ()
     conversion: Annotated[Conversion | None, Field(description="Conversion of the payload to the storage version.")] = (
         None
@@ -137,7 +134,7 @@ class ClaimContract(KindContract):
     """What a Provider can declare for Zones and RecordSets, but not for ZoneClasses: additional condition reasons."""
 
     additional_condition_reasons: Annotated[
-        tuple[ConditionReason, ...], Field(description="Provider-specific condition reasons.", json_schema_extra=ATOMIC)
+        tuple[ConditionReason, ...], Field(description="Provider-specific condition reasons."), ATOMIC_LIST
     ] = ()
 
 
@@ -186,24 +183,22 @@ class RecordSetContract(ClaimContract):
 
     supported_types: Annotated[
         tuple[RecordType, ...],
-        Field(
-            description="Supported record types among A, AAAA, TXT, CNAME, MX, CAA and NS.", json_schema_extra=ATOMIC
-        ),
+        Field(description="Supported record types among A, AAAA, TXT, CNAME, MX, CAA and NS."),
+        ATOMIC_LIST,
     ]
     extended_types: Annotated[
         tuple[str, ...] | None,
         Field(
-            description='Other supported record types, or "*" for all. Listing TXT, MX or CAA allows spec.rdata for that type.',
-            json_schema_extra=ATOMIC,
+            description='Other supported record types, or "*" for all. Listing TXT, MX or CAA allows spec.rdata for that type.'
         ),
+        ATOMIC_LIST,
     ] = None
     escaped_names: Annotated[
         bool | None, Field(description="Whether spec.name can contain the decimal escapes of DNS-SD instance names.")
     ] = None
     schemas: Annotated[RecordSetSchemas, Field(description="Schemas of provider-specific fields.")] = RecordSetSchemas()
     disable_validations: Annotated[
-        tuple[ValidationToggle, ...],
-        Field(description="Core validations that the provider disables.", json_schema_extra=ATOMIC),
+        tuple[ValidationToggle, ...], Field(description="Core validations that the provider disables."), ATOMIC_LIST
     ] = ()
 
     @property
@@ -261,15 +256,12 @@ class ZoneUnitContract(Model):
         bool | None, Field(description="Whether a Zone can set spec.secondary or spec.catalog.")
     ] = None
     disable_validations: Annotated[
-        tuple[ValidationToggle, ...],
-        Field(description="Core validations that the provider disables.", json_schema_extra=ATOMIC),
+        tuple[ValidationToggle, ...], Field(description="Core validations that the provider disables."), ATOMIC_LIST
     ] = ()
     validation_rules: Annotated[
         tuple[ValidationRule, ...],
-        Field(
-            description="CEL rules that validate each pair of RecordSets with the same DNS name.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(description="CEL rules that validate each pair of RecordSets with the same DNS name."),
+        ATOMIC_LIST,
     ] = ()
 
 
@@ -318,7 +310,7 @@ class ProviderSpec(Model):
     display: Annotated[Display, Field(description="Information about the provider for user interfaces.")]
     versions: Annotated[
         tuple[ProviderVersion, ...],
-        Field(description="Versions of the provider's schemas and rules.", json_schema_extra=_list_map_by_name()),
+        Field(description="Versions of the provider's schemas and rules.", json_schema_extra=_MAP_BY_NAME),
     ]
 
 
@@ -330,7 +322,8 @@ Provider = ApiObject[ProviderSpec, EmptyProviderStatus]
 parse_provider = make_parser(ProviderSpec, EmptyProviderStatus)
 
 
-def build_provider_manifest(name: str, spec: ProviderSpec) -> dict[str, Any]:
+def build_provider_manifest(name: str, title: str, description: str, version: ProviderVersion) -> dict[str, Any]:
+    spec = ProviderSpec(display=Display(name=title, description=description), versions=(version,))
     return {
         "apiVersion": PROVIDERS.api_version,
         "kind": PROVIDERS.kind,

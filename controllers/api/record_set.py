@@ -9,9 +9,16 @@ from typing import Annotated, Any, Final
 
 from pydantic import ConfigDict, Field, PrivateAttr, ValidationError
 
-from controllers.api.condition import Conditions, ConditionStatus, ConditionType, ProgrammedCause, find_condition
+from controllers.api.condition import (
+    Conditions,
+    ConditionStatus,
+    ConditionType,
+    ObservedGeneration,
+    ProgrammedCause,
+    find_condition,
+)
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
-from controllers.api.zone import ProviderData
+from controllers.api.zone import ProviderData, Zone
 from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.records import BODY_FIELDS, MAX_TTL_S, RecordBodies, RecordType
 
@@ -93,9 +100,7 @@ InternedZoneStatus = Annotated[RecordSetZoneStatus, INTERNED]
 class RecordSetStatus(CompactModel):
     """The observed state of a RecordSet."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
-        None
-    )
+    observed_generation: ObservedGeneration = None
     zone: Annotated[InternedZoneStatus | None, Field(description="Zone that the record set belongs to.")] = None
     provider: Annotated[ProviderData | None, Field(description="Provider-specific status of the records.")] = None
     ttl: Annotated[
@@ -132,9 +137,9 @@ def is_live(record_set: RecordSet) -> bool:
     return is_programmed(record_set) and is_active(record_set)
 
 
-def accepted_reason(record_set: RecordSet) -> str | None:
-    """Return the reason of a RecordSet's Accepted condition, even if outdated, or None if it has no such condition."""
-    accepted = find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
+def accepted_reason(claim: Zone | RecordSet) -> str | None:
+    """Return the reason of an object's Accepted condition, even if outdated, or None if it has no such condition."""
+    accepted = find_condition(claim.status.conditions, ConditionType.ACCEPTED)
     return accepted.reason if accepted is not None else None
 
 

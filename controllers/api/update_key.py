@@ -8,13 +8,13 @@ from typing import Annotated, Any, Final, Literal
 
 from pydantic import Field
 
-from controllers.api.condition import Conditions
+from controllers.api.condition import Conditions, ObservedGeneration
 from controllers.api.group import GROUP, VERSION
 from controllers.api.meta import ApiObject, NamespacedRef, make_parser
-from controllers.api.zone import ATOMIC
 from kube.objects import ObjectKey, ResourceRef
 from zonemodel.model import Model
 from zonemodel.records import MAX_LISTED_TYPES, MAX_TTL_S, RecordType
+from zonemodel.records.model import ATOMIC_LIST
 
 UPDATE_KEYS: Final = ResourceRef(GROUP, VERSION, "updatekeys", "UpdateKey")
 
@@ -97,17 +97,13 @@ class UpdateKeySpec(Model):
             min_length=1,
             max_length=64,
             description="Allowed names, relative to the zone. @ is the apex, and * matches any characters, including dots.",
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ]
     types: Annotated[
         tuple[Annotated[str, Field(pattern=f"^([*]|{'|'.join(RecordType)}|TYPE[1-9][0-9]*)$")], ...],
-        Field(
-            min_length=1,
-            max_length=MAX_LISTED_TYPES,
-            description="Allowed record types, or * for all types.",
-            json_schema_extra=ATOMIC,
-        ),
+        Field(min_length=1, max_length=MAX_LISTED_TYPES, description="Allowed record types, or * for all types."),
+        ATOMIC_LIST,
     ]
     max_records: Annotated[
         int, Field(ge=0, le=10_000, description="Maximum number of records that the key can have in the zone.")
@@ -157,13 +153,12 @@ class RecentUpdate(Model):
 class UpdateKeyStatus(Model):
     """The observed state of an UpdateKey."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
-        None
-    )
+    observed_generation: ObservedGeneration = None
     conditions: Conditions = ()
     recent_updates: Annotated[
         tuple[RecentUpdate, ...],
-        Field(description="Latest updates, used to detect replays after a restart.", json_schema_extra=ATOMIC),
+        Field(description="Latest updates, used to detect replays after a restart."),
+        ATOMIC_LIST,
     ] = ()
 
 

@@ -7,11 +7,11 @@ from typing import Annotated, Any, Final
 
 from pydantic import Field
 
-from controllers.api.condition import Conditions
+from controllers.api.condition import Conditions, ObservedGeneration
 from controllers.api.meta import ApiObject, LabelSelector, ProviderRef, make_parser
-from controllers.api.zone import ATOMIC
 from zonemodel.model import Model
 from zonemodel.name import is_at_or_below
+from zonemodel.records.model import ATOMIC_LIST
 
 
 class NamespacesFrom(StrEnum):
@@ -30,7 +30,6 @@ class AllowedNamespaces(Model):
         Field(
             alias="from",
             description="Namespaces to allow: Same (that of the ZoneClass), Selector (those matching selector) or All.",
-            json_schema_extra={"default": "Same"},
         ),
     ] = NamespacesFrom.SAME
     selector: Annotated[
@@ -45,7 +44,8 @@ class AllowedDomains(Model):
     selector: Annotated[LabelSelector, Field(description="Namespace label selector. Must not be empty.")]
     names: Annotated[
         tuple[str, ...],
-        Field(description="Domain names; each includes its subdomains, unless exact is set.", json_schema_extra=ATOMIC),
+        Field(description="Domain names; each includes its subdomains, unless exact is set."),
+        ATOMIC_LIST,
     ]
     exact: Annotated[bool | None, Field(description="Allows only the names themselves, without subdomains.")] = None
 
@@ -62,9 +62,9 @@ class AllowedZones(Model):
     domains: Annotated[
         tuple[AllowedDomains, ...] | None,
         Field(
-            description="Domains per namespace. If set, a Zone must match an entry; if omitted, any domain is allowed.",
-            json_schema_extra=ATOMIC,
+            description="Domains per namespace. If set, a Zone must match an entry; if omitted, any domain is allowed."
         ),
+        ATOMIC_LIST,
     ] = None
     adoption: Annotated[
         AllowedNamespaces | None,
@@ -87,16 +87,10 @@ class ChangeGuard(Model):
             ge=1,
             le=100,
             description="Maximum percentage (1 to 100) of programmed record sets that may be deleted or modified at once.",
-            json_schema_extra={"default": 30},
         ),
     ] = 30
     min_records: Annotated[
-        int,
-        Field(
-            ge=0,
-            description="Zones with fewer programmed record sets than this are not guarded.",
-            json_schema_extra={"default": 10},
-        ),
+        int, Field(ge=0, description="Zones with fewer programmed record sets than this are not guarded.")
     ] = 10
 
 
@@ -169,9 +163,7 @@ class ZoneClassSpec(Model):
 class ZoneClassStatus(Model):
     """The observed state of a ZoneClass, written by the provider's controller."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
-        None
-    )
+    observed_generation: ObservedGeneration = None
     conditions: Conditions = ()
 
 

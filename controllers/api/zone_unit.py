@@ -20,6 +20,7 @@ from controllers.api.condition import (
     Cause,
     Conditions,
     ConditionType,
+    ObservedGeneration,
     ProgrammedCause,
     Reason,
     find_condition,
@@ -43,6 +44,7 @@ from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
+from zonemodel.records.model import ATOMIC_LIST
 
 PART_NAME: Final = re.compile(r".+\.(part|place)-[0-9]+\Z")
 """Matches the names of a zone's additional parts and places, such as `example.part-1`. No Zone may have such a name."""
@@ -85,9 +87,9 @@ class UnitZone(Model):
     parent_refs: Annotated[
         tuple[FullRef, ...] | None,
         Field(
-            description="Zones that enclosed this zone when it was first accepted. Only they can revoke consent to it.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+            description="Zones that enclosed this zone when it was first accepted. Only they can revoke consent to it."
         ),
+        ATOMIC_LIST,
     ] = None
     deletion_protection: Annotated[
         bool | None, Field(description="Setting of the ZoneClass, which stays in effect if the ZoneClass is deleted.")
@@ -102,9 +104,9 @@ class UnitZone(Model):
     replaces: Annotated[
         tuple[FullRef, ...] | None,
         Field(
-            description="Zones whose domain this zone has taken over, or waits to. It becomes the parent of their children.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+            description="Zones whose domain this zone has taken over, or waits to. It becomes the parent of their children."
         ),
+        ATOMIC_LIST,
     ] = None
     secondary: Annotated[Secondary | None, Field(description="Source of a secondary zone.")] = None
     catalog: Annotated[bool | None, Field(description="Whether this is the catalog zone of its ZoneClass.")] = None
@@ -134,11 +136,7 @@ class UnitZone(Model):
         Field(description="The Zone's spec.sources.hostnames. Other names are not imported from external-dns."),
     ] = None
     takeovers: Annotated[
-        tuple[Takeover, ...] | None,
-        Field(
-            description="The Zone's spec.takeovers. Set only on part 0.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
-        ),
+        tuple[Takeover, ...] | None, Field(description="The Zone's spec.takeovers. Set only on part 0."), ATOMIC_LIST
     ] = None
     remove_orphans: Annotated[
         str | None,
@@ -477,9 +475,7 @@ class UnitProviderStatus(Model):
 class ZoneUnitStatus(Model):
     """The results reported by the provider."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
-        None
-    )
+    observed_generation: ObservedGeneration = None
     conditions: Conditions = ()
     provider: Annotated[UnitProviderStatus | None, Field(description="Provider state for the entire zone.")] = None
     zone: Annotated[UnitZoneStatus | None, Field(description="Result for the zone. Set only on part 0.")] = None

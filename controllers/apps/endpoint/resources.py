@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Set
-from ipaddress import ip_address
 from typing import Any, Final
 
 from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus, is_health_condition
@@ -29,13 +28,17 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.record_withdrawal import is_canonical_address
 from controllers.core.providercontract.extension_kind import ExtensionKind
-from controllers.core.providercontract.field import require_object_name
+from controllers.core.providercontract.field import (
+    generation_of,
+    require_object_name,
+    validate_integer,
+    validate_observed_generation,
+)
 from kube.objects import ReadOnlyManifest
 from zonemodel.field import (
     Field,
     FieldError,
     FieldErrorType,
-    require_integer,
     require_list,
     require_object,
     require_string,
@@ -43,6 +46,7 @@ from zonemodel.field import (
     validate_unique,
 )
 from zonemodel.name import validate_absolute_name, validate_domain_name
+from zonemodel.records.model import is_address
 from zonemodel.records.rdata import is_too_large
 
 MAX_OVERRIDE_TARGETS: Final = 10_000
@@ -159,11 +163,8 @@ def _validate_targets(targets: Field, *, required: bool) -> Iterator[FieldError]
 
 def validate_endpoint_status(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> list[FieldError]:
     """Validate the status of an EndpointRecordSet."""
-    root = Field("", new)
-    status, generation = root.child("status"), root.at("metadata.generation").integer or 0
-    errors: list[FieldError] = []
-    if status.child("observedGeneration").present:
-        errors += require_integer(status.child("observedGeneration"), 0, generation)
+    status, generation = Field("", new).child("status"), generation_of(new)
+    errors = list(validate_observed_generation(new))
     parents = [status, *status.child("hostnames").items()]
     errors += validate_unique(parents[1:], lambda item: item.child("hostname").text, "hostname")
     for parent in parents:
@@ -226,11 +227,7 @@ def _target_identity(target: Field) -> tuple[str | None, str | None]:
 
 
 def _validate_target_name(text: str) -> str | None:
-    try:
-        ip_address(text)
-    except ValueError:
-        return validate_domain_name(text)
-    return "is an IP address, so use type IPAddress"
+    return "is an IP address, so use type IPAddress" if is_address(text) else validate_domain_name(text)
 
 
 def _validate_condition(condition: Field, generation: int) -> Iterator[FieldError]:
@@ -244,8 +241,7 @@ def _validate_condition(condition: Field, generation: int) -> Iterator[FieldErro
     elif reason.text not in allowed:
         expected = f"one of {', '.join(sorted(allowed))} when {RESOLVED}={status.text}"
         yield reason.error(expected, FieldErrorType.NOT_SUPPORTED)
-    if condition.child("observedGeneration").present:
-        yield from require_integer(condition.child("observedGeneration"), 0, generation)
+    yield from validate_integer(condition.child("observedGeneration"), 0, generation)
     message = condition.child("message")
     if message.text is not None and len(message.text) > MAX_MESSAGE_CHARS:
         yield message.error(f"at most {MAX_MESSAGE_CHARS} characters", FieldErrorType.TOO_LONG)
@@ -271,7 +267,7 @@ GROUP_PRIORITY: Final = 1000
 VERSION_PRIORITY: Final = 15
 
 
-def build_api_service(conversion: EndpointConversion, namespace: str = NAMESPACE) -> dict[str, Any]:
+def build_api_service(conversion: EndpointConversion) -> dict[str, Any]:
     """Build the APIService for a conversion API. cert-manager injects the CA bundle."""
     ref = conversion.resource
     return {
@@ -279,13 +275,13 @@ def build_api_service(conversion: EndpointConversion, namespace: str = NAMESPACE
         "kind": "APIService",
         "metadata": {
             "name": f"{ref.version}.{ref.group}",
-            "annotations": {"cert-manager.io/inject-ca-from": f"{namespace}/{CERTIFICATE}"},
+            "annotations": {"cert-manager.io/inject-ca-from": f"{NAMESPACE}/{CERTIFICATE}"},
         },
         "spec": {
             "group": ref.group,
             "version": ref.version,
             "groupPriorityMinimum": GROUP_PRIORITY,
             "versionPriority": VERSION_PRIORITY,
-            "service": {"namespace": namespace, "name": SERVICE, "port": SERVICE_PORT},
+            "service": {"namespace": NAMESPACE, "name": SERVICE, "port": SERVICE_PORT},
         },
     }

@@ -15,7 +15,6 @@ from dataclasses import dataclass
 from datetime import datetime
 from difflib import get_close_matches
 from functools import lru_cache
-from ipaddress import AddressValueError, IPv4Address, IPv6Address
 from typing import Any, Final
 
 import orjson
@@ -29,6 +28,7 @@ from jsonschema import (  # type: ignore[import-untyped] # no stubs are installe
 from controllers.api.pattern import Pattern, PatternError
 from kube.text import format_list
 from zonemodel.field import Field, FieldError, FieldErrorType, describe_value
+from zonemodel.records.model import is_address
 
 
 def _is_date_time(value: object) -> bool:
@@ -41,19 +41,11 @@ def _is_date_time(value: object) -> bool:
 
 
 def _is_ipv4(value: object) -> bool:
-    return not isinstance(value, str) or _is_address(IPv4Address, value)
+    return not isinstance(value, str) or (":" not in value and is_address(value))
 
 
 def _is_ipv6(value: object) -> bool:
-    return not isinstance(value, str) or ("%" not in value and _is_address(IPv6Address, value))
-
-
-def _is_address(kind: type[IPv4Address] | type[IPv6Address], text: str) -> bool:
-    try:
-        kind(text)
-    except AddressValueError:
-        return False
-    return True
+    return not isinstance(value, str) or (":" in value and "%" not in value and is_address(value))
 
 
 def _int_range_check(bits: int) -> Callable[[object], bool]:
@@ -509,14 +501,8 @@ def _unknown_keywords(instance: Mapping[str, Any]) -> list[str]:
     ]
 
 
-def _count_schema() -> dict[str, Any]:
-    return {"type": "integer", "minimum": 0}
-
-
-def _schema_list() -> dict[str, Any]:
-    return {"type": "array", "minItems": 1, "items": {"schema": True}}
-
-
+_COUNT_SCHEMA: Final = {"type": "integer", "minimum": 0}
+_SCHEMA_LIST: Final = {"type": "array", "minItems": 1, "items": {"schema": True}}
 META_SCHEMA: Final[dict[str, Any]] = {
     "type": "object",
     "known": True,
@@ -538,21 +524,21 @@ META_SCHEMA: Final[dict[str, Any]] = {
         "exclusiveMinimum": {"type": "boolean"},
         "exclusiveMaximum": {"type": "boolean"},
         "multipleOf": {"type": "number", "minimum": 0, "exclusiveMinimum": True},
-        "minLength": _count_schema(),
-        "maxLength": _count_schema(),
+        "minLength": _COUNT_SCHEMA,
+        "maxLength": _COUNT_SCHEMA,
         "pattern": {"type": "string", "re2": True},
-        "minItems": _count_schema(),
-        "maxItems": _count_schema(),
+        "minItems": _COUNT_SCHEMA,
+        "maxItems": _COUNT_SCHEMA,
         "uniqueItems": {"type": "boolean"},
         "items": {"schema": True},
-        "minProperties": _count_schema(),
-        "maxProperties": _count_schema(),
+        "minProperties": _COUNT_SCHEMA,
+        "maxProperties": _COUNT_SCHEMA,
         "required": {"type": "array", "minItems": 1, "uniqueItems": True, "items": {"type": "string"}},
         "properties": {"type": "object", "additionalProperties": {"schema": True}},
         "additionalProperties": {"schemaOrBoolean": True},
-        "allOf": _schema_list(),
-        "anyOf": _schema_list(),
-        "oneOf": _schema_list(),
+        "allOf": _SCHEMA_LIST,
+        "anyOf": _SCHEMA_LIST,
+        "oneOf": _SCHEMA_LIST,
         "not": {"schema": True},
         "discriminator": {"type": "object"},
         "externalDocs": {"type": "object"},

@@ -39,7 +39,6 @@ from controllers.core.webhook.claims import (
 from controllers.core.webhook.moves import validate_moves
 from controllers.core.webhook.provider import validate_provider
 from controllers.core.webhook.status import (
-    StorageResolution,
     validate_record_set_status,
     validate_waiver_status,
     validate_withdrawal_status,
@@ -130,24 +129,21 @@ def deny(request: AdmissionRequest, errors: Sequence[FieldError]) -> dict[str, A
     lines = [f"- {error}" for error in reported] + ([f"- and {rest} more"] if rest else [])
     count = "1 error" if len(errors) == 1 else f"{len(errors)} errors"
     causes = [{"reason": error.reason.value, "message": error.message, "field": error.field} for error in reported]
-    details = {"name": request.name, "group": request.group, "kind": request.kind, "causes": causes}
     message = f"{request.kind} {request.name or 'without a name'} has {count}:\n" + "\n".join(lines)
-    return _build_denial(request.uid, 422, "Invalid", message, details)
+    return _build_denial(request, 422, "Invalid", message, causes=causes)
 
 
 def forbid(request: AdmissionRequest, message: str) -> dict[str, Any]:
     """Return a 403 Forbidden response."""
-    details = {"name": request.name, "group": request.group, "kind": request.kind}
-    return _build_denial(request.uid, 403, "Forbidden", message, details)
+    return _build_denial(request, 403, "Forbidden", message)
 
 
 def deny_retryable(request: AdmissionRequest, message: str) -> dict[str, Any]:
     """Return a 503 ServiceUnavailable response that asks the client to retry."""
-    details = {"name": request.name, "group": request.group, "kind": request.kind, "retryAfterSeconds": 1}
-    return _build_denial(request.uid, 503, "ServiceUnavailable", message, details)
+    return _build_denial(request, 503, "ServiceUnavailable", message, retryAfterSeconds=1)
 
 
-def _build_denial(uid: str, code: int, reason: str, message: str, details: Mapping[str, Any]) -> dict[str, Any]:
+def _build_denial(request: AdmissionRequest, code: int, reason: str, message: str, **details: object) -> dict[str, Any]:
     status = {
         "apiVersion": "v1",
         "kind": "Status",
@@ -155,10 +151,10 @@ def _build_denial(uid: str, code: int, reason: str, message: str, details: Mappi
         "status": "Failure",
         "message": message,
         "reason": reason,
-        "details": details,
+        "details": {"name": request.name, "group": request.group, "kind": request.kind, **details},
         "code": code,
     }
-    return _build_review({"uid": uid, "allowed": False, "status": status})
+    return _build_review({"uid": request.uid, "allowed": False, "status": status})
 
 
 def _build_review(response: Mapping[str, Any]) -> dict[str, Any]:
@@ -376,11 +372,11 @@ class AdmissionHandlers:
         ref = provider_ref(request.object)
         return self._contracts.resolve(await self._reader.provider(ref.name), ref) if ref else None
 
-    async def _resolve_storage(self, request: AdmissionRequest) -> StorageResolution:
+    async def _resolve_storage(self, request: AdmissionRequest) -> Resolution:
         ref = provider_ref(request.object)
         return self._contracts.storage(await self._reader.provider(ref.name), ref.name) if ref else None
 
-    async def _resolve_reporter(self, request: AdmissionRequest) -> StorageResolution:
+    async def _resolve_reporter(self, request: AdmissionRequest) -> Resolution:
         """Resolve the provider that a status comes from. After a move, that is not the one in the spec."""
         name = Field("", request.object).at("status.provider.name").text
         if not name or not is_subdomain(name):
@@ -426,8 +422,7 @@ async def _handle_review(
     request = parse_request(review)
     if problem := _find_excess(request):
         message = f"{request.kind} {request.name} cannot be stored: {problem}."
-        details = {"name": request.name, "group": request.group, "kind": request.kind}
-        return _build_denial(request.uid, 422, "Invalid", message, details)
+        return _build_denial(request, 422, "Invalid", message)
     try:
         return await respond(request)
     except LookupUnavailableError as error:

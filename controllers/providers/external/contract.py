@@ -9,8 +9,6 @@ from pydantic import Field
 
 from controllers.api.endpoint import EndpointConversion, convert_to_standard_records
 from controllers.api.provider import (
-    Display,
-    ProviderSpec,
     ProviderVersion,
     RecordSetContract,
     RecordSetSchemas,
@@ -27,10 +25,11 @@ from controllers.api.provider import (
 )
 from controllers.providers.external.comparison import MAX_LINES
 from controllers.providers.external.config import BINDING
-from controllers.providers.external.parameters import ATOMIC, Parameters
+from controllers.providers.external.parameters import Parameters
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.model import Model
 from zonemodel.records import ALL_TYPES, CORE_TYPES
+from zonemodel.records.model import ATOMIC_LIST
 
 convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=False)
 
@@ -55,8 +54,7 @@ class ExternalZoneProviderData(Model):
     """Observed state of an external zone."""
 
     servers: Annotated[
-        tuple[ServerData, ...],
-        Field(max_length=64, description="Results for each queried name server.", json_schema_extra=ATOMIC),
+        tuple[ServerData, ...], Field(max_length=64, description="Results for each queried name server."), ATOMIC_LIST
     ] = ()
 
 
@@ -68,8 +66,8 @@ class RecordSetData(Model):
         Field(
             max_length=MAX_PENDING_LINES,
             description="Zone file lines to add to the zone. Comment lines list records to remove.",
-            json_schema_extra=ATOMIC,
         ),
+        ATOMIC_LIST,
     ] = ()
 
 
@@ -102,5 +100,4 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone_unit=ZoneUnitContract(parts=True, places=True, keep_records=True),
     )
-    spec = ProviderSpec(display=Display(name="External", description=_DESCRIPTION), versions=(version,))
-    return build_provider_manifest(BINDING.provider_name, spec)
+    return build_provider_manifest(BINDING.provider_name, "External", _DESCRIPTION, version)

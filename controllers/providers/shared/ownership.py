@@ -31,6 +31,7 @@ from ownership.errors import (
 )
 from ownership.external_dns import Affix
 from ownership.naming import MAX_OWNER_OCTETS, OwnerID, parse_writer_id
+from zonemodel.records.model import ATOMIC_LIST
 
 OWNER_PATTERN: Final = "^[ -+\\--<>-~]+$"
 """Printable ASCII except the comma and the equals sign, which are separators in ownership markers."""
@@ -69,10 +70,7 @@ class OwnershipParameter(Payload):
 
     mode: Annotated[
         OwnershipMode,
-        Field(
-            description="Snapshot stores record ownership in TXT records in the zone. Disabled turns tracking off.",
-            json_schema_extra={"default": "Disabled"},
-        ),
+        Field(description="Snapshot stores record ownership in TXT records in the zone. Disabled turns tracking off."),
     ] = OwnershipMode.DISABLED
     owner_id: Annotated[
         str | None,
@@ -104,6 +102,12 @@ class OwnershipParameter(Payload):
         return ""
 
 
+OwnershipTracking = Annotated[
+    OwnershipParameter,
+    Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
+]
+
+
 class ImportRegistry(Payload):
     """The TXT registry of one external-dns instance."""
 
@@ -120,8 +124,8 @@ class ImportRegistry(Payload):
         Field(
             max_length=MAX_REPEAT_TOKENS,
             description="Set by the trial after a rollback. When they change, each Zone imports once more.",
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
+        ATOMIC_LIST,
     ] = ()
 
     @property
@@ -134,8 +138,8 @@ ImportRegistries = Annotated[
     Field(
         max_length=MAX_REGISTRIES,
         description="external-dns instances whose records a Zone takes over when it first connects.",
-        json_schema_extra={"x-kubernetes-list-type": "atomic"},
     ),
+    ATOMIC_LIST,
 ]
 
 
