@@ -26,7 +26,6 @@ runpy.run_module(sys.argv.pop(1), run_name="__main__")
         ("cli.main manager", "standalone"),
         ("cli.main ownership show --route53 Z1", "route53"),
         ("cli.main ownership show --cloudflare 1", "cloudflare"),
-        ("standalone.apiserver", "manager"),
     ],
 )
 @pytest.mark.slow

@@ -33,7 +33,7 @@ from tools.ports import free_port
 from tools.process import ManagedProcess
 
 LEASE = "dns-api-manager"
-API = "standalone.apiserver"
+API = "tests.standalone.api_process"
 HOSTED_ONLY = ("--hosted-controller-enabled", "--no-route53-controller-enabled", "--no-cloudflare-controller-enabled")
 
 

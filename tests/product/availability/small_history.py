@@ -6,9 +6,9 @@ import argparse
 import asyncio
 from pathlib import Path
 
-from standalone.apiserver.__main__ import serve
 from standalone.apiserver.server import ApiServer
 from standalone.store.history import StoreLimits
+from tests.standalone.api_process import serve
 
 EVENTS = 300
 

@@ -26,7 +26,7 @@ PATH = config_maps("default")
 @asynccontextmanager
 async def server(data_dir: Path) -> AsyncIterator[tuple[RestClient, asyncio.subprocess.Process]]:
     """Run the server in a subprocess and kill it on exit."""
-    arguments = ("-m", "standalone.apiserver", "--data-dir", str(data_dir))
+    arguments = ("-m", "tests.standalone.api_process", "--data-dir", str(data_dir))
     process = await asyncio.create_subprocess_exec(sys.executable, *arguments, stdout=asyncio.subprocess.PIPE)
     try:
         assert process.stdout is not None

@@ -1,4 +1,4 @@
-"""Run only the API server: `python -m standalone.apiserver --data-dir DIR [--host ADDRESS] [--port N]`.
+"""Run only the API server: `python -m tests.standalone.api_process --data-dir DIR [--host ADDRESS] [--port N]`.
 
 Writes DIR/kubeconfig, prints the URL when ready, and stops on SIGINT or SIGTERM.
 """
@@ -15,12 +15,9 @@ from pathlib import Path
 import structlog
 
 from kube.log_stream import nonblocking_stderr
-from zonemodel.extras import exit_on_missing_extra
-
-with exit_on_missing_extra("standalone.apiserver"):
-    from standalone.apiserver.server import ApiServer, ListenError
-    from standalone.store.errors import DataDirError
-    from standalone.up.kubeconfig import write_kubeconfig
+from standalone.apiserver.server import ApiServer, ListenError
+from standalone.store.errors import DataDirError
+from standalone.up.kubeconfig import write_kubeconfig
 
 
 async def serve(server: ApiServer, data_dir: Path) -> None:
@@ -38,7 +35,7 @@ async def serve(server: ApiServer, data_dir: Path) -> None:
 
 def main() -> int:
     """Run the server and return the process exit code."""
-    parser = argparse.ArgumentParser(prog="python -m standalone.apiserver", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.standalone.api_process", description=__doc__)
     parser.add_argument("--data-dir", type=Path, required=True, help="Directory in which to store objects.")
     parser.add_argument("--host", default="127.0.0.1")
     parser.add_argument("--port", type=int, default=0, help="Port to listen on; 0 selects a free port.")
