@@ -183,7 +183,7 @@ class ObjectCache(Generic[T]):
     """Objects that can be looked up and subscribed to. A subclass keeps them current."""
 
     def __init__(self, resource: str) -> None:
-        self._resource = resource
+        self.resource = resource
         self._store: Indexer[T] = Indexer()
         self._handlers: list[EventHandler[T]] = []
 
@@ -191,7 +191,7 @@ class ObjectCache(Generic[T]):
     def _log(self) -> Any:
         import structlog  # Slow to import, and a command that waits for its change rarely logs.
 
-        return structlog.get_logger(__name__).bind(resource=self._resource)
+        return structlog.get_logger(__name__).bind(resource=self.resource)
 
     @cached_property
     def _metrics(self) -> Any:
@@ -239,7 +239,7 @@ class ObjectCache(Generic[T]):
         try:
             handler(change)
         except Exception:  # noqa: BLE001 - a failing handler must not affect the others
-            self._metrics.SUBSCRIBER_FAILURES.labels(self._resource).inc()
+            self._metrics.SUBSCRIBER_FAILURES.labels(self.resource).inc()
             self._log.exception("event handler failed", key=str(change.key))
 
 
@@ -305,10 +305,6 @@ class Informer(ObjectCache[T]):
         self._persistent_error: KubeError | None = None
         self._unlistable_handlers: list[Callable[[], None]] = []
         self._loop: asyncio.AbstractEventLoop | None = None
-
-    @property
-    def resource(self) -> str:
-        return self._resource
 
     @property
     def ref(self) -> ResourceRef:
@@ -440,7 +436,7 @@ class Informer(ObjectCache[T]):
             error = await self._list_and_watch()
             stable = loop.time() - started >= _MIN_STABLE_WATCH_S
             if error is not None or not stable:
-                self._metrics.WATCH_RESTARTS.labels(self._resource).inc()
+                self._metrics.WATCH_RESTARTS.labels(self.resource).inc()
             failures = 0 if stable else failures + 1
             if error is None and stable:
                 continue
@@ -491,7 +487,7 @@ class Informer(ObjectCache[T]):
             if is_first_rejection:
                 self._log.info("kind is not installed; waiting for it")
             return
-        self._metrics.WATCH_FAILURES.labels(self._resource, type(error).__name__).inc()
+        self._metrics.WATCH_FAILURES.labels(self.resource, type(error).__name__).inc()
         if self._on_status is not None:
             self._on_status(error)
         elif isinstance(error, Gone):
@@ -499,7 +495,7 @@ class Informer(ObjectCache[T]):
         else:
             message = "watch failed; retrying"
             self._failure_key = self._client.failure_log.record_failure(
-                self._log, message, self._resource, error, delay_s=round(delay_s, 3)
+                self._log, message, self.resource, error, delay_s=round(delay_s, 3)
             )
 
     async def _relist(self) -> None:
@@ -520,8 +516,8 @@ class Informer(ObjectCache[T]):
         self._resume_from = self._latest_version = version
         self._record_contact()
         if self._on_status is None:
-            self._metrics.UNDECODABLE_OBJECTS.labels(self._resource).set(len(undecodable))
-            self._metrics.RELISTS.labels(self._resource).inc()
+            self._metrics.UNDECODABLE_OBJECTS.labels(self.resource).set(len(undecodable))
+            self._metrics.RELISTS.labels(self.resource).inc()
         for change in changes:
             self._notify_handlers(change)
         # A list has every write from before it began, except those that a restore has discarded for good.
@@ -587,7 +583,7 @@ class Informer(ObjectCache[T]):
         """Raise Gone if the resourceVersion decreases, which happens when the server is restored from a backup."""
         resumed = self._resume_from or ""
         if is_older(version, resumed):
-            raise Gone(f"{self._resource}: resourceVersion went backwards from {resumed} to {version}")
+            raise Gone(f"{self.resource}: resourceVersion went backwards from {resumed} to {version}")
 
     def _store_event(self, event: WatchEvent) -> ObjectKey:
         key, object_version = self._identify(event.object)
@@ -602,7 +598,7 @@ class Informer(ObjectCache[T]):
             else:
                 self._undecodable[key] = decoded
         if previous_error is not None or key in self._undecodable:
-            self._metrics.UNDECODABLE_OBJECTS.labels(self._resource).set(len(self._undecodable))
+            self._metrics.UNDECODABLE_OBJECTS.labels(self.resource).set(len(self._undecodable))
         if change is not None:
             self._notify_handlers(change)
         return key
@@ -611,7 +607,7 @@ class Informer(ObjectCache[T]):
         try:
             return ObjectKey.parse(obj), ObjectVersion.parse(obj)
         except (ValueError, LookupError, TypeError, AttributeError) as error:
-            raise Unavailable(f"{self._resource}: received an object with invalid metadata: {error}") from error
+            raise Unavailable(f"{self.resource}: received an object with invalid metadata: {error}") from error
 
     def _decode_entry(self, key: ObjectKey, version: ObjectVersion, obj: Mapping[str, Any]) -> CacheEntry[T] | str:
         """Return the decoded entry, or an error message."""
@@ -624,7 +620,7 @@ class Informer(ObjectCache[T]):
 
     def _report_undecodable(self, key: ObjectKey, problem: str) -> str:
         problem = problem[:_MAX_PROBLEM_CHARS]
-        self._metrics.DECODE_ERRORS.labels(self._resource).inc()
+        self._metrics.DECODE_ERRORS.labels(self.resource).inc()
         self._log.error("cannot decode object; keeping its last valid version", key=str(key), error=problem)
         return problem
 

@@ -24,7 +24,7 @@ from server.protocol.cookie import CookieSecretError
 from server.protocol.keyring import KeyFileError
 from server.storage import CacheError
 from server.zone.validation import InvalidZoneError
-from zonemodel.zonefile.codec import ZoneFileError
+from zonemodel.zonefile.reader import ZoneFileError
 
 STARTUP_ERRORS: Final = (
     CacheError,

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final, NewType
 
@@ -249,7 +249,7 @@ class NameTree:
     @classmethod
     def from_owners(cls, owners: Iterable[str]) -> NameTree:
         """Build the tree from a zone's owner names."""
-        return cls(frozenset(name for owner in owners for name in _with_parents(owner)))
+        return cls(frozenset(with_ancestors(owners)))
 
     def matching_owner(self, name: str) -> str | None:
         """Return `name` if it exists, otherwise the matching wildcard (RFC 4592) or None. Delegations are ignored."""
@@ -262,11 +262,3 @@ class NameTree:
             encloser = encloser.partition(".")[2]
         wildcard = f"*.{encloser}"
         return wildcard if wildcard in self.names else None
-
-
-def _with_parents(owner: str) -> Iterator[str]:
-    while True:
-        yield owner
-        _, dot, owner = owner.partition(".")
-        if not dot:
-            return

@@ -24,15 +24,14 @@ from ownership.backends.protocol import TxtRecord
 from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.errors import ConflictError, RejectedError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name, state_hash
+from zonemodel import rdtype
 from zonemodel.name import Fqdn, WireName, to_wire
 from zonemodel.records.txt import encode_text, join_strings
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, read_zone_file
+from zonemodel.zonefile.codec import format_zone_file, read_zone_file
+from zonemodel.zonefile.reader import ZoneFileError
 from zonemodel.zonefile.scope import ALL_FILES
 
-_SOA: Final = 6
-_TXT: Final = 16
-_RRSIG: Final = 46
 _SERIAL: Final = slice(-20, -16)
 
 _Edit = Callable[[list[bytes]], list[bytes]]
@@ -82,7 +81,7 @@ class ZoneFileBackend:
 
     async def _list_txt(self, predicate: Callable[[Fqdn], bool]) -> list[TxtRecord]:
         zone = await asyncio.to_thread(_load, self.path, self.zone)
-        named = [(_to_fqdn(rrset.owner), rrset) for rrset in zone.rrsets if rrset.rdtype == _TXT]
+        named = [(_to_fqdn(rrset.owner), rrset) for rrset in zone.rrsets if rrset.rdtype == rdtype.TXT]
         return [
             TxtRecord(name, join_strings(rdata)) for name, rrset in named if predicate(name) for rdata in rrset.rdatas
         ]
@@ -91,15 +90,17 @@ class ZoneFileBackend:
         owner = to_wire(name)
         with _locked(self.path):
             zone = _load(self.path, self.zone)
-            existing = _txt_set(zone, owner) or RRset(owner, _TXT, self.ttl_s, ())
+            existing = _txt_set(zone, owner) or RRset(owner, rdtype.TXT, self.ttl_s, ())
             after = tuple(edit(list(existing.rdatas)))
             if after == existing.rdatas:
                 return
-            if any(rrset.rdtype == _RRSIG for rrset in zone.rrsets):
+            if any(rrset.rdtype == rdtype.RRSIG for rrset in zone.rrsets):
                 raise RejectedError(
                     f"{self.path}: cannot modify a signed zone; its DNSSEC signatures would become invalid"
                 )
-            rrsets = [_increment_serial(each) for each in zone.rrsets if (each.owner, each.rdtype) != (owner, _TXT)]
+            rrsets = [
+                _increment_serial(each) for each in zone.rrsets if (each.owner, each.rdtype) != (owner, rdtype.TXT)
+            ]
             if after:
                 rrsets.append(replace(existing, rdatas=after))
             _write_atomic(self.path, format_zone_file(replace(zone, rrsets=tuple(rrsets))))
@@ -156,12 +157,12 @@ def _locked(path: Path) -> Iterator[None]:
 
 
 def _txt_set(zone: ZoneData, owner: WireName) -> RRset | None:
-    return next((rrset for rrset in zone.rrsets if (rrset.owner, rrset.rdtype) == (owner, _TXT)), None)
+    return next((rrset for rrset in zone.rrsets if (rrset.owner, rrset.rdtype) == (owner, rdtype.TXT)), None)
 
 
 def _increment_serial(rrset: RRset) -> RRset:
     """Increment the serial of an SOA RRset (RFC 1982). Other RRsets are returned unchanged."""
-    if rrset.rdtype != _SOA:
+    if rrset.rdtype != rdtype.SOA:
         return rrset
     (rdata,) = rrset.rdatas
     serial = (int.from_bytes(rdata[_SERIAL], "big") + 1) % 2**32

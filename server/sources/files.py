@@ -16,8 +16,8 @@ from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError, validate_zone
 from server.zone.version import Zone
 from zonemodel.name import WireName
-from zonemodel.zonefile.codec import ZoneFileError, read_zone_file
-from zonemodel.zonefile.reader import NO_ORIGIN
+from zonemodel.zonefile.codec import read_zone_file
+from zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError
 from zonemodel.zonefile.scope import ALL_FILES
 
 _SUFFIX: Final = ".zone"

@@ -92,9 +92,6 @@ class VerifiedRequest:
             reply = reply[:2] + flags + reply[4:6] + bytes(6) + reply[_HEADER_BYTES:question_end]
         return MacChain(self.key, self.mac).sign(reply, new_tsig(self.key, reply, now_s))
 
-    def stream_signer(self) -> StreamSigner:
-        return StreamSigner(self)
-
 
 class StreamSigner:
     """A signer for multi-message responses. It skips messages with no space for TSIG (RFC 8945 section 5.3.1)."""
@@ -293,7 +290,7 @@ class TransferSender:
 
     async def _stream(self, request: TransferRequest, serial: int | None) -> AsyncGenerator[bytes]:
         """Yield the messages of a transfer. `serial` is the client's serial for IXFR, or None for AXFR."""
-        signer = None if request.signed is None else request.signed.stream_signer()
+        signer = None if request.signed is None else StreamSigner(request.signed)
         client = client_key(request.query.client)
         try:
             async with self._quota.acquire(client), aclosing(self._messages(request, serial)) as messages:

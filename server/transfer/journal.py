@@ -91,18 +91,8 @@ _ENTRY_HEADER: Final = Struct(f"!III{FINGERPRINT_BYTES}s{_CHECKSUM_BYTES}s")
 log = structlog.get_logger(__name__)
 
 
-class TransferStorage:
+class TransferStorage(CacheDirectory):
     """A locked directory of journals. Methods block, so call them from a thread."""
-
-    def __init__(self, directory: Path) -> None:
-        self._directory = CacheDirectory(directory)
-
-    def open(self) -> None:
-        """Create and lock the directory. Raises CacheError."""
-        self._directory.open()
-
-    def close(self) -> None:
-        self._directory.close()
 
     def read_journal(self, apex: WireName) -> list[JournalEntry]:
         """Read a zone's journal, oldest entry first, and truncate the file at the first corrupt entry."""
@@ -135,20 +125,20 @@ class TransferStorage:
             os.fsync(file.fileno())
             size = file.tell()
         if is_new:
-            fsync_directory(self._directory.path)
+            fsync_directory(self.path)
         return size
 
     def rewrite(self, apex: WireName, entries: Iterable[JournalEntry]) -> None:
         """Atomically replace a zone's journal."""
         write_atomic(self._path(apex), b"".join((_JOURNAL_MAGIC + apex, *(_encode_entry(entry) for entry in entries))))
-        fsync_directory(self._directory.path)
+        fsync_directory(self.path)
 
     def delete(self, apex: WireName) -> None:
         """Delete a zone's journal."""
         self._path(apex).unlink(missing_ok=True)
 
     def _path(self, apex: WireName) -> Path:
-        return self._directory.path / f"{hashlib.sha256(apex).hexdigest()[:32]}.journal"
+        return self.path / f"{hashlib.sha256(apex).hexdigest()[:32]}.journal"
 
 
 def _decode_entries(octets: bytes, position: int) -> Iterator[JournalEntry]:
@@ -174,8 +164,5 @@ def _encode_entry(entry: JournalEntry) -> bytes:
 
 def _entry_checksum(entry: JournalEntry) -> bytes:
     header = entry.from_serial.to_bytes(4, "big") + entry.to_serial.to_bytes(4, "big")
-    return _checksum(header + entry.fingerprint.to_bytes(FINGERPRINT_BYTES, "big") + entry.octets)
-
-
-def _checksum(octets: bytes) -> bytes:
+    octets = header + entry.fingerprint.to_bytes(FINGERPRINT_BYTES, "big") + entry.octets
     return hashlib.blake2b(octets, digest_size=_CHECKSUM_BYTES).digest()

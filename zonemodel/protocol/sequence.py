@@ -70,12 +70,8 @@ class TransferParser:
         self._records: list[Record] = []
         self._pending: _PendingDiff
         self._diffs: list[ZoneDiff] = []
-        self._result: TransferResult | None = None
-
-    @property
-    def result(self) -> TransferResult | None:
+        self.result: TransferResult | None = None
         """The parsed transfer, or None until it is complete."""
-        return self._result
 
     def feed(self, records: Iterable[Record]) -> None:
         """Process the records of the next message. Raises SequenceError."""
@@ -86,7 +82,7 @@ class TransferParser:
                         f"the transfer contains the SOA record of another zone, {name_text(record.owner)}"
                     )
                 self._feed_soa(record)
-            elif self._records and self._result is None:  # The body of an AXFR.
+            elif self._records and self.result is None:  # The body of an AXFR.
                 self._records.append(record)
             else:
                 self._feed_data(record)
@@ -142,4 +138,4 @@ class TransferParser:
         self._diffs.append(ZoneDiff(last.old_soa, new_soa, tuple(last.removed), tuple(last.added)))
 
     def _finish(self, result: TransferResult) -> None:
-        self._result, self._state = result, _ParserState.COMPLETE
+        self.result, self._state = result, _ParserState.COMPLETE

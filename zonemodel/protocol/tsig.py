@@ -83,9 +83,6 @@ class Tsig:
     def times(self) -> bytes:
         return _TIMES.pack(self.time_s >> 32, self.time_s & 0xFFFFFFFF, self.fudge_s)
 
-    def with_mac(self, mac: bytes) -> Tsig:
-        return replace(self, mac=mac)
-
     def variables(self) -> bytes:
         """Encode the TSIG variables that the MAC covers (RFC 8945 section 4.3.3)."""
         header = self.key_name + _CLASS_ANY.to_bytes(2, "big") + bytes(4) + self.algorithm
@@ -184,7 +181,7 @@ class MacChain:
         """Sign the next message and advance the chain."""
         mac = self.mac(message, tsig)
         self.advance(mac)
-        return append_tsig(message, tsig.with_mac(mac))
+        return append_tsig(message, replace(tsig, mac=mac))
 
 
 def new_tsig(key: TsigKey, message: bytes, time_s: float, fudge_s: int = FUDGE_S) -> Tsig:
@@ -210,7 +207,7 @@ def sign_request(message: bytes, key: TsigKey, now_s: float) -> tuple[bytes, Tsi
     chain = MacChain(key)
     mac = chain.mac(message, tsig)
     chain.advance(mac)
-    signed = append_tsig(message, tsig.with_mac(mac))
+    signed = append_tsig(message, replace(tsig, mac=mac))
     return signed, TsigVerifier(key, mac)
 
 

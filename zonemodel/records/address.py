@@ -77,9 +77,6 @@ class _AddressModel(StringModel[BodyT]):
     def canonical_text(self, record: Any) -> str:
         return self.normalize_text(record.address)
 
-    def zone_file_text(self, canonical: str) -> str:
-        return canonical
-
     def _validate_addresses(self, addresses: Field, required: ToggleState, allowed: str) -> Iterator[FieldError]:
         errors = list(validate_list(addresses, required, f"a non-empty list in which each item is {allowed}"))
         yield from errors

@@ -102,9 +102,6 @@ class CAAModel(RecordModel[CAABody, CAARecord]):
     def canonical_text(self, record: Any) -> str:
         return f'{record.flags} {escape_octets(record.tag).lower()} "{escape_octets(record.value)}"'
 
-    def zone_file_text(self, canonical: str) -> str:
-        return canonical
-
 
 def encode_caa(flags: int, tag: str, value: str) -> bytes:
     """Encode CAA rdata (RFC 8659 section 4.1). Raises ValueError if a field is out of range."""

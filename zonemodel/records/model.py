@@ -115,9 +115,9 @@ class RecordModel(ABC, Generic[BodyT, ValueT]):
     def canonical_text(self, record: Any) -> str:
         """Format a dnspython record of this type as printable ASCII that is equal for equivalent records."""
 
-    @abstractmethod
     def zone_file_text(self, canonical: str) -> str:
         """Convert canonical text to zone file syntax."""
+        return canonical
 
 
 class StringModel(RecordModel[BodyT, str]):

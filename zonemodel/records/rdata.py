@@ -262,6 +262,3 @@ class RdataModel(RecordModel[Any, bytes]):
             return self.to_text(record.to_wire())
         except ValueError:
             return format_rdata(self.code, record.to_wire())
-
-    def zone_file_text(self, canonical: str) -> str:
-        return canonical

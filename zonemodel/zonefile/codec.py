@@ -29,8 +29,6 @@ from zonemodel.zonefile.reader import (
 )
 from zonemodel.zonefile.scope import NO_FILES, ReadScope
 
-__all__ = ["ZoneFileError", "format_zone_file", "parse_zone_text", "read_zone_file"]
-
 UNSTATED_TTL_S: Final = MAX_TTL_S + 1
 """Marks a record of a fragment that has no TTL. No text can state this TTL, and any stated TTL in the set is lower."""
 

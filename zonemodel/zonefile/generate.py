@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
-from dataclasses import dataclass
 from typing import Final
 
 MAX_GENERATED: Final = 65536
@@ -23,29 +21,17 @@ class GenerateError(ValueError):
     """A $GENERATE directive is invalid."""
 
 
-@dataclass(frozen=True, slots=True)
-class GenerateRange:
-    """The inclusive range of a $GENERATE directive."""
-
-    first: int
-    last: int
-    step: int
-
-    @classmethod
-    def parse(cls, text: str) -> GenerateRange:
-        """Parse `FIRST-LAST[/STEP]`. Raises GenerateError."""
-        match = _RANGE.fullmatch(text)
-        if match is None:
-            raise GenerateError(f"$GENERATE range {text!r} must be FIRST-LAST or FIRST-LAST/STEP")
-        first, last, step = int(match[1]), int(match[2]), int(match[3] or 1)
-        if first > last or not step:
-            raise GenerateError(f"$GENERATE range {text!r} must be ascending, with a step of at least 1")
-        if (last - first) // step >= MAX_GENERATED:
-            raise GenerateError(f"$GENERATE range {text!r} exceeds {MAX_GENERATED} records")
-        return cls(first, last, step)
-
-    def __iter__(self) -> Iterator[int]:
-        return iter(range(self.first, self.last + 1, self.step))
+def parse_range(text: str) -> range:
+    """Parse `FIRST-LAST[/STEP]`, the inclusive range of a $GENERATE directive. Raises GenerateError."""
+    match = _RANGE.fullmatch(text)
+    if match is None:
+        raise GenerateError(f"$GENERATE range {text!r} must be FIRST-LAST or FIRST-LAST/STEP")
+    first, last, step = int(match[1]), int(match[2]), int(match[3] or 1)
+    if first > last or not step:
+        raise GenerateError(f"$GENERATE range {text!r} must be ascending, with a step of at least 1")
+    if (last - first) // step >= MAX_GENERATED:
+        raise GenerateError(f"$GENERATE range {text!r} exceeds {MAX_GENERATED} records")
+    return range(first, last + 1, step)
 
 
 def expand(line: str, number: int) -> str:

@@ -27,7 +27,7 @@ from dns.rdtypes.ANY.SOA import SOA
 from zonemodel.name import WireName
 from zonemodel.records import MAX_TTL_S
 from zonemodel.zonefile.duration import BoundedTokenizer, parse_duration
-from zonemodel.zonefile.generate import GENERATE_SYNTAX, GenerateError, GenerateRange, expand
+from zonemodel.zonefile.generate import GENERATE_SYNTAX, GenerateError, expand, parse_range
 from zonemodel.zonefile.legacy_types import parse_rdata, type_number
 from zonemodel.zonefile.scope import NO_FILES, ReadScope
 
@@ -394,7 +394,7 @@ class ZoneReader:
         try:
             if len(parts) < 2:
                 raise GenerateError(f"incomplete $GENERATE directive; expected {GENERATE_SYNTAX}")
-            text = "\n".join(expand(parts[1], number) for number in GenerateRange.parse(parts[0]))
+            text = "\n".join(expand(parts[1], number) for number in parse_range(parts[0]))
             nested = ZoneReader(text, self._name, self._origin, None, depth=self._depth + 1, ttl=self._ttl)
             yield from [replace(record, location=location) for record in nested.records()]
         except GenerateError as error:

@@ -23,8 +23,8 @@ class ReadScope:
     def around(cls, path: Path, allowed: Iterable[Path] = ()) -> ReadScope:
         """Return the tree of the file or directory that the user named, together with those in `allowed`."""
         is_stream = path.parent in _DESCRIPTOR_DIRECTORIES  # Such as /dev/stdin, whose directory is not its own.
-        target, parent = _real_path(path), _real_path(path.parent)
-        roots = [_real_path(each) for each in allowed]
+        target, parent = resolve_links(path), resolve_links(path.parent)
+        roots = [resolve_links(each) for each in allowed]
         # A link that the user names can come from the same untrusted source, so it must not lead elsewhere either.
         leads_elsewhere = path.is_symlink() and not target.is_relative_to(parent)
         if is_stream:
@@ -35,7 +35,7 @@ class ReadScope:
 
     def require(self, path: Path) -> None:
         """Raise PermissionError unless the path, after following its links, is in one of the trees."""
-        real_path = _real_path(path)
+        real_path = resolve_links(path)
         if not any(map(real_path.is_relative_to, self.roots)):
             problem = f"{real_path} is outside the directory that was given"
             raise PermissionError(errno.EACCES, f"{problem}; if you trust the source, allow it with {ALLOW_FLAG} PATH")
@@ -51,5 +51,5 @@ ALL_FILES: Final = ReadScope((Path("/"),))
 """For the zone files that an operator maintains for a name server."""
 
 
-def _real_path(path: Path) -> Path:
+def resolve_links(path: Path | str) -> Path:
     return Path(os.path.realpath(path))  # Before Python 3.13, `Path.resolve` raises RuntimeError for a loop.

@@ -19,10 +19,10 @@ import structlog
 
 from kube.objects import ObjectKey
 from kube.ratelimit import Backoff
-from server.sources.hosted.content import PageLines, SnapshotContent, SnapshotHeader
+from server.sources.hosted.content import PageLines, SnapshotContent
+from server.sources.hosted.manifest import decode_header
 from server.storage import CacheDirectory, fsync_directory, write_atomic
-from zonemodel.hosted_zone import HostedZoneSpec, PageRef, Transfer
-from zonemodel.name import Fqdn
+from zonemodel.hosted_zone import HostedZoneSpec, PageRef
 
 _FORMAT_VERSION: Final = 1
 _MANIFEST_SUFFIX: Final = ".zone"
@@ -43,32 +43,26 @@ class CachedZone:
     content: SnapshotContent
 
 
-class SnapshotCache:
+class SnapshotCache(CacheDirectory):
     """A cache directory locked by one server. Methods block, so call them from a thread."""
-
-    def __init__(self, directory: Path) -> None:
-        self._path = directory
-        self._directory = CacheDirectory(directory)
-
-    def close(self) -> None:
-        """Release the directory lock."""
-        self._directory.close()
-
-    def open(self) -> None:
-        """Create and lock the directory. Raises CacheError if it is not writable or is already locked."""
-        self._directory.open()
 
     def load(self) -> list[CachedZone]:
         """Return all cached snapshots, skipping corrupt ones."""
-        return list(self._read_all())
+        zones = []
+        for path, key, spec in self._read_manifests():
+            try:
+                zones.append(self._read(key, spec))
+            except _READ_ERRORS as error:
+                _log_skipped(path, error)
+        return zones
 
     def store(self, key: ObjectKey, content: SnapshotContent) -> None:
         """Durably replace the cached snapshot of a HostedZone."""
         for digest, page in content.pages.items():
             # A large zone has hundreds of pages, and building a Path takes longer than the system call.
-            if not os.access(f"{self._path}/{_page_file(digest)}", os.F_OK):
+            if not os.access(f"{self.path}/{_page_file(digest)}", os.F_OK):
                 write_atomic(self._page_path(digest), page.text)
-        fsync_directory(self._path)  # Pages must be durable before the manifest that references them.
+        fsync_directory(self.path)  # Pages must be durable before the manifest that references them.
         header = content.header
         spec = HostedZoneSpec(
             domain_name=header.domain,
@@ -83,18 +77,18 @@ class SnapshotCache:
         )
         file = {"format": _FORMAT_VERSION, "namespace": key.namespace, "name": key.name, "spec": spec.dump()}
         write_atomic(self._manifest_path(key), orjson.dumps(file))
-        fsync_directory(self._path)
+        fsync_directory(self.path)
 
     def delete(self, key: ObjectKey) -> None:
         self._manifest_path(key).unlink(missing_ok=True)
-        fsync_directory(self._path)
+        fsync_directory(self.path)
 
     def prune_pages(self, used: Iterable[str]) -> None:
         """Remove the pages whose digests are not among `used`."""
         referenced = set(map(_page_file, used))
-        for name in os.listdir(self._path):
+        for name in os.listdir(self.path):
             if name.endswith(_PAGE_SUFFIX) and name not in referenced:
-                (self._path / name).unlink(missing_ok=True)
+                (self.path / name).unlink(missing_ok=True)
 
     def referenced_pages(self) -> set[str]:
         """Return the page digests that cached manifests reference. Raises OSError if a manifest is unreadable."""
@@ -102,26 +96,19 @@ class SnapshotCache:
 
     def record_contact(self, unix_time_s: float) -> None:
         """Persist the time of the last API server contact."""
-        write_atomic(self._path / _CONTACT_FILE, str(int(unix_time_s)).encode())
+        write_atomic(self.path / _CONTACT_FILE, str(int(unix_time_s)).encode())
 
     def last_contact(self) -> float | None:
         """Return the Unix time of the last API server contact, or None if unknown."""
         try:
-            return float((self._path / _CONTACT_FILE).read_text())
+            return float((self.path / _CONTACT_FILE).read_text())
         except (OSError, ValueError):
             return None
-
-    def _read_all(self) -> Iterator[CachedZone]:
-        for path, key, spec in self._read_manifests():
-            try:
-                yield self._read(key, spec)
-            except _READ_ERRORS as error:
-                _log_skipped(path, error)
 
     def _read_manifests(
         self, ignored_errors: tuple[type[Exception], ...] = _READ_ERRORS
     ) -> Iterator[tuple[Path, ObjectKey, HostedZoneSpec]]:
-        for path in sorted(self._path.glob(f"*{_MANIFEST_SUFFIX}")):
+        for path in sorted(self.path.glob(f"*{_MANIFEST_SUFFIX}")):
             try:
                 file = orjson.loads(path.read_bytes())
                 if file["format"] != _FORMAT_VERSION:
@@ -131,21 +118,12 @@ class SnapshotCache:
                 _log_skipped(path, error)
 
     def _read(self, key: ObjectKey, spec: HostedZoneSpec) -> CachedZone:
-        if spec.domain_name is None or spec.serial is None or spec.soa is None or spec.digest is None:
-            raise ValueError("the manifest is incomplete")
-        header = SnapshotHeader(
-            Fqdn(spec.domain_name),
-            spec.serial,
-            spec.soa,
-            spec.name_servers,
-            spec.transfer or Transfer(),
-            spec.soa_signatures,
-            spec.secondary,
-        )
+        header = decode_header(spec)
         pages = {ref.digest: self._read_page(ref.digest) for ref in spec.pages}
-        if header.digest_with(pages) != spec.digest:
+        digest = header.digest_with(pages)
+        if digest != spec.digest:
             raise ValueError("the snapshot does not match its digest")
-        return CachedZone(key, SnapshotContent(header, spec.digest, pages))
+        return CachedZone(key, SnapshotContent(header, digest, pages))
 
     def _read_page(self, digest: str) -> PageLines:
         path = self._page_path(digest)
@@ -156,10 +134,10 @@ class SnapshotCache:
         return page
 
     def _manifest_path(self, key: ObjectKey) -> Path:
-        return self._path / (hashlib.sha256(str(key).encode()).hexdigest()[:32] + _MANIFEST_SUFFIX)
+        return self.path / (hashlib.sha256(str(key).encode()).hexdigest()[:32] + _MANIFEST_SUFFIX)
 
     def _page_path(self, digest: str) -> Path:
-        return self._path / _page_file(digest)
+        return self.path / _page_file(digest)
 
 
 def _page_file(digest: str) -> str:

@@ -84,7 +84,7 @@ def _decode_manifest(meta: ObjectMeta, spec: Mapping[str, Any], status: Mapping[
     identity = (meta.key, meta.uid, meta.resource_version, meta.generation, meta.creation_timestamp, servers)
     try:
         parsed = HostedZoneSpec.model_validate({**spec, "recordSets": ()})
-        header = _decode_header(parsed)
+        header = decode_header(parsed)
         record_sets = _record_sets(spec)
         inline = None
         if record_sets:
@@ -106,7 +106,7 @@ def _valid_status_entries(status: Mapping[str, Any]) -> Iterator[ServerStatus]:
             yield ServerStatus.model_validate(entry)
 
 
-def _decode_header(spec: HostedZoneSpec) -> SnapshotHeader:
+def decode_header(spec: HostedZoneSpec) -> SnapshotHeader:
     if spec.domain_name is None or spec.soa is None or spec.serial is None or spec.digest is None:
         raise ValueError("a HostedZone manifest requires spec.domainName, spec.soa, spec.serial and spec.digest")
     if error := validate_domain_name(spec.domain_name):

@@ -16,6 +16,7 @@ from server.config import ServerConfig
 from standalone.up.dns import linux
 from standalone.up.dns.groups import DnsSettings
 from standalone.up.dns.linux import Access
+from zonemodel.zonefile.scope import resolve_links
 
 _LIBRARIES: Final = ("/lib", "/lib64", "/usr/lib", "/usr/lib64", "/etc/ld.so.cache")
 _RESOLVER_FILES: Final = ("/etc/hosts", "/etc/nsswitch.conf", "/etc/resolv.conf")
@@ -44,14 +45,14 @@ def confine(settings: DnsSettings) -> None:
 
 
 def _file_rules(settings: DnsSettings) -> Iterator[tuple[Path, Access]]:
-    data_dir, config = _real_path(settings.data_dir), settings.default
+    data_dir, config = resolve_links(settings.data_dir), settings.default
     for cache in settings.caches.values():
         yield cache, Access.READ | Access.WRITE
     trees = [*sys.path, f"{sys.base_prefix}/lib", *_LIBRARIES, os.devnull, *_RESOLVER_FILES]
     if config.zone_files or config.zone_dirs:
         trees.append("/")  # $INCLUDE can name any file.
     for tree in trees:
-        yield from _read_all_but(_real_path(tree), data_dir)
+        yield from _read_all_but(resolve_links(tree), data_dir)
     for directory in sorted(set(_configured_directories(config))):
         if data_dir.is_relative_to(directory):
             log.warning(
@@ -81,16 +82,12 @@ def _configured_directories(config: ServerConfig) -> Iterator[Path]:
         paths.append(config.cookie_secrets)
     for path in paths:
         is_directory = os.path.isdir(path)
-        yield _real_path(path if is_directory else path.parent)
+        yield resolve_links(path if is_directory else path.parent)
         for file in _entries(path) if is_directory else [path]:
-            yield _real_path(file).parent  # Such as certbot's archive, into which its links point.
+            yield resolve_links(file).parent  # Such as certbot's archive, into which its links point.
 
 
 def _entries(directory: Path) -> list[Path]:
     with suppress(OSError):  # If the name server needs the directory, it reports the error.
         return list(directory.iterdir())
     return []
-
-
-def _real_path(path: Path | str) -> Path:
-    return Path(os.path.realpath(path))  # Before Python 3.13, `Path.resolve` raises RuntimeError for a loop.

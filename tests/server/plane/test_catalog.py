@@ -25,7 +25,8 @@ from zonemodel.hosted_zone import SOA, NameServer, Transfer
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, to_wire
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text, read_zone_file
+from zonemodel.zonefile.codec import format_zone_file, parse_zone_text, read_zone_file
+from zonemodel.zonefile.reader import ZoneFileError
 
 # ruff: noqa: E402
 require_native()

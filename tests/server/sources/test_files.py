@@ -17,7 +17,7 @@ from server.zone.validation import InvalidZoneError
 from tests.effort import effort, vary_seed
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from tests.server.zone_strategy import MASTER_FILE_TOKENS
-from zonemodel.zonefile.codec import ZoneFileError
+from zonemodel.zonefile.reader import ZoneFileError
 
 HEAD = "$TTL 60\n@ SOA ns host 1 2 3 4 5\n@ NS ns\n"
 LINES = [

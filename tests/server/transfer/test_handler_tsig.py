@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from server.protocol.keyring import parse_key_name
 from server.protocol.wire import read_meta_records, read_question
-from server.transfer.handler import SignedPacket, VerifiedRequest, verify_request
+from server.transfer.handler import SignedPacket, StreamSigner, VerifiedRequest, verify_request
 from zonemodel.protocol.message_reader import read_message
 from zonemodel.protocol.tsig import SignatureError, TsigAlgorithm, TsigKey, TsigVerifier, sign_request
 
@@ -69,7 +69,7 @@ def test_dnspython_verifies_signed_stream(algorithm: TsigAlgorithm) -> None:
     packet, mac = signed_query(dnspython_key(algorithm))
     signed = verify_packet(packet, key(algorithm))
     assert isinstance(signed, VerifiedRequest)
-    stream, context = signed.stream_signer(), None
+    stream, context = StreamSigner(signed), None
     for number in range(5):
         message = reply_to(packet)
         if number == 2:
@@ -173,7 +173,7 @@ def test_stream_allows_99_unsigned_messages_but_must_end_signed() -> None:
     packet, mac = signed_query(dnspython_key())
     signed = verify_packet(packet, key())
     assert isinstance(signed, VerifiedRequest)
-    message, stream = reply_to(packet), signed.stream_signer()
+    message, stream = reply_to(packet), StreamSigner(signed)
     first = stream.sign(message, time.time())
     verifier = TsigVerifier(key(), mac)
     verifier.verify(first, read_message(first).tsig_offset, time.time())

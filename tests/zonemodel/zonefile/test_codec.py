@@ -17,7 +17,8 @@ from zonemodel.records import RecordBodies, encode_bodies
 from zonemodel.records.mx import MXBody, MXRecord
 from zonemodel.records.txt import encode_text
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text, read_zone_file
+from zonemodel.zonefile.codec import format_zone_file, parse_zone_text, read_zone_file
+from zonemodel.zonefile.reader import ZoneFileError
 
 HEAD = "$ORIGIN example.com.\n$TTL 60\n@ SOA ns hostmaster 1 2 3 4 5\n"
 A, NS, CNAME, SOA, MX, TXT = 1, 2, 5, 6, 15, 16

@@ -6,7 +6,8 @@ import pytest
 
 from zonemodel.name import to_wire
 from zonemodel.rrset import ZoneData
-from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text
+from zonemodel.zonefile.codec import format_zone_file, parse_zone_text
+from zonemodel.zonefile.reader import ZoneFileError
 
 HEAD = "$ORIGIN k.test.\n$TTL 60\n@ SOA ns h 1 2 3 4 5\n"
 

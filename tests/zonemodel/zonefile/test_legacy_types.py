@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text
+from zonemodel.zonefile.codec import format_zone_file, parse_zone_text
+from zonemodel.zonefile.reader import ZoneFileError
 
 HEAD = "$ORIGIN k.test.\n$TTL 60\n@ SOA ns h 1 2 3 4 5\n"
 NS = "026e73016b047465737400"

@@ -7,7 +7,7 @@ import pytest
 from operations.imports.formats.master_file import read_pasted_text
 from tests.operations.zone_files import HEAD
 from zonemodel.records.txt import join_strings
-from zonemodel.zonefile.codec import ZoneFileError
+from zonemodel.zonefile.reader import ZoneFileError
 
 DMARC, SPF, KEY = "v=DMARC1; p=reject", "v=spf1 mx -all", f"k=rsa; p={'A' * 400}"
 PROOF = "ca.example; accounturi=https://ca.example/acct/1"
