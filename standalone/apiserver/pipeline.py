@@ -14,9 +14,10 @@ from standalone.apiserver.metadata.validation import (
 from standalone.apiserver.request import FieldValidation, RequestTarget, UserInfo, WriteOptions
 from standalone.fields.managed_fields import MAX_MANAGERS, count_managers, track_update
 from standalone.resource import JsonObject
-from standalone.schema.errors import FieldError, FieldErrorType
+from standalone.schema.errors import FieldError
 from standalone.schema.structural import StructuralSchema
 from standalone.status import invalid_object, too_large, undecodable
+from zonemodel.field import FieldErrorType
 
 
 def check_bounds(obj: JsonObject, live: JsonObject | None, user: UserInfo) -> None:

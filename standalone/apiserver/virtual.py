@@ -15,8 +15,9 @@ from standalone.apiserver.metadata.object_meta import check_identity
 from standalone.apiserver.pipeline import normalize_object
 from standalone.apiserver.request import ADMIN, RequestTarget, WriteOptions
 from standalone.resource import JsonObject
-from standalone.schema.errors import FieldError, FieldErrorType, invalid
+from standalone.schema.errors import FieldError, invalid
 from standalone.status import invalid_object
+from zonemodel.field import FieldErrorType
 
 VirtualHandler = Callable[[Mapping[str, Any]], JsonObject]
 

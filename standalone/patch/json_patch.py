@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import orjson
 
-from standalone.schema.equality import json_equal
+from standalone.schema.equality import equal_by_value
 from standalone.status import bad_request, patch_failed, too_large
 
 MAX_OPERATIONS: Final = 10_000
@@ -91,7 +91,7 @@ class _Patcher:
 
     def _test(self, path: str, expected: Any) -> None:
         found = self._resolve(path, "test")
-        if not (json_equal(found, expected) or _equal_numbers(found, expected)):
+        if not equal_by_value(found, expected):
             raise patch_failed(f"testing value {path} failed: test failed")
 
     def _copy(self, path: str) -> Any:
@@ -195,8 +195,3 @@ def _parse_index(key: str, size: int, path: str, operation: str) -> int:
 
 def _missing_path_error(path: str, operation: str) -> Exception:
     return patch_failed(f'{operation} operation does not apply: doc is missing path: "{path}": missing value')
-
-
-def _equal_numbers(left: Any, right: Any) -> bool:
-    """Compare integers and floats numerically (RFC 6902 section 4.6)."""
-    return type(left) in (int, float) and type(right) in (int, float) and bool(left == right)

@@ -28,6 +28,13 @@ def json_equal(left: Any, right: Any) -> bool:
     return _types_equal(left, right)
 
 
+def equal_by_value(left: Any, right: Any) -> bool:
+    """Like `json_equal`, but compare an integer and a float numerically (RFC 6902 section 4.6)."""
+    if type(left) in (int, float) and type(right) in (int, float):
+        return bool(left == right)
+    return json_equal(left, right)
+
+
 def _types_equal(left: Any, right: Any) -> bool:
     """Compare the types within equal values. This slow path handles keys that are in a different order."""
     if left is right:

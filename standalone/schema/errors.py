@@ -8,19 +8,7 @@ from enum import Enum
 from typing import Any, Final, NamedTuple
 
 from standalone.schema import go_format
-
-
-class FieldErrorType(Enum):
-    """The `reason` of a StatusCause."""
-
-    REQUIRED = "FieldValueRequired"
-    DUPLICATE = "FieldValueDuplicate"
-    INVALID = "FieldValueInvalid"
-    TYPE_INVALID = "FieldValueTypeInvalid"
-    NOT_SUPPORTED = "FieldValueNotSupported"
-    FORBIDDEN = "FieldValueForbidden"
-    TOO_LONG = "FieldValueTooLong"
-    TOO_MANY = "FieldValueTooMany"
+from zonemodel.field import FieldErrorType
 
 
 class Omitted(Enum):

@@ -8,7 +8,7 @@ from operator import itemgetter
 from typing import Any, Final
 
 from standalone.schema import go_format
-from standalone.schema.equality import json_equal
+from standalone.schema.equality import equal_by_value, json_equal
 from standalone.schema.errors import (
     NO_FIELD,
     FieldError,
@@ -62,7 +62,7 @@ def check_value(node: SchemaNode, value: Any, old: Any, path: FieldPath | None, 
         _check_number(node, value, path, errors)
     elif kind == "array":
         _check_array(node, value, old, path, errors)
-    if node.enum and not any(_equals_enum_value(value, choice) for choice in node.enum):
+    if node.enum and not any(equal_by_value(value, choice) for choice in node.enum):
         errors.append(not_supported(format_path(path) or NO_FIELD, value, _format_enum_values(node)))
     if kind == "object":
         _check_object(node, value, old, path, errors)
@@ -235,12 +235,6 @@ def _check_size(
         errors.append(_invalid(path, len(value), f"should have at least {limits.min_properties} properties"))
     if limits.max_properties is not None and len(value) > limits.max_properties:
         errors.append(too_many(format_path(path) or NO_FIELD, len(value), limits.max_properties))
-
-
-def _equals_enum_value(value: Any, choice: Any) -> bool:
-    if type(value) in (int, float) and type(choice) in (int, float):
-        return bool(value == choice)
-    return json_equal(value, choice)
 
 
 def _format_enum_values(node: SchemaNode) -> list[str]:

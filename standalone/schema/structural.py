@@ -9,15 +9,7 @@ from typing import Any, Final
 
 import orjson
 
-from standalone.schema.errors import (
-    BLOCKING_ERROR_TYPES,
-    NO_FIELD,
-    FieldError,
-    FieldErrorType,
-    SchemaError,
-    deduplicate,
-    invalid,
-)
+from standalone.schema.errors import BLOCKING_ERROR_TYPES, NO_FIELD, FieldError, SchemaError, deduplicate, invalid
 from standalone.schema.formats import Pattern
 from standalone.schema.node import ABSENT, ListType, SchemaNode, ValidationRule, ValueConstraints
 from standalone.schema.normalize import apply_defaults, has_unknown_fields, prune_object
@@ -25,6 +17,7 @@ from standalone.schema.object_validation import check_uniqueness, check_value, v
 from standalone.schema.rules import RuleNode, compile_rules
 from standalone.schema.sandbox import validate_rules
 from standalone.schema.schema_validation import validate_schema
+from zonemodel.field import FieldErrorType
 
 _UNCONSTRAINED_TYPES: Final = {"string": str, "boolean": bool}
 """Types that need only a type check. Integers are excluded because they also need a range check."""

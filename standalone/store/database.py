@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import re
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
@@ -17,6 +16,7 @@ from queue import SimpleQueue
 import structlog
 
 from kube import system
+from server.storage import fsync_directory
 from standalone.store.data_dir import find_disk_problem, restrict_to_owner
 from standalone.store.errors import (
     CommitError,
@@ -253,11 +253,7 @@ def _create_database(path: Path) -> None:
     finally:
         connection.close()
     new.rename(path)
-    directory = os.open(path.parent, os.O_RDONLY)
-    try:
-        os.fsync(directory)
-    finally:
-        os.close(directory)
+    fsync_directory(path.parent)
 
 
 def _configure_connection(connection: sqlite3.Connection, path: Path) -> None:

@@ -12,7 +12,8 @@ from typing import Any
 
 from standalone.apiserver.kinds.strategy import Strategy, WriteRequest
 from standalone.resource import JsonObject
-from standalone.schema.errors import FieldError, FieldErrorType, duplicate, forbidden, invalid, not_supported, required
+from standalone.schema.errors import FieldError, duplicate, forbidden, invalid, not_supported, required
+from zonemodel.field import FieldErrorType
 
 NAMESPACE_FINALIZER = "kubernetes"
 FINALIZE_SUBRESOURCE = "finalize"

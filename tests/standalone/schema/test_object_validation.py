@@ -6,9 +6,10 @@ from typing import Any
 
 import pytest
 
-from standalone.schema.errors import FieldErrorType, SchemaError
+from standalone.schema.errors import SchemaError
 from standalone.schema.structural import StructuralSchema
 from tests.standalone.schema.builder import messages, obj, root, schema
+from zonemodel.field import FieldErrorType
 
 RECORDS = {
     "type": "array",

@@ -6,9 +6,10 @@ from typing import Any
 
 import pytest
 
-from standalone.schema.errors import FieldErrorType, SchemaError
+from standalone.schema.errors import SchemaError
 from standalone.schema.structural import StructuralSchema
 from tests.standalone.schema.builder import messages, obj, root, schema_with_rule
+from zonemodel.field import FieldErrorType
 
 TEXT = {"type": "string", "maxLength": 100}
 NUMBER = {"type": "integer"}
