@@ -35,7 +35,7 @@ def backup_command(
     run_with_client(connect(kubeconfig, context), lambda client: _backup(client, file))
 
 
-async def _backup(client: Client, file: Path) -> int:
+async def _backup(client: Client, file: Path) -> None:
     objects = await collect_backup(client)
     joined = []
     with suppress(Forbidden):  # The names only serve a warning of `restore`.
@@ -43,4 +43,3 @@ async def _backup(client: Client, file: Path) -> int:
         joined = [{"name": each.name, "group": each.group, "address": each.address} for each in servers]
     write_private(file, encode_backup(Backup(objects, joined)))
     typer.echo(f"saved {sum(map(len, objects.values())):,} objects to {file}")
-    return 0

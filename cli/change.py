@@ -78,11 +78,10 @@ def run_change(
         if not (flags.dry_run or plan.is_empty or question_for(plan)):
             await finish(client, plan)
 
-    async def resume(client: Client) -> int:
+    async def resume(client: Client) -> None:
         with listen(lambda _: None):  # The first review has shown its notices.
             current = await make_plan(client)
         await finish(client, current, confirmed=plans[-1].token)
-        return 0
 
     run_with_client(connection, partial(_repeat_if_stale, start, attempts))
     plan = plans[-1]
@@ -101,13 +100,12 @@ def _print_manifests(proposal: Proposal, flags: WriteFlags) -> None:
                 flags.report(f"remove the manifest of RecordSet {each.record.key}")
 
 
-async def _repeat_if_stale(action: Callable[[Client], Awaitable[None]], attempts: int, client: Client) -> int:
+async def _repeat_if_stale(action: Callable[[Client], Awaitable[None]], attempts: int, client: Client) -> None:
     for _ in range(attempts - 1):
         with suppress(StalePlanError):
             await action(client)
-            return 0
+            return
     await action(client)
-    return 0
 
 
 def is_confirmed(question: str) -> bool:

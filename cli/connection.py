@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import ssl
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Final
@@ -72,7 +73,7 @@ class Connection:
         )
 
 
-CommandAction = Callable[[Client], Awaitable[int]]
+CommandAction = Callable[[Client], Awaitable[int | None]]
 
 
 def connect(kubeconfig: Path | None, context: str | None, *, is_local: bool = False) -> Connection:
@@ -87,7 +88,7 @@ def connect(kubeconfig: Path | None, context: str | None, *, is_local: bool = Fa
         resolved = config.read_context(files, context)
         return Connection(client, resolved.namespace, f"{resolved.server} ({files.origin})", files.discovered)
     except ConfigError as error:
-        raise _fail(error.message) from error
+        raise fail(error.message) from error
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,11 +104,16 @@ class ConnectionFlags:
         connection = connect(self.kubeconfig, self.context)
         return replace(connection, namespace="" if all_namespaces else self.namespace or connection.namespace)
 
+    def run(self, action: Callable[[Client, str], Awaitable[int | None]], *, all_namespaces: bool = False) -> None:
+        """Connect, and run an action that takes the open client and the selected namespace. See `run_with_client`."""
+        connection = self.connect(all_namespaces=all_namespaces)
+        run_with_client(connection, lambda client: action(client, connection.namespace))
+
 
 def run_with_client(connection: Connection, action: CommandAction) -> None:
-    """Run an action with an open client and exit with the code that it returns."""
+    """Run an action with an open client and exit with the code that it returns, if any."""
 
-    async def work_with_client() -> int:
+    async def work_with_client() -> int | None:
         with listen(print_notice):
             async with connection.client as client:
                 return await action(client)
@@ -115,7 +121,7 @@ def run_with_client(connection: Connection, action: CommandAction) -> None:
     try:
         code = system.run(work_with_client())
     except (KubeError, CommandError) as error:
-        raise _fail(_format_error(error, connection)) from error
+        raise fail(_format_error(error, connection)) from error
     if code:
         raise typer.Exit(code)
 
@@ -158,6 +164,15 @@ def _suggest_connection_fix(cause: BaseException | None) -> str | None:
     return None
 
 
-def _fail(message: str) -> typer.Exit:
+def fail(message: str) -> typer.Exit:
+    """Print an error, and return the exception that exits with code 1."""
     print_error(message)
     return typer.Exit(1)
+
+
+@contextmanager
+def exit_on_error(*expected: type[Exception]) -> Iterator[None]:
+    try:
+        yield
+    except expected as error:
+        raise fail(str(error)) from error

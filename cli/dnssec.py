@@ -9,8 +9,8 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from cli.connection import AllNamespacesOption, ConnectionFlags, run_with_client
-from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
+from cli.connection import AllNamespacesOption, ConnectionFlags
+from cli.flags import OutputFormat, OutputFormatOption, add_group, print_data
 from cli.run.help_sections import build_command_group
 from cli.zone.arguments import ZONE_HELP
 from cli.zone.lifecycle_command import disable_command, enable_command
@@ -45,16 +45,9 @@ def register(app: typer.Typer) -> None:
         rare=("import", "export", "generate", "reset", "confirm-no-ds"),
         rare_topics="key files and repairs",
     )
-    commands.command("enable")(with_option_groups(enable_command))
-    commands.command("disable")(with_option_groups(disable_command))
-    commands.command("status")(with_option_groups(status_command))
-    commands.command("rollover")(with_option_groups(rollover_command))
-    commands.command("import")(with_option_groups(import_command))
-    commands.command("export")(with_option_groups(export_command))
-    commands.command("generate")(with_option_groups(generate_command))
-    commands.command("reset")(with_option_groups(reset_command))
-    commands.command("confirm-no-ds")(with_option_groups(confirm_command))
-    app.add_typer(commands)
+    everyday = (enable_command, disable_command, status_command, rollover_command)
+    rare = (import_command, export_command, generate_command, reset_command, confirm_no_ds_command)
+    add_group(app, commands, *everyday, *rare)
 
 
 def status_command(
@@ -70,11 +63,9 @@ def status_command(
     """
     if zone and all_namespaces:
         raise typer.BadParameter("cannot be combined with ZONE", param_hint="--all-namespaces")
-    connection = flags.connect(all_namespaces=all_namespaces)
 
-    async def show(client: Client) -> int:
-        scope = connection.namespace
-        zones = [await _get_signed(client, zone, scope, flags)] if zone else await fetch_zones(client, scope)
+    async def show(client: Client, namespace: str) -> int:
+        zones = [await _get_signed(client, zone, namespace, flags)] if zone else await fetch_zones(client, namespace)
         found = [
             {"zone": str(each.key), "domainName": each.domain, **status}
             for each in zones
@@ -86,7 +77,7 @@ def status_command(
             typer.echo("\n\n".join(map(_format_status, found)) or "No signed Zones found.")
         return int(any(each["phase"] == "Error" for each in found))
 
-    run_with_client(connection, show)
+    flags.run(show, all_namespaces=all_namespaces)
 
 
 def _format_status(status: Mapping[str, Any]) -> str:
@@ -111,50 +102,44 @@ def rollover_command(
     flags: ConnectionFlags,
 ) -> None:
     """Start a key rollover ahead of schedule. The zone stays valid throughout."""
-    connection = flags.connect()
 
-    async def start(client: Client) -> int:
-        signed = await _get_signed(client, zone, connection.namespace, flags)
+    async def start(client: Client, namespace: str) -> None:
+        signed = await _get_signed(client, zone, namespace, flags)
         tag = await start_rollover(client, zone, dnssec_status(signed.manifest), role)
         typer.echo(f"requested a rollover of {role} {tag}; follow it with `dns-api dnssec status {signed.key}`")
-        return 0
 
-    run_with_client(connection, start)
+    flags.run(start)
 
 
 def reset_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags) -> None:
     """Give up lost keys. The zone gets new ones after the parent's DS records are removed and have expired."""
-    connection = flags.connect()
 
-    async def reset(client: Client) -> int:
-        signed = await _get_signed(client, zone, connection.namespace, flags)
+    async def reset(client: Client, namespace: str) -> None:
+        signed = await _get_signed(client, zone, namespace, flags)
         status = dnssec_status(signed.manifest)
         if RESTORE_HINT not in status["nextAction"] or not status["keys"] or "/" not in status["secret"]:
             fix = f"to replace them, run `dns-api dnssec rollover {signed.key}`"
             raise CommandError(f"Zone {zone} has not lost its keys; {fix}")
         await mark_keys(client, status["secret"], ABANDON_ANNOTATION, status["keys"])
         typer.echo("requested new keys; remove the zone's DS records from the parent to continue")
-        return 0
 
-    run_with_client(connection, reset)
+    flags.run(reset)
 
 
-def confirm_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags) -> None:
+def confirm_no_ds_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags) -> None:
     """Let `disable` or `reset` finish when the parent cannot be queried.
 
     Run this only if no DS record, cached or published, and no resolver's trust anchor refers to the zone's keys.
     """
-    connection = flags.connect()
 
-    async def confirm(client: Client) -> int:
-        signed = await _get_signed(client, zone, connection.namespace, flags)
+    async def confirm(client: Client, namespace: str) -> None:
+        signed = await _get_signed(client, zone, namespace, flags)
         await confirm_no_ds(client, signed.key, dnssec_status(signed.manifest))
         typer.echo(
             "confirmed; the zone becomes unsigned after cached keys expire, unless the parent returns a DS record"
         )
-        return 0
 
-    run_with_client(connection, confirm)
+    flags.run(confirm)
 
 
 async def _get_zone(client: Client, name: str, namespace: str, flags: ConnectionFlags) -> StoredZone:
@@ -183,15 +168,12 @@ def import_command(
     flags: ConnectionFlags,
 ) -> None:
     """Import all current keys of one zone in BIND format, before you enable DNSSEC. --namespace is that of the Zone."""
-    connection = flags.connect()
-    zone_namespace = connection.namespace
 
-    async def store(client: Client) -> int:
+    async def store(client: Client, zone_namespace: str) -> None:
         domain, ring = await import_keys(client, files, zone_namespace, key_namespace, server_group)
         typer.echo(f"imported {', '.join(key.id for key in ring.keys)} for {domain} in namespace {zone_namespace}")
-        return 0
 
-    run_with_client(connection, store)
+    flags.run(store)
 
 
 def generate_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags) -> None:
@@ -199,17 +181,15 @@ def generate_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFl
 
     Validation fails on these name servers until the parent has the new DS record.
     """
-    connection = flags.connect()
 
-    async def generate(client: Client) -> int:
-        obj = await _get_signed(client, zone, connection.namespace, flags)
+    async def generate(client: Client, namespace: str) -> None:
+        obj = await _get_signed(client, zone, namespace, flags)
         ring = await generate_first_keys(client, obj)
         domain = obj.domain
         typer.echo(f"generated {', '.join(key.id for key in ring.keys)}; the parent needs this record:")
         typer.echo(f"{domain}. IN DS {ds_record(domain, ring.select(Role.KSK)[0])}")
-        return 0
 
-    run_with_client(connection, generate)
+    flags.run(generate)
 
 
 def export_command(
@@ -225,18 +205,16 @@ def export_command(
 
     The files have mode 600, and existing ones are not overwritten.
     """
-    connection = flags.connect()
 
-    async def export(client: Client) -> int:
-        domain, key = await _locate_keys(client, zone, connection.namespace, key_namespace, flags)
+    async def export(client: Client, namespace: str) -> None:
+        domain, key = await _locate_keys(client, zone, namespace, key_namespace, flags)
         exported = await export_keys(client, domain, key)
         if exported.warning:
             typer.echo(f"warning: {exported.warning}", err=True)
         for path in _write_new_files(directory, exported.files):
             typer.echo(path)
-        return 0
 
-    run_with_client(connection, export)
+    flags.run(export)
 
 
 async def _locate_keys(

@@ -8,6 +8,7 @@ import re
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import is_dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeVar, get_type_hints
@@ -131,6 +132,15 @@ def describe_bad_parameter(error: typer.BadParameter) -> str:
     return _format_validation_error(error.__cause__) if isinstance(error.__cause__, ValidationError) else error.message
 
 
+@contextmanager
+def as_usage_error(option: str | None, expected: type[Exception] = ValueError) -> Iterator[None]:
+    """Report an `expected` exception from the block as an invalid value of `option`."""
+    try:
+        yield
+    except expected as error:
+        raise typer.BadParameter(str(error), param_hint=option) from error
+
+
 def _format_validation_error(error: ValidationError) -> str:
     field_error = error.errors()[0]
     if field_error["type"] == "value_error":
@@ -199,6 +209,13 @@ def with_option_groups(command: Callable[..., _Result]) -> Callable[..., _Result
     wrapper.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]  # Read by Typer.
     wrapper.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
     return wrapper
+
+
+def add_group(app: typer.Typer, group: typer.Typer, *commands: Callable[..., None]) -> None:
+    """Add a group of subcommands. The function `confirm_no_ds_command` becomes the subcommand `confirm-no-ds`."""
+    for command in commands:
+        group.command(command.__name__.removesuffix("_command").replace("_", "-"))(with_option_groups(command))
+    app.add_typer(group)
 
 
 def _expand_parameter(name: str, kind: Any, default: Any) -> Iterator[inspect.Parameter]:

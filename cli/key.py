@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from cli.connection import AllNamespacesOption, ConnectionFlags, run_with_client
-from cli.flags import OutputFormat, OutputFormatOption, parse_address, print_objects, with_option_groups
+from cli.flags import OutputFormat, OutputFormatOption, add_group, parse_address, print_objects
 from controllers.api.condition import find_condition
 from controllers.api.switches import DYNDNS
 from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name, uses_http
@@ -54,11 +54,7 @@ def register(app: typer.Typer) -> None:
     commands = typer.Typer(
         name="key", help="Manage keys for dynamic updates (RFC 2136, dyndns2, PowerDNS API).", no_args_is_help=True
     )
-    commands.command("create")(with_option_groups(create_command))
-    commands.command("list")(with_option_groups(list_command))
-    commands.command("show")(with_option_groups(show_command))
-    commands.command("delete")(with_option_groups(delete_command))
-    app.add_typer(commands)
+    add_group(app, commands, create_command, list_command, show_command, delete_command)
 
 
 def create_command(
@@ -136,11 +132,9 @@ def create_command(
         reverse_zones=reverse_zones or (),
     )
 
-    async def create(client: Client) -> int:
-        await _create_and_print(
-            client, request, chosen, await _choose_server(client, chosen, address, zones[0], key.namespace)
-        )
-        return 0
+    async def create(client: Client) -> None:
+        chosen_server = await _choose_server(client, chosen, address, zones[0], key.namespace)
+        await _create_and_print(client, request, chosen, chosen_server)
 
     run_with_client(connection, create)
 
@@ -188,14 +182,13 @@ def list_command(
     flags: ConnectionFlags,
 ) -> None:
     """List UpdateKeys and what they allow."""
-    connection = flags.connect(all_namespaces=all_namespaces)
 
-    async def show(client: Client) -> int:
+    async def show(client: Client, namespace: str) -> None:
         rows: list[tuple[str, ...]] = [("NAME", "TSIG NAME", "ZONE", "NAMES", "TYPES", "STATUS")]
-        listing = await client.list(UPDATE_KEYS, namespace=connection.namespace)
+        listing = await client.list(UPDATE_KEYS, namespace=namespace)
         if output is not OutputFormat.TABLE:
             print_objects(listing.items, output)
-            return 0
+            return
         for key in parse_each(parse_update_key, listing.items):
             spec = key.spec
             scope = (
@@ -205,9 +198,8 @@ def list_command(
             )
             rows.append((key.meta.name, tsig_name(key.key), *scope, _status(key)))
         typer.echo("\n".join(TableWriter().format_rows(rows)))
-        return 0
 
-    run_with_client(connection, show)
+    flags.run(show, all_namespaces=all_namespaces)
 
 
 def _status(key: UpdateKey) -> str:
@@ -229,10 +221,9 @@ def show_command(
 ) -> None:
     """Show what a key allows and which records it cannot change, or print a client's configuration again."""
     address = _parse_server(server, output)
-    connection = flags.connect()
-    key = ObjectKey(connection.namespace, name)
 
-    async def show(client: Client) -> int:
+    async def show(client: Client, namespace: str) -> None:
+        key = ObjectKey(namespace, name)
         if output is None:
             typer.echo("\n".join(await _describe(client, await read_key(client, key))))
         else:
@@ -243,9 +234,8 @@ def show_command(
             typer.echo(
                 format_key(output, credentials, await _choose_server(client, output, address, zone, key.namespace))
             )
-        return 0
 
-    run_with_client(connection, show)
+    flags.run(show)
 
 
 async def _describe(client: Client, key: UpdateKey) -> list[str]:
@@ -275,11 +265,9 @@ async def _describe(client: Client, key: UpdateKey) -> list[str]:
 
 def delete_command(name: NameArgument, *, flags: ConnectionFlags) -> None:
     """Revoke a key, and delete its parts for other zones and the Secret from `key create`. Its records are kept."""
-    connection = flags.connect()
 
-    async def delete(client: Client) -> int:
-        for key in await delete_key(client, ObjectKey(connection.namespace, name)):
+    async def delete(client: Client, namespace: str) -> None:
+        for key in await delete_key(client, ObjectKey(namespace, name)):
             typer.echo(f"deleted UpdateKey {short_name(key)}")
-        return 0
 
-    run_with_client(connection, delete)
+    flags.run(delete)

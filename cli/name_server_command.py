@@ -10,7 +10,14 @@ import typer
 
 from cli.change import is_confirmed, show_plan
 from cli.connection import Connection, ContextOption, KubeconfigOption, SystemNamespaceOption, connect, run_with_client
-from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_data, with_option_groups
+from cli.flags import (
+    OutputFormat,
+    OutputFormatOption,
+    add_group,
+    as_usage_error,
+    parse_duration,
+    print_data,
+)
 from cli.run.server import parse_server_group
 from controllers.providers.hosted.parameters import SERVER_DESCRIPTION, parse_address_port
 from kube.client import Client
@@ -59,9 +66,7 @@ class RecordFlags:
 
 def register(app: typer.Typer) -> None:
     commands = typer.Typer(name="name-server", help="Add, list and delete name servers.", no_args_is_help=True)
-    for name, command in (("add", add_command), ("list", list_command), ("delete", delete_command)):
-        commands.command(name)(with_option_groups(command))
-    app.add_typer(commands)
+    add_group(app, commands, add_command, list_command, delete_command)
 
 
 def add_command(
@@ -90,12 +95,11 @@ def add_command(
     group = DEFAULT_SERVER_GROUP if server_group is None else parse_server_group(server_group)
     new, connection = parse_new_server(server, group, api), flags.connect()
 
-    async def issue(client: Client) -> int:
+    async def issue(client: Client) -> None:
         code = await issue_credential(client, new, flags.system_namespace, rotate=rotate)
         typer.echo(f"Run this on {new.name}. It contains the credential, which is not shown again:\n", err=True)
         typer.echo(format_command(new, code))
         typer.echo(f"\nTo revoke the credential, run `dns-api name-server delete {new.name}`.", err=True)
-        return 0
 
     run_with_client(connection, issue)
     entry = f"{new.name}={','.join(dict.fromkeys(each.host for each in new.addresses))}"
@@ -105,10 +109,8 @@ def add_command(
 def parse_new_server(text: str, group: str, api: str | None) -> NewServer:
     """Parse NAME=ADDRESS[,...]. Raises typer.BadParameter."""
     typed, _, addresses = text.partition("=")
-    try:
+    with as_usage_error(None, CommandError):
         name = parse_name(typed)
-    except CommandError as error:
-        raise typer.BadParameter(str(error)) from error
     if problem := validate_host_name(name):
         raise typer.BadParameter(f"the name {typed!r} {problem}")
     if len(name) > MAX_NAME_CHARS:
@@ -132,18 +134,17 @@ def format_command(server: NewServer, code: JoinCode) -> str:
 def list_command(output: OutputFormatOption = OutputFormat.TABLE, *, flags: ApiFlags) -> None:
     """List the name servers that are live or have a credential."""
 
-    async def show(client: Client) -> int:
+    async def show(client: Client) -> None:
         servers = await list_name_servers(client, flags.system_namespace)
         if output is not OutputFormat.TABLE:
             print_data({"items": [asdict(each) for each in servers]}, output)
-            return 0
+            return
         rows = [("NAME", "GROUP", "ADDRESS", "STATE", "CREDENTIAL")]
         for each in servers:
             rows.append(
                 (each.name, each.group or "default", each.address, each.state, "own" if each.credential else "-")
             )
         typer.echo("\n".join(TableWriter().format_rows(rows)))
-        return 0
 
     run_with_client(flags.connect(), show)
 
@@ -160,12 +161,11 @@ def delete_command(
     """
     edits: list[NameServerEdit] = []
 
-    async def revoke(client: Client) -> int:
+    async def revoke(client: Client) -> None:
         server = await find_credential(client, parse_name(name), flags.system_namespace)
         await revoke_credential(client, server, flags.system_namespace)
         typer.echo(f"Revoked the credential of {server.name}. It serves its last data until you stop it.", err=True)
         edits.append(NameServerEdit(server.name, server.name, server.group, ListMode.REMOVE))
-        return 0
 
     run_with_client(flags.connect(), revoke)
     _offer_records(edits[0], records, flags)
@@ -179,21 +179,19 @@ def _offer_records(edit: NameServerEdit, records: RecordFlags, flags: ApiFlags) 
         proposal = await propose_name_server_edit(client, edit, flags.system_namespace)
         return await review(CachingReader(client, flags.system_namespace), proposal, is_thorough=True)
 
-    async def prepare(client: Client) -> int:
+    async def prepare(client: Client) -> None:
         plan = await make_plan(client)
         show_plan(plan, lambda text: typer.echo(text, err=True))
         if not plan.is_empty:
             plans.append(plan)
-        return 0
 
-    async def write(client: Client) -> int:
+    async def write(client: Client) -> None:
         timeout_s = parse_duration(records.timeout, "--timeout")
         with listen(lambda _: None):  # The first review has shown its notices.
             current = await make_plan(client)
         outcome = await apply(WriteContext(client, timeout_s), current, confirmed=plans[0].token)
         await with_progress(outcome.wait(timeout_s))
         typer.echo("The NS records are served. Update them at your registrar too; see `dns-api zone show`.", err=True)
-        return 0
 
     if records.update_zones is not False:
         run_with_client(flags.connect(), prepare)

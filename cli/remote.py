@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from cli.flags import as_usage_error
 from controllers.providers.shared.source_zone import SourceZone
 from controllers.providers.shared.zone_access import MissingCredentialsError, ZoneBackend
 from operations.read.zone_access import ZONE_ACCESS, resolve_zone_id
@@ -24,10 +25,8 @@ class RemoteZone:
     @asynccontextmanager
     async def open(self) -> AsyncIterator[ZoneBackend]:
         """Connect with the user's own credentials. Raises typer.BadParameter or BackendError."""
-        try:
+        with as_usage_error(f"--{self.provider}", MissingCredentialsError):
             opening = ZONE_ACCESS[self.provider].open(await resolve_zone_id(self.provider, self.zone_id))
-        except MissingCredentialsError as error:
-            raise typer.BadParameter(str(error), param_hint=f"--{self.provider}") from error
         async with opening as backend:
             yield backend
 

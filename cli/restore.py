@@ -56,7 +56,7 @@ def restore_command(
     if zone and sources is not None:
         raise typer.BadParameter("cannot be combined with --sources or --no-sources", param_hint="--zone")
 
-    async def run(client: Client) -> int:
+    async def run(client: Client) -> None:
         backup = load_backup(file)
         if backup.zone and sources is not None:
             raise CommandError(f"{file} has only Zone {backup.zone}, and no sources", "omit --sources and --no-sources")
@@ -72,7 +72,7 @@ def restore_command(
         if dry_run:
             _print_warnings([*scope.failures, *locked_out])
             typer.echo("nothing was changed because of --dry-run", err=True)
-            return 0
+            return
         result = await restore_backup(client, request)
         for key in result.pruned:
             typer.echo(f"RecordSet {key} pruned")
@@ -82,7 +82,6 @@ def restore_command(
             raise CommandError(
                 "\n  ".join(["these objects are not restored; fix them and repeat the command:", *result.failures])
             )
-        return 0
 
     run_with_client(connect(kubeconfig, context), run)
 

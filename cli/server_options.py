@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import typer
 
+from cli.flags import as_usage_error
 from controllers.probe.address import Address, ServerName, parse_server
 
 
@@ -15,7 +16,5 @@ def parse_resolvers(texts: list[str] | None) -> tuple[Address, ...]:
 
 
 def parse_server_option(text: str, option: str) -> Address | ServerName:
-    try:
+    with as_usage_error(option):
         return parse_server(text)
-    except ValueError as error:
-        raise typer.BadParameter(str(error), param_hint=option) from error

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 import typer
 
 from cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
-from cli.flags import OutputFormat, OutputFormatOption, print_data
+from cli.flags import OutputFormat, OutputFormatOption, add_group, print_data
 from kube.client import Client
 from operations.access.tokens import TokenRequest, create_token, list_tokens, revoke_token
 from operations.output.table import TableWriter
@@ -18,9 +18,7 @@ NameArgument = Annotated[str, typer.Argument(metavar="NAME", help="Name of the t
 
 def register(app: typer.Typer) -> None:
     commands = typer.Typer(name="token", help="Give people and scripts access to `dns-api up`.", no_args_is_help=True)
-    for name, command in (("create", create_command), ("list", list_command), ("delete", delete_command)):
-        commands.command(name)(command)
-    app.add_typer(commands)
+    add_group(app, commands, create_command, list_command, delete_command)
 
 
 def create_command(
@@ -50,7 +48,7 @@ def create_command(
     """
     request = TokenRequest(name, role, namespace, zone, expires, group, api)
 
-    async def create(client: Client) -> int:
+    async def create(client: Client) -> None:
         created = await create_token(client, request)
         typer.echo(created.kubeconfig, nl=False)
         for note in created.notes:
@@ -60,7 +58,6 @@ def create_command(
         typer.echo(f"{holder} has the role {created.token.binding}{until}.", err=True)
         if not group:
             typer.echo("It is not shown again. To use it, set KUBECONFIG to a file with this output.", err=True)
-        return 0
 
     run_with_client(connect(kubeconfig, context), create)
 
@@ -70,7 +67,7 @@ def list_command(
 ) -> None:
     """List the tokens, and the roles of single sign-on groups."""
 
-    async def show(client: Client) -> int:
+    async def show(client: Client) -> None:
         tokens = await list_tokens(client)
         if output is not OutputFormat.TABLE:
             print_data({"items": list(map(_to_json, tokens))}, output)
@@ -79,7 +76,6 @@ def list_command(
             typer.echo("\n".join(TableWriter().format_rows([header, *map(_to_row, tokens)])))
         else:
             typer.echo("No tokens found.", err=True)
-        return 0
 
     run_with_client(connect(kubeconfig, context), show)
 
@@ -105,9 +101,8 @@ def _to_json(token: Token) -> dict[str, Any]:
 def delete_command(name: NameArgument, kubeconfig: KubeconfigOption = None, context: ContextOption = None) -> None:
     """Delete a token. This ends its watches and console logins, and keeps its records."""
 
-    async def revoke(client: Client) -> int:
+    async def revoke(client: Client) -> None:
         await revoke_token(client, name)
         typer.echo(f"Revoked {name}.", err=True)
-        return 0
 
     run_with_client(connect(kubeconfig, context), revoke)

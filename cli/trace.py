@@ -6,7 +6,7 @@ from typing import Annotated, Final
 
 import typer
 
-from cli.connection import ConnectionFlags, SystemNamespaceOption, run_with_client
+from cli.connection import ConnectionFlags, SystemNamespaceOption
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.progress import show_progress
 from cli.server_options import parse_resolvers
@@ -51,15 +51,14 @@ def trace_command(
     Exit codes: 0 the name works; 1 something is wrong; 2 usage error; 3 no server could be asked.
     """
     request = TraceRequest(name, kind or "", zone, parse_resolvers(resolver), system_namespace)
-    connection = flags.connect()
 
-    async def work(client: Client) -> int:
+    async def work(client: Client, namespace: str) -> int:
         with show_progress() as on_progress:
-            trace = await trace_name(CachingReader(client, connection.namespace), request, on_progress)
+            trace = await trace_name(CachingReader(client, namespace), request, on_progress)
         if output is OutputFormat.TABLE:
             typer.echo("\n".join(trace.format_lines()))
         else:
             print_data(trace.to_json(), output)
         return EXIT_CODES.get(trace.status, 0)
 
-    run_with_client(connection, work)
+    flags.run(work)

@@ -40,7 +40,7 @@ def uninstall_command(
     Exit codes: 0 success; 1 dns-api is still running, or a request failed; 2 usage error.
     """
 
-    async def uninstall(client: Client) -> int:
+    async def uninstall(client: Client) -> None:
         if not dry_run:  # Someone who hands back one zone needs the list while dns-api keeps running.
             await require_stopped(client)
         verb = "would remove" if dry_run else "removed"
@@ -51,7 +51,6 @@ def uninstall_command(
             typer.echo("no finalizer of dns-api is left; the records at your providers are unchanged")
         async for each in find_hand_backs(client):
             typer.echo("\n".join(_format_hand_back(each)))
-        return 0
 
     run_with_client(connect(kubeconfig, context), uninstall)
 

@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from cli.connection import ConnectionFlags, SystemNamespaceOption, run_with_client
+from cli.connection import ConnectionFlags, SystemNamespaceOption
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.progress import show_progress
 from cli.server_options import parse_resolvers, parse_server_option
@@ -50,10 +50,9 @@ def verify_command(
     """
     servers = tuple(parse_server_option(each, "--server") for each in server or ())
     addresses = parse_resolvers(resolver)
-    connection = flags.connect()
 
-    async def work(client: Client) -> int:
-        key = ObjectKey.parse((await get_zone(client, zone, connection.namespace)).manifest)
+    async def work(client: Client, namespace: str) -> int:
+        key = ObjectKey.parse((await get_zone(client, zone, namespace)).manifest)
         request = VerifyRequest(key.name, key.namespace, servers, addresses, timeout, system_namespace)
         with show_progress() as on_progress:
             comparison = await verify_zone(Reader(client, key.namespace), request, on_progress)
@@ -67,4 +66,4 @@ def verify_command(
                 typer.echo(line)
         return comparison.exit_code
 
-    run_with_client(connection, work)
+    flags.run(work)

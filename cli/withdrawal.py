@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 from collections import Counter
+from functools import partial
 from typing import Annotated, Final
 
 import orjson
 import typer
 import yaml
 
-from cli.connection import AllNamespacesOption, ConnectionFlags, run_with_client
-from cli.flags import OutputFormat, OutputFormatOption, print_objects, with_option_groups
+from cli.connection import AllNamespacesOption, ConnectionFlags
+from cli.flags import OutputFormat, OutputFormatOption, add_group, as_usage_error, print_objects
 from controllers.api.condition import find_condition
 from controllers.api.record_withdrawal import (
     RECORD_WITHDRAWAL_WAIVERS,
     RECORD_WITHDRAWALS,
     RecordWithdrawal,
+    ReservationRef,
     WithdrawalCondition,
     parse_record_withdrawal,
 )
@@ -27,7 +29,7 @@ from operations.output.notices import warn
 from operations.output.table import TableWriter
 from operations.read.objects import Malformed, parse_each, parse_object
 from operations.read.values import InputError
-from operations.records.withdrawal import Reservation, create_waiver, delete_withdrawal, parse_reservation
+from operations.records.withdrawal import create_waiver, delete_withdrawal, parse_reservation
 
 HEADER: Final = ("NAME", "ZONE", "OWNER", "ADDRESS", "ACCEPTED", "WITHDRAWN", "READY", "REASON")
 EXIT_NOT_READY: Final = 1
@@ -39,10 +41,7 @@ def register(app: typer.Typer) -> None:
         help="List or archive address withdrawals, or waive their verification.",
         no_args_is_help=True,
     )
-    commands.command("list")(with_option_groups(list_command))
-    commands.command("archive")(with_option_groups(archive_command))
-    commands.command("waive")(with_option_groups(waive_command))
-    app.add_typer(commands)
+    add_group(app, commands, list_command, archive_command, waive_command)
 
 
 def list_command(
@@ -55,8 +54,7 @@ def list_command(
 
     Exit codes: 0 all are Ready; 1 at least one is not Ready; 2 usage error.
     """
-    connection = flags.connect(all_namespaces=all_namespaces)
-    run_with_client(connection, lambda client: _list(client, connection.namespace, output))
+    flags.run(partial(_list, output=output), all_namespaces=all_namespaces)
 
 
 def archive_command(
@@ -69,8 +67,7 @@ def archive_command(
 
     Append the output to a file to keep the evidence.
     """
-    connection = flags.connect(all_namespaces=all_namespaces)
-    run_with_client(connection, lambda client: _archive(client, connection.namespace, dry_run))
+    flags.run(partial(_archive, dry_run=dry_run), all_namespaces=all_namespaces)
 
 
 def waive_command(
@@ -99,14 +96,10 @@ def waive_command(
     Clients that cached the old answer may reach the address's next user. The waiver applies only to the
     RecordWithdrawal's current UID and spec. A RecordWithdrawal with Accepted=False cannot be waived.
     """
-    try:
+    with as_usage_error("--reservation", InputError):
         reservation_ref = parse_reservation(reservation, reservation_uid)
-    except InputError as error:
-        raise typer.BadParameter(str(error), param_hint="--reservation") from error
-    connection = flags.connect()
-    run_with_client(
-        connection,
-        lambda client: _waive(client, connection.namespace, name, waiver or name, reason, reservation_ref, dry_run),
+    flags.run(
+        lambda client, namespace: _waive(client, namespace, name, waiver or name, reason, reservation_ref, dry_run)
     )
 
 
@@ -131,7 +124,7 @@ async def _list(client: Client, namespace: str, output: OutputFormat) -> int:
     return 0 if all(_status(claim, WithdrawalCondition.READY) == "True" for claim in claims) else EXIT_NOT_READY
 
 
-async def _archive(client: Client, namespace: str, dry_run: bool) -> int:
+async def _archive(client: Client, namespace: str, dry_run: bool) -> None:
     waivers = (await client.list(RECORD_WITHDRAWAL_WAIVERS, namespace=namespace)).items
     objects = (await client.list(RECORD_WITHDRAWALS, namespace=namespace)).items
     archived = 0
@@ -148,7 +141,6 @@ async def _archive(client: Client, namespace: str, dry_run: bool) -> int:
         archived += 1
     suffix = " (dry run)" if dry_run else ""
     typer.echo(f"archived {archived} of {pluralize(len(objects), 'RecordWithdrawal')}{suffix}", err=True)
-    return 0
 
 
 def _row(claim: RecordWithdrawal) -> tuple[str, ...]:
@@ -181,15 +173,14 @@ def _status(claim: RecordWithdrawal, kind: WithdrawalCondition) -> str:
 
 
 async def _waive(
-    client: Client, namespace: str, name: str, waiver: str, reason: str, reservation_ref: Reservation, dry_run: bool
-) -> int:
+    client: Client, namespace: str, name: str, waiver: str, reason: str, reservation_ref: ReservationRef, dry_run: bool
+) -> None:
     claim, created = await create_waiver(client, ObjectKey(namespace, name), waiver, reason, reservation_ref, dry_run)
     if dry_run:
         typer.echo(orjson.dumps(created, option=orjson.OPT_INDENT_2).decode())
-        return 0
+        return
     typer.echo(
         f"recordwithdrawalwaiver.dns.appthrust.io/{waiver} created for {claim.spec.address} at {claim.spec.name};"
         " do not reuse the address until the RecordWithdrawal is Ready"
     )
     typer.echo("  wait for it with: dns-api wait recordwithdrawal/" + f"{name} -n {namespace} --for condition=Ready")
-    return 0

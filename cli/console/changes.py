@@ -70,7 +70,8 @@ from operations.zones.split import with_parents_records
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import APEX, Fqdn, OwnerName
 from zonemodel.records import BODY_FIELDS, CORE_TYPES, RecordType
-from zonemodel.zonefile.codec import ZoneFileError, single_line
+from zonemodel.zonefile.codec import single_line
+from zonemodel.zonefile.reader import ZoneFileError
 
 FIELD_MANAGER: Final = "dns-api-console"
 CONNECT_WAIT_S: Final = 30
@@ -138,7 +139,7 @@ async def create_zone(request: Request) -> Page | Redirect:
     except Forbidden:
         classes = []
     shown = {"classes": classes, "default_namespace": namespace}
-    return Page("create_zone", 422 if errors else 200, errors=errors, **shown)
+    return Page("create_zone", errors=errors, **shown)
 
 
 async def _create_zones(request: Request, namespace: str) -> Page | Redirect:
@@ -264,7 +265,6 @@ async def edit_record(request: Request) -> Page | Redirect:
                 return await _review_rename(request, zone, old, renamed)
             return await _review_records(request, zone, _build_changes(editor, fields, old, overridden))
 
-    status = 422 if errors else 200
     shown = {
         "form": form,
         "old": old,
@@ -280,7 +280,7 @@ async def edit_record(request: Request) -> Page | Redirect:
         "examples": EXAMPLES,
         "ptr_choices": list(PtrChoice),
     }
-    return Page("record", 409 if conflict else status, zone=zone, errors=errors, **choices, **shown)
+    return Page("record", 409 if conflict else None, zone=zone, errors=errors, **choices, **shown)
 
 
 def _replacing_types(old: Record | None) -> Sequence[RecordType]:
@@ -466,7 +466,7 @@ async def import_records(request: Request) -> Page | Redirect:
             proposal = await _propose_import(request, zone)
             done = Redirect(zone_path(zone), f"Saved {pluralize(len(proposal.changes), 'record set')}.")
             return await review_change(request, proposal, Dialog(done, zone, has_form=True))
-    return Page("import", 422 if errors else 200, zone=zone, errors=errors)
+    return Page("import", zone=zone, errors=errors)
 
 
 async def _propose_import(request: Request, zone: StoredZone) -> Proposal:
@@ -536,7 +536,7 @@ async def evictions(request: Request) -> Page | Redirect:
             done = Redirect(f"{zone_path(zone)}/evictions", f"{result} {describe_eviction(entry)}.")
             return await review_change(request, proposal, Dialog(done, zone, verb="Evict", always_asks=not lift))
     shown = {"entries": evictions_of(zone), "describe": describe_eviction}
-    return Page("evictions", 422 if errors else 200, zone=zone, errors=errors, **shown)
+    return Page("evictions", zone=zone, errors=errors, **shown)
 
 
 async def withdrawals(request: Request) -> Page | Redirect:
@@ -555,4 +555,4 @@ async def withdrawals(request: Request) -> Page | Redirect:
             await create_withdrawal(client, zone, namespace, name, request.field("address"), FIELD_MANAGER)
             return Redirect(path, "Started the verification.")
     page = paginate(request, list(found.items()))
-    return Page("withdrawals", 422 if errors else 200, zone=zone, errors=errors, page=page, waived=waived)
+    return Page("withdrawals", zone=zone, errors=errors, page=page, waived=waived)

@@ -14,11 +14,19 @@ from typing import Annotated, Final
 import orjson
 import typer
 
-from cli.connection import ContextOption, KubeconfigOption, SystemNamespaceOption, connect, print_error, run_with_client
+from cli.connection import (
+    ContextOption,
+    KubeconfigOption,
+    SystemNamespaceOption,
+    connect,
+    fail,
+    run_with_client,
+)
 from cli.console import changes, diagnostics, dnssec, keys, move, pages, search, secondary, settings, tokens, views
 from cli.console.cluster import Cluster
 from cli.console.proxy import Proxy
 from cli.console.server import LIMITS, Console, View
+from cli.flags import as_usage_error
 from cli.run.logs import LogFormat, LogLevel, configure_logging
 from kube.client import Client
 from kube.errors import ConfigError
@@ -159,10 +167,8 @@ def _parse_proxy(secret: Path | None, entries: Sequence[str]) -> Proxy | None:
         if not group:
             raise typer.BadParameter(f"must be GROUP=[NAMESPACE], got {entry!r}", param_hint="--proxy-group")
         groups.setdefault(group, []).extend([namespace] if namespace else [])
-    try:
+    with as_usage_error("--proxy-secret"):
         return Proxy(read_proxy_secret(secret), groups)
-    except ValueError as error:
-        raise typer.BadParameter(str(error), param_hint="--proxy-secret") from error
 
 
 def _read_handover(line: bytes) -> tuple[LoginStore, ssl.SSLContext | None, Proxy | None]:
@@ -189,6 +195,5 @@ def _saved_login(kubeconfig: Path | None, context: str | None, *, revoke: bool) 
             login = Login(login.origin)
             write_login(path, login)
     except ConfigError as error:
-        print_error(error.message)
-        raise typer.Exit(1) from error
+        raise fail(error.message) from error
     return login

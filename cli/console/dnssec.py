@@ -28,7 +28,7 @@ async def dnssec(request: Request) -> Page | Redirect | web.Response:
         with collect_errors(errors):
             return await _act(request, zone, status)
     shown = {"signing": status, "awaits_ds_removal": bool(status) and awaits_ds_removal(status)}
-    return Page("dnssec", 422 if errors else 200, zone=zone, errors=errors, **shown)
+    return Page("dnssec", zone=zone, errors=errors, **shown)
 
 
 async def _act(request: Request, zone: StoredZone, status: Mapping[str, Any]) -> Page | Redirect | web.Response:

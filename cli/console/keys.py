@@ -42,7 +42,7 @@ async def keys(request: Request) -> Page | Redirect:
         "revoked": revoked,
         "formats": list(KeyFormat),
     }
-    return Page("keys", 422 if errors else 200, zone=zone, errors=errors, **shown)
+    return Page("keys", zone=zone, errors=errors, **shown)
 
 
 def _find_other_zones(listed: Sequence[Manifest]) -> dict[str, list[str]]:

@@ -28,7 +28,7 @@ async def move(request: Request) -> Page | Redirect:
             return await review_change(request, proposal, Dialog(done, zone, verb, verb, has_form=True))
     report = await report_move(request.cluster, zone) if is_moving(zone) else None
     state = {"report": report, "last_move": describe_move(zone), "can_cancel": pending_move(zone) is not None}
-    return Page("move", 422 if errors else 200, zone=zone, errors=errors, **state)
+    return Page("move", zone=zone, errors=errors, **state)
 
 
 async def _propose(request: Request, zone: StoredZone) -> tuple[str, Proposal]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Final, TypeVar
@@ -24,7 +23,7 @@ from operations.read.objects import StoredZone, parse_each
 from operations.read.published import is_secondary_or_catalog
 from operations.read.registrar import build_delegation
 from operations.read.search import has_value, parse_network
-from operations.read.store import Record, get_zone
+from operations.read.store import Record, get_zone, group_by_zone
 from operations.read.values import InputError, parse_name
 from operations.zones.history import format_content, read_history, select_revisions
 
@@ -62,16 +61,14 @@ async def zones(request: Request) -> Page | Redirect:
     except Forbidden:
         found, is_limited = await cluster.list_zones(), True
     cluster.note_zones(found)
-    members: dict[tuple[str, str], list[Record]] = defaultdict(list)
-    for record in await cluster.records(*found):
-        members[record.zone_key].append(record)
+    members = group_by_zone(await cluster.records(*found))
     health = await cluster.health(found)
     rows = [(zone, len(members[zone.key]), find_problems(zone, members[zone.key], health)) for zone in found]
     rows.sort(key=lambda row: (not row[2], zone_order(row[0].domain)))
     page, problems = paginate(request, rows), [each for row in rows for each in row[2]]
     problems += await cluster.hostname_problems(problems)
     shown = {"page": page, "problems": _by_urgency(problems), "health": health, "is_limited": is_limited}
-    return Page("zones", 422 if errors else 200, errors=errors, **shown)
+    return Page("zones", errors=errors, **shown)
 
 
 async def records(request: Request) -> Page:

@@ -29,7 +29,7 @@ async def search(request: Request) -> Page | Redirect:
         rows += ((zone, each) for each in search_records(own, query, ""))
     shown = {"page": paginate(request, rows), "is_network": parse_network(query) is not None}
     health = await cluster.health(zones) if zones else Health()
-    return Page("search", 422 if errors else 200, health=health, errors=errors, **shown)
+    return Page("search", health=health, errors=errors, **shown)
 
 
 async def _replace(request: Request) -> Page | Redirect:

@@ -27,7 +27,7 @@ async def primaries(request: Request) -> Page | Redirect:
             await wait_for(client, ZONES, [changed], is_transferred, WAIT_S)
             return Redirect(zone_path(zone), "Saved the primary servers.")
     form = {"primaries": "\n".join(zone.primaries), **request.form}
-    return Page("primaries", 422 if errors else 200, zone=zone, errors=errors, form=form)
+    return Page("primaries", zone=zone, errors=errors, form=form)
 
 
 async def retransfer(request: Request) -> Redirect:

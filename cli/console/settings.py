@@ -54,10 +54,7 @@ async def settings(request: Request) -> Page | Redirect:
     form = current | {f"was-{name}": text for name, text in current.items()} | dict(request.form)
     others = await read_shared_domains(client, zone, zone_class)
     inherited = await read_inherited_settings(client, zone)
-    status = 422 if errors else 200
-    return Page(
-        "settings", status, zone=zone, errors=errors, form=form, settings=shown, others=others, inherited=inherited
-    )
+    return Page("settings", zone=zone, errors=errors, form=form, settings=shown, others=others, inherited=inherited)
 
 
 def _read_edits(request: Request) -> Edits:
@@ -105,7 +102,7 @@ async def delegation(request: Request) -> Page | Redirect:
     current = {"delegation": "off" if stored is None else "on", TTL_FIELD: str((stored or {}).get("ttl", ""))}
     current[reach.FIELD] = reach.format_reach(zone.spec.reachable_from)
     shown = {"form": request.form if errors else current, "state": describe_delegation(zone)}
-    return Page("delegation", 422 if errors else 200, zone=zone, errors=errors, **shown)
+    return Page("delegation", zone=zone, errors=errors, **shown)
 
 
 async def share(request: Request) -> Page | Redirect:
@@ -126,7 +123,7 @@ async def share(request: Request) -> Page | Redirect:
         "state": sharing.describe_sharing(zone),
         "takeovers": sharing.describe_takeovers(zone),
     }
-    return Page("sharing", 422 if errors else 200, zone=zone, errors=errors, **shown)
+    return Page("sharing", zone=zone, errors=errors, **shown)
 
 
 async def release(request: Request) -> Page | Redirect:

@@ -19,7 +19,7 @@ async def tokens(request: Request) -> Page | Redirect:
                 return await _create(request)
             await revoke_token(client, request.field("revoke"))
             return Redirect("/tokens", f"Revoked {request.field('revoke')}. Its records are kept.")
-    return Page("tokens", 422 if errors else 200, tokens=listed, revoked=revoked, roles=list(Role), errors=errors)
+    return Page("tokens", tokens=listed, revoked=revoked, roles=list(Role), errors=errors)
 
 
 async def _create(request: Request) -> Page:

@@ -44,7 +44,6 @@ async def sources(request: Request) -> Page | Redirect:
     switches = await read_switches(client, request.cluster.system_namespace)
     return Page(
         "sources",
-        422 if errors else 200,
         zone=zone,
         errors=errors,
         form=values,

@@ -12,7 +12,7 @@ from typing import Annotated, Final
 
 import typer
 
-from cli.connection import ConnectionFlags, SelectorOption, print_error, run_with_client
+from cli.connection import ConnectionFlags, SelectorOption, print_error
 from cli.flags import parse_duration, with_option_groups
 from cli.objects.apply import print_document_error
 from cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
@@ -49,43 +49,30 @@ class StageResult:
 
 @dataclass(frozen=True, slots=True)
 class DeleteRequest:
-    documents: Sequence[Document]
-    args: Sequence[str]
-    namespace: str
-    selector: str | None
-    all_of_kind: bool
-    ignore_not_found: bool
-    wait: bool
-    timeout_s: float
+    args: Annotated[
+        list[str] | None,
+        typer.Argument(
+            metavar="TYPE[,TYPE…] NAME… | TYPE/NAME…", autocompletion=complete_resource_type, help="Objects to delete."
+        ),
+    ] = None
+    filenames: Annotated[
+        list[str] | None,
+        typer.Option("--filename", "-f", metavar="FILE|DIR|-", help="Delete the objects defined in these manifests."),
+    ] = None
+    selector: SelectorOption = None
+    all_of_kind: Annotated[bool, typer.Option("--all", help="Delete all objects of the type in the namespace.")] = False
+    ignore_not_found: Annotated[bool, typer.Option("--ignore-not-found", help="Treat missing objects as deleted.")] = (
+        False
+    )
+    wait: Annotated[bool, typer.Option("--wait/--no-wait", help="Wait for deletion to complete.")] = True
+    timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait, such as 30s or 5m.")] = "5m"
 
 
 def register(app: typer.Typer) -> None:
     app.command("delete")(with_option_groups(delete_command))
 
 
-def delete_command(
-    args: Annotated[
-        list[str] | None,
-        typer.Argument(
-            metavar="TYPE[,TYPE…] NAME… | TYPE/NAME…", autocompletion=complete_resource_type, help="Objects to delete."
-        ),
-    ] = None,
-    filenames: Annotated[
-        list[str] | None,
-        typer.Option("--filename", "-f", metavar="FILE|DIR|-", help="Delete the objects defined in these manifests."),
-    ] = None,
-    selector: SelectorOption = None,
-    all_of_kind: Annotated[
-        bool, typer.Option("--all", help="Delete all objects of the type in the namespace.")
-    ] = False,
-    ignore_not_found: Annotated[
-        bool, typer.Option("--ignore-not-found", help="Treat missing objects as deleted.")
-    ] = False,
-    wait: Annotated[bool, typer.Option("--wait/--no-wait", help="Wait for deletion to complete.")] = True,
-    timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait, such as 30s or 5m.")] = "5m",
-    *,
-    flags: ConnectionFlags,
-) -> None:
+def delete_command(request: DeleteRequest, flags: ConnectionFlags) -> None:
     """Delete objects and wait for deletion to complete.
 
     A Zone is removed after its RecordSets, and a RecordSet after its records are no longer served. Progress
@@ -93,37 +80,34 @@ def delete_command(
 
     Exit codes: 0 success; 1 an object was not found or not deleted before the timeout; 2 usage error.
     """
-    if bool(args) is bool(filenames):
+    if bool(request.args) is bool(request.filenames):
         raise typer.BadParameter("specify either TYPE and names, or manifests with -f")
-    timeout_s = parse_duration(timeout, "--timeout")
-    documents, load_errors = read_documents(filenames or ())
+    timeout_s = parse_duration(request.timeout, "--timeout")
+    documents, load_errors = read_documents(request.filenames or ())
     for error in load_errors:
         print_document_error(error)
     if load_errors and not documents:
         raise typer.Exit(1)
-    connection = flags.connect()
-    request = DeleteRequest(
-        documents,
-        args or (),
-        connection.namespace,
-        selector,
-        all_of_kind,
-        ignore_not_found,
-        wait,
-        timeout_s,
-    )
     try:
-        run_with_client(connection, lambda client: _delete(client, request, failed=bool(load_errors)))
+        flags.run(partial(_delete, request, documents, timeout_s, failed=bool(load_errors)))
     except KeyboardInterrupt:
         typer.echo("interrupted; deletions that were already requested will continue", err=True)
         raise
 
 
-async def _delete(client: Client, request: DeleteRequest, *, failed: bool) -> int:
+async def _delete(
+    request: DeleteRequest,
+    documents: Sequence[Document],
+    timeout_s: float,
+    client: Client,
+    namespace: str,
+    *,
+    failed: bool,
+) -> int:
     kinds = await ResourceMapper.discover(client)
-    deadline = system.monotonic() + request.timeout_s
-    stages = await _plan_stages(client, kinds, request)
-    await _warn_about_effects(client, request.namespace, [each for stage in stages for each in stage])
+    deadline = system.monotonic() + timeout_s
+    stages = await _plan_stages(client, kinds, request, documents, namespace)
+    await _warn_about_effects(client, namespace, [each for stage in stages for each in stage])
     for number, stage in enumerate(stages, start=1):
         result = await _delete_stage(client, request, stage)
         failed |= bool(result.errors)
@@ -138,7 +122,7 @@ async def _delete(client: Client, request: DeleteRequest, *, failed: bool) -> in
             print_unmet(remaining, "is still terminating")
             skipped = sum(map(len, stages[number:]))
             rest = f"; deletion of {skipped:,} more was not requested" if skipped else ""
-            print_error(f"timed out after {request.timeout_s:g}s with {len(remaining):,} still terminating{rest}")
+            print_error(f"timed out after {timeout_s:g}s with {len(remaining):,} still terminating{rest}")
             return 1
     return int(failed)
 
@@ -156,17 +140,19 @@ async def _warn_about_effects(client: Client, namespace: str, targets: Sequence[
         warn(concern.text)
 
 
-async def _plan_stages(client: Client, kinds: ResourceMapper, request: DeleteRequest) -> list[list[ObjectRef]]:
+async def _plan_stages(
+    client: Client, kinds: ResourceMapper, request: DeleteRequest, documents: Sequence[Document], namespace: str
+) -> list[list[ObjectRef]]:
     """Group the objects into stages, with dependents before their dependencies."""
-    if not request.documents:
-        args = parse_resource_args(kinds, request.args)
+    if not documents:
+        args = parse_resource_args(kinds, request.args or ())
         bare = [resource_arg.kind.ref.plural for resource_arg in args if not resource_arg.name]
         if bare and not request.all_of_kind and not request.selector:
             raise CommandError(f"{bare[0]}: specify object names, a selector with -l, or --all")
-        return [list(dict.fromkeys(await resolve_objects(client, args, request.namespace, request.selector)))]
-    ordered = sorted(request.documents, key=lambda each: -each.stage)
+        return [list(dict.fromkeys(await resolve_objects(client, args, namespace, request.selector)))]
+    ordered = sorted(documents, key=lambda each: -each.stage)
     stages = [
-        list(dict.fromkeys(_document_ref(kinds, document, request.namespace) for document in stage))
+        list(dict.fromkeys(_document_ref(kinds, document, namespace) for document in stage))
         for _, stage in groupby(ordered, key=lambda each: each.stage)
     ]
     for number, stage in enumerate(stages, start=1):

@@ -16,7 +16,7 @@ from cli.connection import AllNamespacesOption, ConnectionFlags, SelectorOption,
 from cli.flags import with_option_groups
 from cli.objects import events as event
 from cli.objects.events import EVENTS, Event
-from cli.objects.get import MAX_CONCURRENT_READS, GetFormat, GetRequest, fetch_all
+from cli.objects.get import MAX_CONCURRENT_READS, GetFormat, GetRequest, fetch_all, objects_argument
 from kube.client import Client
 from kube.discovery import ApiResource
 from kube.errors import Forbidden
@@ -26,7 +26,7 @@ from kube.text import pluralize
 from kube.timestamp import utc_now
 from operations.output.table import TableWriter
 from operations.read.conditions import get_conditions, observed_generation, pending_reasons
-from operations.read.discovery import API_GROUP, complete_resource_type
+from operations.read.discovery import API_GROUP
 from operations.read.manifests import zone_ref_key
 from standalone.printing.age import format_age
 
@@ -195,14 +195,7 @@ def register(app: typer.Typer) -> None:
 
 
 def describe_command(
-    args: Annotated[
-        list[str],
-        typer.Argument(
-            metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…",
-            autocompletion=complete_resource_type,
-            help="Objects to describe.",
-        ),
-    ],
+    args: Annotated[list[str], objects_argument("Objects to describe.")],
     all_namespaces: AllNamespacesOption = False,
     selector: SelectorOption = None,
     *,

@@ -140,13 +140,14 @@ def register(app: typer.Typer) -> None:
     app.command("get")(with_option_groups(get_command))
 
 
+def objects_argument(help_text: str) -> Any:
+    return typer.Argument(
+        metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…", autocompletion=complete_resource_type, help=help_text
+    )
+
+
 def get_command(
-    args: Annotated[
-        list[str],
-        typer.Argument(
-            metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…", autocompletion=complete_resource_type, help="Objects to list."
-        ),
-    ],
+    args: Annotated[list[str], objects_argument("Objects to list.")],
     all_namespaces: AllNamespacesOption = False,
     output: Annotated[GetFormat, typer.Option("--output", "-o", help="Output format.")] = GetFormat.TABLE,
     selector: SelectorOption = None,

@@ -11,7 +11,7 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from cli.connection import AllNamespacesOption, ConnectionFlags, SelectorOption, print_error, run_with_client
+from cli.connection import AllNamespacesOption, ConnectionFlags, SelectorOption, print_error
 from cli.flags import parse_duration, with_option_groups
 from kube import system
 from kube.client import Client
@@ -316,13 +316,12 @@ def wait_command(
     """
     goal = parse_goal(goal_text)
     timeout_s = parse_duration(timeout, "--timeout")
-    connection = flags.connect(all_namespaces=all_namespaces)
 
-    async def wait(client: Client) -> int:
+    async def wait(client: Client, namespace: str) -> int:
         resources = parse_resource_args(await ResourceMapper.discover(client), args)
-        targets = await resolve_objects(client, resources, connection.namespace, selector)
+        targets = await resolve_objects(client, resources, namespace, selector)
         if not targets and not isinstance(goal, DeletionGoal):
-            where = f" in namespace {connection.namespace}" if connection.namespace else ""
+            where = f" in namespace {namespace}" if namespace else ""
             raise CommandError(f"no matching objects found{where}")
         unmet = await wait_until(client, targets, goal, timeout_s)
         if unmet:
@@ -330,7 +329,7 @@ def wait_command(
             typer.echo(f"{len(unmet):,} of {len(targets):,} not {goal.label}", err=True)
         return int(bool(unmet))
 
-    run_with_client(connection, wait)
+    flags.run(wait, all_namespaces=all_namespaces)
 
 
 def parse_goal(text: str) -> Goal:

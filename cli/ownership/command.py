@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from contextlib import asynccontextmanager
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Annotated, Final, TypeVar
@@ -11,7 +11,8 @@ from typing import Annotated, Final, TypeVar
 import dns.tsig
 import typer
 
-from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
+from cli.connection import exit_on_error
+from cli.flags import OutputFormat, OutputFormatOption, add_group, as_usage_error, print_data
 from cli.ownership.report import (
     EXIT_AMBIGUOUS,
     collect_findings,
@@ -132,14 +133,10 @@ def _build_backend(options: BackendOptions) -> Backend:
         return open_zone_file(options.zone_file, options.zone)
     if options.server is None or options.zone is None:
         raise typer.BadParameter("required with --server", param_hint="--zone")
-    try:
+    with as_usage_error("--server", TransferError):
         server = resolve_server(options.server)
-    except TransferError as error:
-        raise typer.BadParameter(str(error), param_hint="--server") from error
-    try:
+    with as_usage_error("--tsig-keys, --tsig-key", TransferError):
         key = read_tsig_key(options.tsig_keys, options.tsig_key)
-    except TransferError as error:
-        raise typer.BadParameter(str(error), param_hint="--tsig-keys, --tsig-key") from error
     signer = dns.tsig.Key(format_name(key.name), key.secret, f"hmac-{key.algorithm.hash_name}") if key else None
     return Rfc2136Backend(Fqdn(options.zone), server.host, server.port, signer, options.timeout, system=system)
 
@@ -161,9 +158,7 @@ DryRunOption = Annotated[bool, typer.Option("--dry-run", help="Print the changes
 
 def register(app: typer.Typer) -> None:
     commands = typer.Typer(name="ownership", help="Inspect and manage record ownership.", no_args_is_help=True)
-    for command in (show, verify, migrate_command, restore_command, release_command):
-        commands.command(command.__name__.removesuffix("_command"))(with_option_groups(command))
-    app.add_typer(commands)
+    add_group(app, commands, show, verify, migrate_command, restore_command, release_command)
 
 
 def show(
@@ -186,7 +181,7 @@ def show(
         state = await read_state(backend, _parse_owners(owner))
         return state, await _load_markers(backend, selected) if selected or backend.enumerates else None
 
-    with _exit_on_error():
+    with exit_on_error(OwnershipError):
         state, markers = with_backend(backend_options, read)
     unversioned = list(name_markers(state))
     if selected:
@@ -224,7 +219,7 @@ def verify(
         state = await read_state(backend, _parse_owners(owner))
         return state, await _load_markers(backend, ()) if markers or backend.enumerates else ()
 
-    with _exit_on_error():
+    with exit_on_error(OwnershipError):
         state, found = with_backend(backend_options, read)
     results = list(collect_findings(state, found))
     ambiguous = any(finding.ambiguous for finding in results)
@@ -262,7 +257,7 @@ def migrate_command(
         with show_progress() as on_progress:
             return await migrate(backend, owner_id, await _load_markers(backend, name or ()), on_progress)
 
-    with _exit_on_error():
+    with exit_on_error(OwnershipError):
         owner_id = parse_writer_id(owner)
         if dry_run:
             plan, state = with_backend(backend_options, preview)
@@ -295,7 +290,7 @@ def restore_command(
         with show_progress() as on_progress:
             return await restore(backend, owner_id, on_progress)
 
-    with _exit_on_error():
+    with exit_on_error(OwnershipError):
         owner_id = parse_owner_id(owner)
         print_restoration(with_backend(backend_options, preview if dry_run else work), output, dry_run=dry_run)
 
@@ -338,7 +333,7 @@ def release_command(
         with show_progress() as on_progress:
             return await release(backend, owner_id, await found(backend), new_owner, on_progress, selection)
 
-    with _exit_on_error():
+    with exit_on_error(OwnershipError):
         owner_id, new_owner = parse_owner_id(owner), parse_writer_id(to) if to is not None else None
         if owner_id == new_owner:
             raise typer.BadParameter("must differ from --owner", param_hint="--to")
@@ -359,12 +354,3 @@ async def _load_markers(backend: Backend, names: Iterable[str]) -> tuple[LegacyM
 
 def _parse_owners(texts: Iterable[str] | None) -> list[OwnerID]:
     return [parse_owner_id(text) for text in texts or ()]
-
-
-@contextmanager
-def _exit_on_error() -> Iterator[None]:
-    try:
-        yield
-    except OwnershipError as error:
-        typer.echo(f"error: {error}", err=True)
-        raise typer.Exit(EXIT_AMBIGUOUS) from error

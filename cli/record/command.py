@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, Final
@@ -13,14 +12,13 @@ import typer
 from typer.core import TyperCommand
 
 from cli.change import ask_always, run_change
-from cli.connection import AllNamespacesOption, run_with_client
+from cli.connection import AllNamespacesOption
 from cli.flags import OutputFormat, print_data, with_option_groups
 from cli.write_flags import CommonFlags, ForceOption, WriteFlags
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
 from kube.client import Client
 from kube.objects import Manifest, ObjectKey
-from kube.ratelimit import map_concurrently
 from operations.change.concern import Severity
 from operations.change.proposal import Proposal
 from operations.change.records import ADDRESSES, Change, ZoneEditor
@@ -30,7 +28,7 @@ from operations.diagnose.audit import DISMISSIBLE, parse_causes, set_dismissed
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.output.ordering import name_order
-from operations.read.apex import ApexRecord, read_apex_records
+from operations.read.apex import ApexRecord, list_apex_records
 from operations.read.glue import glue_of, read_zone_class
 from operations.read.objects import StoredZone
 from operations.read.proxy import has_proxy, proxy_setting
@@ -66,7 +64,6 @@ if TYPE_CHECKING:
 FIELD_MANAGER: Final = "dns-api-record"
 MAX_ATTEMPTS: Final = 10
 EXIT_INCOMPLETE: Final = 3
-MAX_CONCURRENT_READS: Final = 16
 _PROXY_CELLS: Final = {True: "proxied", False: "off", None: "-"}
 
 TtlOption = Annotated[
@@ -311,12 +308,10 @@ async def _find_zone(reader: Reader, record: RecordArguments) -> StoredZone:
 
 
 def _dismiss(record: RecordArguments, texts: Sequence[str], flags: WriteFlags) -> None:
-    connection = flags.connect()
-
-    async def run(client: Client) -> int:
-        causes, zone = parse_causes(texts), await _find_zone(CachingReader(client, connection.namespace), record)
+    async def run(client: Client, namespace: str) -> None:
+        causes, zone = parse_causes(texts), await _find_zone(CachingReader(client, namespace), record)
         name, kind = relative_name(record.name, zone), None if is_alias(record.kind) else parse_type(record.kind)
-        listed = await list_records(client, [zone], connection.namespace)
+        listed = await list_records(client, [zone], namespace)
         named = [each for each in listed if each.name == name and (each.type is kind if kind else each.alias)]
         targets = [each for each in named if flags.includes(each.manifest) and not each.is_rejected]
         if not targets:
@@ -329,9 +324,8 @@ def _dismiss(record: RecordArguments, texts: Sequence[str], flags: WriteFlags) -
             state = f"{', '.join(sorted(causes))} is dismissed" if causes else "no finding is dismissed"
             flags.report(f"{each}: {state}{' (dry run)' if flags.dry_run else ''}")
         flags.print_manifests(stored)
-        return 0
 
-    run_with_client(connection, run)
+    flags.run(run)
 
 
 def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
@@ -405,10 +399,8 @@ def list_command(
 
     if objects and flags.output is OutputFormat.TABLE:
         raise typer.BadParameter("requires -o json or -o yaml", param_hint="--objects")
-    connection = flags.connect()
-    own = connection.namespace
 
-    async def show(client: Client) -> int:
+    async def show(client: Client, own: str) -> None:
         wanted_type = None if kind is None else _parse_listed_type(kind)
         zones, top = await _select_scope(client, own, zone, name)
 
@@ -422,7 +414,7 @@ def list_command(
         listed = await list_records(client, zones, own)
         health = Health() if objects else await read_health(CachingReader(client, own), zones, listed)
         records = [each for each in listed if is_selected(each, each.manifest)]
-        apex = [] if objects else await _list_apex_records(client, zones, listed)
+        apex = [] if objects else await list_apex_records(client, zones, listed)
         apex = [each for each in apex if is_selected(each, each.zone.manifest)]
         for each in (zone for zone in zones if not zone.is_readable):
             typer.echo(f"warning: you cannot see other teams' records in {each.domain}", err=True)
@@ -432,15 +424,14 @@ def list_command(
             print_data(
                 [_plain_record(each, zones_by_key, health) for each in _in_dns_order(records, apex)], flags.output
             )
-            return 0
+            return
         if_empty = "no records found; see `dns-api record add --help`"
         flags.print_list(
             [each.manifest for each in records], list(_record_rows(records, apex, zones, health)), if_empty
         )
         warn_about_faults(health, records)
-        return 0
 
-    run_with_client(connection, show)
+    flags.run(show)
 
 
 def _parse_listed_type(text: str) -> str:
@@ -465,19 +456,6 @@ async def _select_scope(
     except InputError:  # It is a name inside a zone, or the domain of several Zones.
         zones = await infer_zones(reader, name)
         return zones, relative_name(name, zones[0])
-
-
-async def _list_apex_records(
-    client: Client, zones: Sequence[StoredZone], records: Sequence[Record]
-) -> list[ApexRecord]:
-    members: dict[tuple[str, str], list[Record]] = defaultdict(list)
-    for each in records:
-        members[each.zone_key].append(each)
-
-    async def read(zone: StoredZone) -> list[ApexRecord]:
-        return await read_apex_records(client, zone, members[zone.key])
-
-    return [each for found in await map_concurrently(read, zones, MAX_CONCURRENT_READS) for each in found]
 
 
 def _in_dns_order(records: Sequence[Record], apex: Sequence[ApexRecord]) -> list[Record | ApexRecord]:

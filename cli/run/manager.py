@@ -12,7 +12,7 @@ from typing import Annotated, Final
 
 import typer
 
-from cli.flags import BooleanFlagCommand, parse_listen_address
+from cli.flags import BooleanFlagCommand, as_usage_error, parse_listen_address
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from cli.run.manager_options import ProviderFactory, with_manager_options
 from cli.run.process import flatten_exceptions, tune_gc
@@ -135,10 +135,8 @@ def _build_webhook_config(listen: str | None, cert_dir: Path | None, drain_delay
             raise typer.BadParameter(message, param_hint="--webhook-cert-dir")
         return None
     host, port = parse_listen_address(listen or f":{DEFAULT_PORT}", "--webhook-listen")
-    try:
+    with as_usage_error("--webhook-cert-dir", CertificateError):
         certificate = ServingCertificate(cert_dir / CERTIFICATE_FILE, cert_dir / KEY_FILE)
-    except CertificateError as error:
-        raise typer.BadParameter(str(error), param_hint="--webhook-cert-dir") from error
     return WebhookConfig(certificate, host, port, drain_delay_s)
 
 

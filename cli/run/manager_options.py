@@ -11,6 +11,7 @@ from typing import Annotated, Any, Final, TypeVar
 
 import typer
 
+from cli.flags import as_usage_error
 from controllers.apps.endpoint.limit import MAX_HOSTNAMES_PER_NAMESPACE
 from controllers.apps.registry import DEFAULT_SOURCES, SOURCES, AppsConfig
 from controllers.apps.shared.deletion_delay import DELETION_DELAY_S
@@ -215,10 +216,8 @@ def _build_health_config(values: Mapping[str, Any]) -> HealthConfig:
     def entries(name: str) -> list[str]:
         return [entry for each in values[name] or () for entry in split_list(each)]
 
-    try:
+    with as_usage_error("--health-check-networks"):
         allowed = AllowedNetworks.parse(entries("health_check_networks"))
-    except ValueError as error:
-        raise typer.BadParameter(str(error), param_hint="--health-check-networks") from error
     if values["health_check_limit"] < 1:
         raise typer.BadParameter("must be at least 1", param_hint="--health-check-limit")
     resolvers = tuple(_parse_resolver(each, "--health-check-resolvers") for each in entries("health_check_resolvers"))

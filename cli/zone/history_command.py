@@ -9,9 +9,9 @@ from typing import Annotated
 import typer
 
 from cli.change import ask_always, run_change
-from cli.connection import print_error, run_with_client
+from cli.connection import fail
 from cli.flags import OutputFormat, parse_duration, print_data
-from cli.write_flags import CommonFlags, WriteFlags
+from cli.write_flags import CommonFlags, WriteFlags, print_table
 from cli.zone.arguments import ZoneArgument
 from controllers.api.zone_history import RecordChange, Revision
 from kube.client import Client
@@ -19,7 +19,6 @@ from kube.timestamp import format_micro_time, utc_now
 from operations.change.diff import Row
 from operations.change.proposal import Proposal
 from operations.output.errors import CommandError
-from operations.output.table import TableWriter
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.store import get_zone, relative_name
@@ -37,10 +36,9 @@ def history_command(
     limit: Annotated[int, typer.Option(min=0, help="Number of revisions to show. 0 shows all.")] = 20,
 ) -> None:
     """Show the recent changes to a zone's records, oldest first."""
-    connection = flags.connect()
 
-    async def show(client: Client) -> int:
-        manifest = await get_zone(client, zone, connection.namespace)
+    async def show(client: Client, own_namespace: str) -> None:
+        manifest = await get_zone(client, zone, own_namespace)
         history = await read_history(client, manifest.key)
         owner = relative_name(name, manifest) if name else None
         matches = select_revisions(history.revisions, owner, manual=hide_automated)
@@ -48,19 +46,16 @@ def history_command(
         if flags.output is not OutputFormat.TABLE:
             revisions = [each.dump() for each in shown]
             print_data({"earliest": history.earliest, "latest": history.latest, "revisions": revisions}, flags.output)
-        elif shown:
-            typer.echo("\n".join(TableWriter().format_rows(_history_rows(shown, manifest))))
         else:
-            typer.echo("No changes found.", err=True)
+            print_table(list(_history_rows(shown, manifest)), if_empty="No changes found.")
         if len(shown) < len(matches):
             typer.echo(f"showing {limit} of {len(matches)} revisions; see all with --limit 0", err=True)
         for namespace, number in sorted(history.dropped.items()):
             typer.echo(f"note: namespace {namespace}'s changes up to revision {number} are no longer stored", err=True)
         if not history.is_current:
             typer.echo("warning: the latest changes are not recorded yet; see `dns-api doctor`", err=True)
-        return 0
 
-    run_with_client(connection, show)
+    flags.run(show)
 
 
 def _history_rows(revisions: Sequence[Revision], zone: StoredZone) -> Iterator[tuple[str, ...]]:
@@ -108,8 +103,7 @@ def rollback_command(
     if step.shortfall:
         if is_applied:
             flags.report("The changes in the plan were saved.")
-        print_error(str(step.shortfall))
-        raise typer.Exit(1)
+        raise fail(str(step.shortfall))
     if is_applied:
         verb = "rolled" if flags.wait else "is rolling"
         flags.report(f"{step.edits[0].zone.domain} {verb} back to revision {step.revision}")

@@ -19,7 +19,7 @@ from cli.connection import (
     print_notice,
     run_with_client,
 )
-from cli.flags import parse_duration
+from cli.flags import as_usage_error, parse_duration
 from cli.remote import RemoteFlags
 from cli.server_options import parse_server_option
 from cli.zone.apply import EXIT_SKIPPED, ApplyOptions, ImportReport, apply_import
@@ -241,10 +241,8 @@ class TargetFlags:
         """Replace a domain in --adopt-zone with the ID of the provider's zone."""
         if self.adopt_zone is None:
             return self
-        try:
+        with as_usage_error("--adopt-zone", CommandError):
             zone_id = system.run(resolve_adopted_zone(parse_provider(self.provider or ""), self.adopt_zone))
-        except CommandError as error:
-            raise typer.BadParameter(str(error), param_hint="--adopt-zone") from error
         return replace(self, adopt_zone=zone_id)
 
     def require_one_zone(self, count: int) -> None:

@@ -8,7 +8,7 @@ from typing import Final
 
 import typer
 
-from cli.connection import AllNamespacesOption, run_with_client
+from cli.connection import AllNamespacesOption
 from cli.flags import OutputFormat, print_data
 from cli.record.faults import warn_about_faults, warn_about_providers
 from cli.write_flags import CommonFlags, print_table
@@ -43,10 +43,8 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
 
     With -o json or -o yaml, each zone has the fields of the table. `dns-api get zones` prints the Zone objects.
     """
-    connection = flags.connect()
-    namespace = connection.namespace
 
-    async def show(client: Client) -> int:
+    async def show(client: Client, namespace: str) -> None:
         reader = CachingReader(client, namespace)
         zones = [
             each
@@ -61,7 +59,7 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
         if flags.output is not OutputFormat.TABLE:
             warn_about_providers(health)
             print_data(rows, flags.output)
-            return 0
+            return
         table = _zone_table(rows, has_shared=not all(each.is_readable for each in zones))
         print_table(table, if_empty="no zones found; create one with `dns-api zone create DOMAIN`")
         warn_about_faults(health, records)
@@ -74,9 +72,8 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
                 typer.echo(
                     f"{zone.domain}: {blocked.message} Review it with `dns-api zone confirm {zone.key}`.", err=True
                 )
-        return 0
 
-    run_with_client(connection, show)
+    flags.run(show)
 
 
 def _zone_row(zone: StoredZone, record_count: int, health: Health) -> dict[str, object]:

@@ -8,7 +8,6 @@ from typing import Annotated
 import typer
 
 from cli.change import ask_always, run_change
-from cli.connection import run_with_client
 from cli.write_flags import WriteFlags
 from cli.zone.arguments import ZoneArgument
 from cli.zone.secondary_command import SecondaryFlags
@@ -102,10 +101,8 @@ async def _find_zone(reader: Reader, name: str, flags: WriteFlags) -> StoredZone
 
 
 def _show_status(name: str, flags: WriteFlags) -> None:
-    connection = flags.connect()
-
-    async def show(client: Client) -> int:
-        reader = CachingReader(client, connection.namespace)
+    async def show(client: Client, namespace: str) -> int:
+        reader = CachingReader(client, namespace)
         zone = await _find_zone(reader, name, flags)
         report = await report_move(reader, zone)
         command = f"dns-api zone move {zone.key}"
@@ -114,7 +111,7 @@ def _show_status(name: str, flags: WriteFlags) -> None:
         is_unready = report.is_open and not report.is_ready
         return 1 if report.problems or is_unready else 0
 
-    run_with_client(connection, show)
+    flags.run(show)
 
 
 def _format_report(report: MoveReport, command: str) -> Iterator[str]:

@@ -84,7 +84,7 @@ def change_source(names: Sequence[str], source: SecondaryFlags, flags: WriteFlag
         key = None if key_text is None else parse_primary_key(key_text)
         return await change_connection(client, zone, address, key, dry_run=dry_run)
 
-    async def change(client: Client) -> int:
+    async def change(client: Client) -> None:
         zones = [await get_zone(client, each, connection.namespace) for each in names]
         for zone in zones:
             flags.require_namespace(zone.manifest, f"zone {zone.domain}")
@@ -102,7 +102,6 @@ def change_source(names: Sequence[str], source: SecondaryFlags, flags: WriteFlag
             if flags.wait and not flags.dry_run:
                 await report_transfer(client, zone, flags)
         flags.print_manifests(changed)
-        return 0
 
     run_with_client(connection, change)
 
@@ -112,10 +111,9 @@ def retransfer_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
 
     The current copy is served until the transfer has succeeded.
     """
-    connection = flags.connect()
 
-    async def retransfer(client: Client) -> int:
-        zone = await get_zone(client, name, connection.namespace)
+    async def retransfer(client: Client, namespace: str) -> None:
+        zone = await get_zone(client, name, namespace)
         domain = zone.domain
         flags.require_namespace(zone.manifest, f"zone {domain}")
         changed = await request_retransfer(client, zone, dry_run=flags.dry_run)
@@ -123,9 +121,8 @@ def retransfer_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
         if flags.wait and not flags.dry_run:
             await report_transfer(client, StoredZone.parse(changed), flags)
         flags.print_manifests([changed])
-        return 0
 
-    run_with_client(connection, retransfer)
+    flags.run(retransfer)
 
 
 def convert_command(

@@ -8,7 +8,6 @@ from typing import Annotated, Any, Final
 import typer
 
 from cli.change import run_change
-from cli.connection import run_with_client
 from cli.flags import OutputFormat
 from cli.write_flags import ForceOption, WriteFlags
 from cli.zone.arguments import ZoneArgument
@@ -86,11 +85,10 @@ def sources_command(
         if flags.output is OutputFormat.TABLE:
             typer.echo("\n".join(TableWriter().format_rows(source_rows(zone))))
 
-    async def show(client: Client) -> int:
-        zone = await get_zone(client, name, connection.namespace)
+    async def show(client: Client, namespace: str) -> None:
+        zone = await get_zone(client, name, namespace)
         report(zone)
         flags.print_manifests([zone.manifest])
-        return 0
 
     async def propose(reader: Reader) -> Proposal:
         zone = await get_zone(reader.client, name, reader.namespace)
@@ -104,8 +102,7 @@ def sources_command(
         (step,) = run_change(flags, propose, ask=ask).proposal.steps_of(PatchZone)
         report(step.result)
     else:
-        connection = flags.connect()
-        run_with_client(connection, show)
+        flags.run(show)
 
 
 def source_rows(zone: StoredZone) -> list[tuple[str, str]]:

@@ -57,7 +57,3 @@ def is_written_by_controller(record_set: Manifest) -> bool:
     """Return whether a controller writes a RecordSet, for a source or for another zone."""
     stored = StoredRecordSet(record_set)
     return stored.is_for_source or stored.derivation is not None
-
-
-def without(obj: Manifest, *fields: str) -> Manifest:
-    return {field: value for field, value in obj.items() if field not in fields}

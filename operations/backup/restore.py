@@ -44,7 +44,6 @@ from operations.backup.items import (
     owner_of,
     published_keys,
     results_of,
-    without,
     without_items,
     zone_of_unit,
 )
@@ -52,7 +51,7 @@ from operations.backup.places import keep_places
 from operations.backup.restore_scope import Scope, format_preview, select_zone
 from operations.output.errors import CommandError
 from operations.output.notices import inform, warn
-from operations.read.manifests import zone_ref_key
+from operations.read.manifests import without, zone_ref_key
 from operations.read.store import dnssec_status, has_frozen_names
 from zonemodel.snapshot import next_serial
 

@@ -15,16 +15,17 @@ from controllers.api.zone import count_switched
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from controllers.api.zone_unit import ERASED_STATE, UnitRecordSetStatus
 from kube.client import Client
-from kube.errors import Forbidden, NotFound, ResourceNotServed
+from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.backup.archive import RESOURCES, Backup, HeldDomain, Objects, encode_backup, write_private
-from operations.backup.items import is_being_deleted, items_of, owner_of, results_of, with_items, without, zone_of_unit
+from operations.backup.items import is_being_deleted, items_of, owner_of, results_of, with_items, zone_of_unit
 from operations.change.builder import DEDICATED_ANNOTATION
 from operations.change.proposal import Effect, Proposal, Step, WriteContext
 from operations.change.records import Change
 from operations.output.errors import CommandError
+from operations.read.manifests import without
 from operations.read.objects import StoredZone, select_active_units
-from operations.read.reader import Reader, is_partial
+from operations.read.reader import Reader, get_optional, is_partial
 from operations.read.selection import Selection, named, units_of
 from operations.zones.connection import TOKEN_KEY, connection_objects
 from operations.zones.deletion import Deletion, Erasure
@@ -119,7 +120,7 @@ async def collect_zone_backup(reader: Reader, zone: StoredZone, erasure: Erasure
         if found := await _get_generated(client, ref, dependency):
             objects[ref][dependency] = found
     for name in sorted({each.namespace for found in objects.values() for each in found}):
-        if namespace := await _get(client, NAMESPACES, ObjectKey("", name)):
+        if namespace := await get_optional(client, NAMESPACES, ObjectKey("", name)):
             objects[NAMESPACES][ObjectKey("", name)] = namespace
     if erasure is not Erasure.NOTHING:
         _forget_provider_records(objects)
@@ -201,14 +202,8 @@ async def _list(reader: Reader, ref: ResourceRef, namespace: str, where: Selecti
     return []
 
 
-async def _get(client: Client, ref: ResourceRef, key: ObjectKey) -> Manifest | None:
-    with suppress(Forbidden, NotFound, ResourceNotServed):
-        return await client.get(ref, **key._asdict())
-    return None
-
-
 async def _get_generated(client: Client, ref: ResourceRef, key: ObjectKey) -> Manifest | None:
-    found = await _get(client, ref, key)
+    found = await get_optional(client, ref, key)
     return found if found and DEDICATED_ANNOTATION in found["metadata"].get("annotations", {}) else None
 
 

@@ -28,7 +28,7 @@ from operations.diagnose.audit import (
 )
 from operations.diagnose.references import Neighborhood
 from operations.read.glue import header_of
-from operations.read.manifests import in_list_order
+from operations.read.manifests import in_list_order, without
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
 from operations.read.store import StoredRecordSet
@@ -42,6 +42,7 @@ async def find_change_warnings(
     changes: Sequence[Change],
     written_zones: Sequence[AuditedZone] = (),
     *,
+    deleted_zones: Collection[ObjectKey] = (),
     after_admission: bool = False,
     is_declared: bool = False,
 ) -> list[str]:
@@ -51,14 +52,30 @@ async def find_change_warnings(
 
     Args:
         written_zones: The Zones that the change creates or edits, as `predict_zone` returns them.
+        deleted_zones: The Zones that the change deletes. Each record elsewhere that would stop working gets a warning.
         after_admission: Leave out the problems that the admission webhook reports as warnings too.
         is_declared: The user edits manifests. For an applied RecordSet, the advice is then to edit the manifest,
             because the next apply would undo a `dns-api record` command.
     """
-    relevant = [each for each in changes if _is_relevant(each)]
-    if not relevant and not written_zones:
+    changes = [each for each in changes if _is_relevant(each)]
+    if not changes and not written_zones and not deleted_zones:
         return []
-    return await _preview(reader, relevant, (), written_zones, after_admission=after_admission, is_declared=is_declared)
+    written = {each.record.key: without(each.new.manifest, "status") if each.new else None for each in changes}
+    try:
+        zones, listed = await _read_related(reader, changes, deleted_zones, written_zones)
+        zones_after = zones | {each.key: _limit_to_known(each, zones.get(each.key)) for each in written_zones}
+        if not deleted_zones and zones_after == zones:
+            listed = select_related(zones, listed, written)
+        own, others = compare_change(zones, listed, written, deleted_zones, zones_after, is_declared=is_declared)
+        if after_admission:
+            own = [each for each in own if not _is_found_by_admission(each, zones_after[each.zone].domain)]
+    # Skip the audit. If the API server is down, the write reports that. If the user may not read the related objects,
+    # the write must still be possible.
+    except KubeError:
+        return []
+    except Exception as error:  # noqa: BLE001 - a defect in the audit must not block an edit
+        return [describe_failure(error)]
+    return _format_warnings(own, others)
 
 
 def predict_zone(zone: Zone, zone_class: ZoneClass) -> AuditedZone:
@@ -87,42 +104,6 @@ def _is_relevant(change: Change) -> bool:
             change.new.manifest, change.new.domain
         )
     return True
-
-
-def _as_pending(manifest: Manifest) -> Manifest:
-    return {name: value for name, value in manifest.items() if name != "status"}
-
-
-async def find_deletion_warnings(reader: Reader, *, zones: Collection[ObjectKey]) -> list[str]:
-    """Return a warning for each record elsewhere that would stop working if the `zones` were deleted. Never raises."""
-    return await _preview(reader, (), zones, ())
-
-
-async def _preview(
-    reader: Reader,
-    changes: Sequence[Change],
-    deleted_zones: Collection[ObjectKey],
-    written_zones: Sequence[AuditedZone],
-    *,
-    after_admission: bool = False,
-    is_declared: bool = False,
-) -> list[str]:
-    written = {each.record.key: _as_pending(each.new.manifest) if each.new else None for each in changes}
-    try:
-        zones, listed = await _read_related(reader, changes, deleted_zones, written_zones)
-        zones_after = zones | {each.key: _limit_to_known(each, zones.get(each.key)) for each in written_zones}
-        if not deleted_zones and zones_after == zones:
-            listed = select_related(zones, listed, written)
-        own, others = compare_change(zones, listed, written, deleted_zones, zones_after, is_declared=is_declared)
-        if after_admission:
-            own = [each for each in own if not _is_found_by_admission(each, zones_after[each.zone].domain)]
-    # Skip the audit. If the API server is down, the write reports that. If the user may not read the related objects,
-    # the write must still be possible.
-    except KubeError:
-        return []
-    except Exception as error:  # noqa: BLE001 - a defect in the audit must not block an edit
-        return [describe_failure(error)]
-    return _format_warnings(own, others)
 
 
 def _limit_to_known(predicted: AuditedZone, stored: AuditedZone | None) -> AuditedZone:

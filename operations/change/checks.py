@@ -418,7 +418,7 @@ def find_proxy_warnings(published: Sequence[Record], changes: Sequence[Change]) 
 
 async def broken_records(evidence: Evidence) -> AsyncIterator[Concern]:
     """Warn about the problems that the audit would find after the change, such as a CNAME whose target is gone."""
-    from operations.change.audit import find_change_warnings, find_deletion_warnings, predict_zone  # Slow to import.
+    from operations.change.audit import find_change_warnings, predict_zone  # Slow to import.
 
     effects = evidence.having(Fate.KEPT, Fate.CREATED)
     changes = split_replacements([change for each in effects for change in each.changes])
@@ -427,7 +427,7 @@ async def broken_records(evidence: Evidence) -> AsyncIterator[Concern]:
         evidence.reader, changes, zones, after_admission=True, is_declared=evidence.is_declared
     )
     if deleted := [each.zone.key for each in evidence.having(Fate.DELETED)]:
-        warnings += await find_deletion_warnings(evidence.reader, zones=deleted)
+        warnings += await find_change_warnings(evidence.reader, (), deleted_zones=deleted)
     for text in warnings:
         yield Concern(text)
 

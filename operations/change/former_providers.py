@@ -19,6 +19,7 @@ from controllers.api.translation import translate_exactly
 from controllers.core.webhook.claims import validate_record_set
 from kube.objects import Manifest, ObjectKey
 from operations.change.admission import find_contract
+from operations.read.manifests import without
 from operations.read.objects import StoredZone
 from operations.read.store import Record
 
@@ -32,13 +33,13 @@ def fit_to_zone(zone: StoredZone, old: Record | None, new: Record, taken: Contai
     spec = new.manifest["spec"]
     if new.provider_name != zone.spec.provider.name:
         # `spec.adoption` has no effect if the RecordSet names a provider that the zone has left.
-        spec = _without_adoption(spec)
+        spec = without(spec, "adoption")
     if _is_publishable(zone, spec):
         return replace(new, manifest=new.manifest | {"spec": spec})
     # Try the active provider first, and then the zone's other providers. A rollback can restore content that was
     # written for any provider that the zone has had.
     providers = (zone.spec.provider, *(each.provider for each in reversed(zone.spec.places)))
-    candidates = [_without_adoption(spec) | {"provider": each.dump()} for each in providers]
+    candidates = [without(spec, "adoption") | {"provider": each.dump()} for each in providers]
     if old is not None:
         candidates.append(_translate_unchanged(candidates[0], old, zone.spec.provider))
     # If no provider fits, use the active provider. Admission then reports what that provider does not accept.
@@ -47,10 +48,6 @@ def fit_to_zone(zone: StoredZone, old: Record | None, new: Record, taken: Contai
     if old is not None and chosen["provider"] != old.manifest["spec"]["provider"]:
         manifest = _as_successor(manifest, taken)
     return replace(new, manifest=manifest).with_comment(new.comment)  # A translation drops `options.comment`.
-
-
-def _without_adoption(spec: Manifest) -> Manifest:
-    return {name: value for name, value in spec.items() if name != "adoption"}
 
 
 def _is_publishable(zone: StoredZone, spec: Manifest) -> bool:
@@ -91,4 +88,4 @@ def _as_successor(manifest: Manifest, taken: Container[ObjectKey]) -> Manifest:
     keys = (old._replace(name=f"{old.name}-{number}") for number in count(2))
     key = next(each for each in keys if each not in taken)
     kept = {name: value for name, value in manifest["metadata"].items() if name in ("labels", "annotations")}
-    return {name: value for name, value in manifest.items() if name != "status"} | {"metadata": kept | key._asdict()}
+    return without(manifest, "status") | {"metadata": kept | key._asdict()}

@@ -239,12 +239,7 @@ class ZoneEditor:
         kept = old.values if old and not old.is_gap_filler else ()
         changes = self.set(name, kind, [*values, *kept], ttl, routing, proxied=proxied)
         if replaced := next((each.old for each in changes if each.old and (not each.new or each.old.alias)), None):
-            raise InputError(
-                "type",
-                f"{replaced} exists and excludes this record",
-                "edit or delete the existing record",
-                cli_fix="replace it with `record set`",
-            )
+            raise _cannot_add("type", f"{replaced} exists and excludes this record")
         return changes
 
     def set(
@@ -393,12 +388,7 @@ class ZoneEditor:
         for each in changes:
             old = each.served_before
             if old and (each.new is None or (old.alias, old.rdatas) != (each.new.alias, each.new.rdatas)):
-                raise InputError(
-                    "type",
-                    f"{old} exists and excludes this alias",
-                    "edit or delete the existing record",
-                    cli_fix="replace it with `record set`",
-                )
+                raise _cannot_add("type", f"{old} exists and excludes this alias")
         return changes
 
     def find_aliases(self, name: OwnerName) -> list[Record]:
@@ -457,12 +447,7 @@ class ZoneEditor:
         if not rdatas or "" in values:
             raise InputError("values", f"the {kind} record needs a value")
         if kind in ("CNAME", "DNAME") and len(rdatas) > 1:
-            raise InputError(
-                "values",
-                f"a name can have only one {kind}",
-                "edit or delete the existing record",
-                cli_fix="replace it with `record set`",
-            )
+            raise _cannot_add("values", f"a name can have only one {kind}")
         if kind is RecordType.CNAME and name_text(*rdatas) == (fqdn := owner_fqdn(name, self._domain)):
             raise InputError("values", f"{fqdn} cannot be a CNAME to itself; give the name that it should lead to")
         if old and set(old.rdatas) == set(rdatas.values()):
@@ -583,6 +568,10 @@ class ZoneEditor:
         stored = dict(zip(old.values, old.rdatas, strict=True)) if old else {}
         wires = [stored.get(each) or parse_value(kind, each, self._domain) for each in values]
         return {canonical_rdata(kind.code, wire): wire for wire in wires}
+
+
+def _cannot_add(field: str, problem: str) -> InputError:
+    return InputError(field, problem, "edit or delete the existing record", cli_fix="replace it with `record set`")
 
 
 def with_suitable_provider(zone: StoredZone, old: Record | None, new: Record, taken: Container[ObjectKey]) -> Record:

@@ -11,7 +11,7 @@ from controllers.api.zone_tree import is_visible
 from operations.read.objects import StoredZone
 from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import is_partial
-from operations.read.store import Record
+from operations.read.store import Record, group_by_zone
 from zonemodel.name import Fqdn, NameTree, OwnerName, ancestors, owner_fqdn, relative_to
 from zonemodel.spelling import find_similar_name
 
@@ -86,11 +86,9 @@ class Directory:
         self.add(zones, records)
 
     def add(self, zones: Sequence[StoredZone], records: Iterable[Record]) -> None:
-        members: dict[tuple[str, str], list[Record]] = {}
-        for record in records:
-            members.setdefault(record.zone_key, []).append(record)
+        members = group_by_zone(records)
         for zone in zones:
-            indexed = ZoneRecords(zone, members.get(zone.key, ()))
+            indexed = ZoneRecords(zone, members[zone.key])
             self._by_domain.setdefault(indexed.domain, []).append(indexed)
 
     def views_of(self, domain: str) -> list[ZoneRecords]:

@@ -62,9 +62,9 @@ from operations.zones.lifecycle import (
     zones_of_class,
 )
 from operations.zones.unmanaged import read_listing
+from zonemodel.protocol.record import is_newer
 from zonemodel.rrset import ZoneData
 
-_SERIAL_RANGE: Final = 2**32
 _SLOW_VALIDATION: Final = 1000
 
 
@@ -466,7 +466,7 @@ async def _is_source_ahead(client: Client, zone: StoredZone, source_serial: int 
         return False
     with suppress(Forbidden, NotFound):
         published = await client.get(HOSTED_ZONES, **zone.place_key._asdict())
-        return bool(0 < (source_serial - published["spec"].get("serial", 0)) % _SERIAL_RANGE < _SERIAL_RANGE // 2)
+        return is_newer(source_serial, published["spec"].get("serial", 0))
     return True
 
 

@@ -3,21 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.client import Client
-from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.read.published import is_secondary_or_catalog, read_pages
-from operations.read.reader import Reader, fetch_zone
+from operations.read.reader import Reader, fetch_zone, get_optional
 
 
 async def gather(client: Client, name: str, namespace: str) -> list[Manifest]:
     """Fetch a Zone and its related objects. Raises NotFound if the Zone does not exist."""
     zone = await fetch_zone(client, ObjectKey(namespace, name))
-    zone_class = await _get_optional(client, ZONE_CLASSES, **zone.class_key._asdict())
-    hosted = await _get_optional(client, HOSTED_ZONES, **zone.place_key._asdict())
+    zone_class = await get_optional(client, ZONE_CLASSES, zone.class_key)
+    hosted = await get_optional(client, HOSTED_ZONES, zone.place_key)
     members = await Reader(client, namespace).list_record_sets([ObjectKey(namespace, name)], complete=True)
     found = [(ZONES, zone.manifest), (ZONE_CLASSES, zone_class), (HOSTED_ZONES, hosted)] + [
         (RECORD_SETS, each) for each in members
@@ -31,13 +29,6 @@ def missing_settings(gathered: Sequence[Manifest]) -> list[str]:
     kinds = {each["kind"] for each in gathered}
     is_missing = HOSTED_ZONES.kind in kinds and ZONE_CLASSES.kind not in kinds
     return ["the SOA settings and name server addresses, because you cannot read the ZoneClass"] if is_missing else []
-
-
-async def _get_optional(client: Client, ref: ResourceRef, name: str, namespace: str) -> dict[str, Any] | None:
-    try:
-        return await client.get(ref, name=name, namespace=namespace)
-    except (Forbidden, NotFound, ResourceNotServed):
-        return None
 
 
 def _type_meta(ref: ResourceRef) -> dict[str, str]:

@@ -21,6 +21,7 @@ from controllers.core.preview.zone_diff import (
     WithdrawalPlan,
     ZoneDiff,
 )
+from controllers.core.withdrawal.inventory import WithdrawalAcceptance
 from kube.documents import DocumentError
 from kube.objects import ObjectKey
 from kube.text import format_list
@@ -44,17 +45,12 @@ def withdrawal_lines(plan: WithdrawalPlan) -> Iterator[str]:
 
 
 def withdrawal_to_json(plan: WithdrawalPlan) -> dict[str, Any]:
-    acceptance = plan.acceptance
     return {
         **key_to_json(plan.key),
         "recordName": plan.owner,
         "address": plan.address,
         "effect": withdrawal_effect(plan).value,
-        "accepted": {
-            "status": acceptance.status.value,
-            "reason": acceptance.reason.value,
-            "message": acceptance.message,
-        },
+        "accepted": _condition_to_json(plan.acceptance),
         "releaseStatus": plan.release_status.value if plan.release_status is not None else None,
         "publishedBy": [key_to_json(each) for each in plan.published_by],
         "waiver": key_to_json(plan.waiver) if plan.waiver is not None else None,
@@ -366,7 +362,7 @@ def _record_to_json(record_set: RecordSetDiff, replaced: Record | None) -> dict[
     }
 
 
-def _condition_to_json(result: ConditionResult | None) -> dict[str, str] | None:
+def _condition_to_json(result: ConditionResult | WithdrawalAcceptance | None) -> dict[str, str] | None:
     if result is None:
         return None
     return {"status": result.status.value, "reason": result.reason.value, "message": result.message}

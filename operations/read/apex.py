@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from typing import Final
 
 import dns.name
 import dns.rdatatype
@@ -15,14 +16,17 @@ from controllers.providers.hosted.parameters import ZoneHeader
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.objects import Manifest
+from kube.ratelimit import map_concurrently
 from operations.read.glue import build_glue, header_of, read_zone_class
 from operations.read.objects import StoredZone
 from operations.read.published import is_secondary_or_catalog, read_published_zone
-from operations.read.store import Record, summarize_status
+from operations.read.store import Record, group_by_zone, summarize_status
 from zonemodel.name import APEX, OwnerName, owner_fqdn
 from zonemodel.records import RecordType
 from zonemodel.records.rdata import format_rdata
 from zonemodel.rrset import RRset
+
+_CONCURRENT_READS: Final = 16
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +82,16 @@ async def read_apex_records(client: Client, zone: StoredZone, records: Sequence[
         return [ApexRecord(zone, APEX, "NS", None, tuple(f"{each.removesuffix('.')}." for each in servers))]
     snapshot = await read_snapshot(client, zone)
     return build_apex_records(zone, header, snapshot["spec"].get("serial") if snapshot else None, records)
+
+
+async def list_apex_records(client: Client, zones: Sequence[StoredZone], records: Sequence[Record]) -> list[ApexRecord]:
+    """Return the results of `read_apex_records` for several zones. `records` has the RecordSets of all of them."""
+    members = group_by_zone(records)
+
+    async def read(zone: StoredZone) -> list[ApexRecord]:
+        return await read_apex_records(client, zone, members[zone.key])
+
+    return [each for found in await map_concurrently(read, zones, _CONCURRENT_READS) for each in found]
 
 
 async def read_copied_records(client: Client, zone: StoredZone) -> list[Record]:

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import Final
 
 from controllers.api.zone_class import ZoneClass
 from kube.client import Client
-from kube.errors import Forbidden, NotFound, ResourceNotServed
-from kube.objects import Manifest
+from kube.objects import Manifest, ObjectKey
 from kube.text import format_list
 from operations.output.escaping import escape_line
 from operations.read.apex import is_hosted
 from operations.read.connection import RFC2136, RFC2136_IDENTITIES
 from operations.read.objects import StoredZone
+from operations.read.reader import get_optional
 from operations.read.views import server_group_of
 
 MAX_LISTED_SERVERS: Final = 4
@@ -30,10 +29,8 @@ async def read_server_identity(client: Client, zone_class: ZoneClass | None) -> 
     if zone_class is None or zone_class.spec.provider.name != RFC2136.name or zone_class.spec.identity_ref is None:
         return None
 
-    with suppress(Forbidden, NotFound, ResourceNotServed):
-        name = zone_class.spec.identity_ref.name
-        return await client.get(RFC2136_IDENTITIES, namespace=zone_class.meta.namespace, name=name)
-    return None
+    key = ObjectKey(zone_class.meta.namespace, zone_class.spec.identity_ref.name)
+    return await get_optional(client, RFC2136_IDENTITIES, key)
 
 
 async def describe_location(client: Client, zone: StoredZone, zone_class: ZoneClass | None) -> str:

@@ -76,6 +76,10 @@ def in_list_order(objects: Iterable[Manifest]) -> list[Manifest]:
     return [by_key[key] for key in sorted(by_key)]
 
 
+def without(obj: Manifest, *fields: str) -> Manifest:
+    return {field: value for field, value in obj.items() if field not in fields}
+
+
 def find_invalid_spec(obj: Mapping[str, Any]) -> str | None:
     """Return the manager's message if an object is invalid and can lack any field of its spec.
 

@@ -39,6 +39,13 @@ async def fetch_zone(client: Client, key: ObjectKey) -> StoredZone:
     return parse_required(StoredZone.parse, await client.get(ZONES, **key._asdict()))
 
 
+async def get_optional(client: Client, ref: ResourceRef, key: ObjectKey) -> Manifest | None:
+    """Return an object, or None if it does not exist or the user may not read it."""
+    with suppress(Forbidden, NotFound, ResourceNotServed):
+        return await client.get(ref, **key._asdict())
+    return None
+
+
 async def fetch_zones(client: Client, namespace: str = "", where: Selection = EVERYTHING) -> list[StoredZone]:
     """List the Zones of one namespace, or of all. Raises KubeError."""
     return parse_each(StoredZone.parse, await Reader(client, namespace).list_objects(ZONES, namespace, where))

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -443,6 +444,13 @@ async def list_records(
         for each in members
     ]
     return sorted(records, key=lambda each: (name_order(each.fqdn), each.type))
+
+
+def group_by_zone(records: Iterable[Record]) -> defaultdict[ObjectKey, list[Record]]:
+    members = defaultdict(list)
+    for record in records:
+        members[record.zone_key].append(record)
+    return members
 
 
 async def find_live_requests(reader: Reader, record_sets: Sequence[Manifest]) -> set[ObjectKey]:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import socket
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from kube import system
+from server.protocol.address import Address
 from server.protocol.presentation import format_name, format_type
 from zonemodel.name import to_wire
 from zonemodel.protocol.client import Budget, Client, PrimaryError
@@ -23,18 +23,7 @@ class TransferError(Exception):
     """A failed zone transfer, or an unusable server address or key."""
 
 
-@dataclass(frozen=True, slots=True)
-class Server:
-    """A resolved name server address."""
-
-    host: str
-    port: int
-
-    def __str__(self) -> str:
-        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
-
-
-def resolve_server(text: str) -> Server:
+def resolve_server(text: str) -> Address:
     """Resolve HOST, HOST:PORT or [HOST]:PORT. Raises TransferError."""
     host, port = _split_host_port(text)
     try:
@@ -43,10 +32,10 @@ def resolve_server(text: str) -> Server:
         raise TransferError(f"cannot resolve server {text}: {error}") from error
     if family not in {socket.AF_INET, socket.AF_INET6}:
         raise TransferError(f"server {text} has no IP address")
-    return Server(str(address[0]), port)
+    return Address(str(address[0]), port)
 
 
-def transfer_zone(zone: str, server: Server, key: TsigKey | None, timeout_s: float) -> str:
+def transfer_zone(zone: str, server: Address, key: TsigKey | None, timeout_s: float) -> str:
     """Transfer a zone with AXFR (RFC 5936) and return it in zone file format.
 
     `timeout_s` applies to each message. Raises TransferError, also if the records exceed MAX_TRANSFER_BYTES.

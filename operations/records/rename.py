@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from controllers.api.condition import Reason
 from controllers.api.group import RECORD_SETS
-from kube.client import Client
 from kube.errors import KubeError
 from kube.objects import Manifest
-from operations.change.diff import Section
-from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
+from operations.change.proposal import Effect, Proposal, Wait, WriteContext
 from operations.change.records import Change, apply_changes, is_served
 from operations.change.steps import WriteRecords
 from operations.change.waiting import unless_blocked
@@ -26,8 +23,8 @@ class UnfinishedRenameError(CommandError):
     """The new RecordSet is saved, and the old one has not been deleted."""
 
 
-@dataclass(frozen=True, slots=True)
-class RenameRecord(Step):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RenameRecord(WriteRecords):
     """Create the RecordSet `new`, and delete `old` once `new` is Programmed.
 
     Wherever this step is interrupted, at least one of the two names resolves.
@@ -36,24 +33,6 @@ class RenameRecord(Step):
     zone: StoredZone
     old: Record
     new: Record
-    manager: str
-
-    @property
-    def _as_one_write(self) -> WriteRecords:
-        """The step as the review sees it. The order of the writes makes no difference to the result."""
-        return WriteRecords([Effect(self.zone, [Change(None, self.new), Change(self.old, None)])], self.manager)
-
-    def effects(self) -> Sequence[Effect]:
-        return self._as_one_write.effects()
-
-    def sections(self) -> Sequence[Section]:
-        return self._as_one_write.sections()
-
-    def manifests(self) -> Sequence[Manifest]:
-        return self._as_one_write.manifests()
-
-    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
-        return await self._as_one_write.validate(client, is_thorough=is_thorough)
 
     async def write(self, context: WriteContext) -> Wait:
         """Raise UnfinishedRenameError if both RecordSets remain. After any other error, only the old one exists."""
@@ -103,4 +82,5 @@ def propose_rename(zone: StoredZone, old: Record, new: Record, manager: str) -> 
     if old.owner:
         raise CommandError(f"{old} cannot be renamed, because it is managed by {old.owner.name}", old.owner.hint)
     note = f"{new} is created first. {old} is deleted only once the provider has the new record."
-    return Proposal([RenameRecord(zone, old, new, manager)], notes=[note])
+    effect = Effect(zone, [Change(None, new), Change(old, None)])
+    return Proposal([RenameRecord([effect], manager, zone=zone, old=old, new=new)], notes=[note])

@@ -30,7 +30,7 @@ from operations.read.reader import Reader
 from operations.read.routing import POLICIES, listed_values, members_of, routing_of
 from operations.read.search import Address, Network, address_of_name, networks_in, networks_of, overlaps
 from operations.read.setting import NAME_SERVERS, normalize
-from operations.read.store import ObjectStatus, Record, list_records, relative_name
+from operations.read.store import ObjectStatus, Record, group_by_zone, list_records, relative_name
 from operations.read.values import InputError
 from operations.read.views import server_group_of
 from operations.zones.settings import EditClass, HeaderChange, plan_zone, propose_settings
@@ -126,9 +126,7 @@ class _Planner:
         self._skipped: list[CommandError] = []
         self._warnings: list[str] = []
         self._client, self._mapping, self._force = client, mapping, force
-        self._records: dict[ObjectKey, list[Record]] = defaultdict(list)
-        for each in records:
-            self._records[each.zone_key].append(each)
+        self._records = group_by_zone(records)
         self._groups: list[tuple[Record, list[Change]]] = []
         self._editors: dict[tuple[ObjectKey, str], ZoneEditor] = {}
 
@@ -204,18 +202,10 @@ class _Planner:
         if address is not None and address in self._mapping.old:
             return self._move_pointer(record, self._mapping.move(address))
         if record.type not in ADDRESSES:
-            raise CommandError(
-                "the address is part of a longer value",
-                "edit the record yourself",
-                cli_fix="change it with `dns-api record set`",
-            )
+            raise _needs_manual_edit("the address is part of a longer value")
         spec = _renumber_spec(record, self._mapping)
         if spec == record.manifest["spec"]:
-            raise CommandError(
-                "the address is in its health check",
-                "edit the record yourself",
-                cli_fix="change it with `dns-api record set`",
-            )
+            raise _needs_manual_edit("the address is in its health check")
         return [Change(record, Record(record.manifest | {"spec": spec}, record.domain, record.owner))]
 
     def _move_pointer(self, record: Record, address: Address) -> list[Change]:
@@ -329,6 +319,10 @@ class _Planner:
         self._warnings.append("a name server's address changes; also change its glue record at your registrar")
 
 
+def _needs_manual_edit(problem: str) -> CommandError:
+    return CommandError(problem, "edit the record yourself", cli_fix="change it with `dns-api record set`")
+
+
 def _renumber_name_servers(spec: Manifest, mapping: Renumbering) -> None:
     for server in NAME_SERVERS.stored(spec) or ():
         if "addresses" in server:
@@ -346,11 +340,7 @@ def _renumber_spec(record: Record, mapping: Renumbering) -> Manifest:
         ]
         distinct = {*addresses, *(each.network_address for each in networks_in(routed))}
         if len(set(map(mapping.move, distinct))) < len(distinct):
-            raise CommandError(
-                "its routing has both the old and the new address",
-                "edit the record yourself",
-                cli_fix="change it with `dns-api record set`",
-            )
+            raise _needs_manual_edit("its routing has both the old and the new address")
         spec["options"] = {**spec["options"], ROUTING: _renumber_routing(routing, mapping)}
     moved = list(dict.fromkeys(map(mapping.move, addresses)))
     if moved == addresses:

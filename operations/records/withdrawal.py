@@ -6,7 +6,6 @@ import getpass
 import os
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from typing import Any
 
 from controllers.api.condition import Condition, find_condition
@@ -16,6 +15,7 @@ from controllers.api.record_withdrawal import (
     RECORD_WITHDRAWAL_WAIVERS,
     RECORD_WITHDRAWALS,
     RecordWithdrawal,
+    ReservationRef,
     WithdrawalCondition,
     address_label,
     parse_record_withdrawal,
@@ -31,30 +31,14 @@ from operations.read.values import InputError
 from zonemodel.records.address import format_address
 
 
-@dataclass(frozen=True, slots=True)
-class Reservation:
-    """A reference to the object that reserves an address."""
-
-    group: str
-    kind: str
-    namespace: str | None
-    name: str
-    uid: str
-
-    def dump(self) -> dict[str, str]:
-        """Return the value of a waiver's `spec.reservationRef`."""
-        found = {"group": self.group, "kind": self.kind, "name": self.name, "uid": self.uid}
-        return found if self.namespace is None else {**found, "namespace": self.namespace}
-
-
-def parse_reservation(text: str, uid: str) -> Reservation:
+def parse_reservation(text: str, uid: str) -> ReservationRef:
     """Parse `GROUP/KIND/[NAMESPACE/]NAME`. Raises InputError."""
     parts = text.split("/")
     if len(parts) not in (3, 4) or not all(parts[1:]):
         allowed = "GROUP/KIND/NAME or GROUP/KIND/NAMESPACE/NAME, with an empty GROUP for the core group"
         raise InputError("reservation", f"must be {allowed}, got {text!r}")
     group, kind, *namespace, name = parts
-    return Reservation(group, kind, namespace[0] if namespace else None, name, uid)
+    return ReservationRef(group=group, kind=kind, namespace=namespace[0] if namespace else None, name=name, uid=uid)
 
 
 def _find_rejection(claim: RecordWithdrawal) -> Condition | None:
@@ -65,7 +49,7 @@ def _find_rejection(claim: RecordWithdrawal) -> Condition | None:
 
 
 async def create_waiver(
-    client: Client, key: ObjectKey, waiver: str, reason: str, reservation_ref: Reservation, dry_run: bool = False
+    client: Client, key: ObjectKey, waiver: str, reason: str, reservation_ref: ReservationRef, dry_run: bool = False
 ) -> tuple[RecordWithdrawal, dict[str, Any]]:
     """Waive the RecordWithdrawal `key`, and return it with its waiver. Raises CommandError."""
     namespace, name = key
@@ -85,7 +69,7 @@ async def create_waiver(
     return claim, await client.create(RECORD_WITHDRAWAL_WAIVERS, manifest, dry_run=dry_run)
 
 
-def build_waiver(claim: RecordWithdrawal, name: str, reason: str, reservation_ref: Reservation) -> dict[str, Any]:
+def build_waiver(claim: RecordWithdrawal, name: str, reason: str, reservation_ref: ReservationRef) -> dict[str, Any]:
     return {
         "apiVersion": RECORD_WITHDRAWAL_WAIVERS.api_version,
         "kind": RECORD_WITHDRAWAL_WAIVERS.kind,

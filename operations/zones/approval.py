@@ -124,17 +124,12 @@ def guard_hash(zone: StoredZone) -> str:
     return blocked.confirmation if blocked is not None else ""
 
 
-def guard_reason(zone: StoredZone) -> str:
-    """Return why a change is blocked, without the instructions for kubectl."""
-    blocked = zone.status.blocked_change
-    return blocked.message if blocked is not None else ""
-
-
 async def propose_approval(client: Client, zone: StoredZone, records: Sequence[Record]) -> Proposal:
     """Propose to confirm the change that the guard blocks. Raises KubeError."""
-    if not guard_hash(zone):
+    blocked = zone.status.blocked_change
+    if blocked is None or not blocked.confirmation:
         return Proposal(notes=[f"no change to {zone.domain} needs confirmation"])
-    notes = [guard_reason(zone)]
+    notes = [blocked.message]
     if hidden := sorted({each.key.namespace for each in records if is_partial(each.manifest)}):
         notes.append(f"This also approves any blocked changes in namespaces that you cannot read: {', '.join(hidden)}.")
     if has_frozen_names(zone.manifest):

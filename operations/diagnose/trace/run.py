@@ -18,7 +18,6 @@ from controllers.api.endpoint import HostnameState
 from controllers.audit.findings import AuditFinding
 from controllers.probe.address import Address
 from kube.errors import Forbidden
-from kube.ratelimit import map_concurrently
 from kube.text import format_list
 from operations.diagnose.audit import audit_names
 from operations.diagnose.directory import Directory, owner_of
@@ -31,7 +30,7 @@ from operations.diagnose.trace.result import Path, Trace, Use
 from operations.diagnose.trace.sources import find_decisions, find_requests
 from operations.diagnose.trace.walk import Walk, summarize_walk
 from operations.output.progress import ProgressCallback, ignore_progress
-from operations.read.apex import ApexRecord, read_apex_records
+from operations.read.apex import list_apex_records
 from operations.read.classless import classless_name
 from operations.read.hostnames import RequestedHostname, list_endpoints
 from operations.read.objects import StoredZone
@@ -45,7 +44,6 @@ from zonemodel.name import is_at_or_below
 
 TIME_LIMIT_S: Final = 30.0
 MAX_VIEWS: Final = 8
-_CONCURRENT_READS: Final = 16
 _POLICY_TYPES: Final = ("TXT", "CAA")
 _PASTED: Final = re.compile(
     r"(?P<scheme>[a-z][a-z0-9+]*://)?(?P<user>[^\s/@]+@)?"
@@ -264,20 +262,12 @@ def _advise(request: RequestedHostname) -> str:
 
 
 async def _find_uses(reader: Reader, zones: Sequence[StoredZone], records: Sequence[Record], address: str) -> list[Use]:
-    members: dict[tuple[str, str], list[Record]] = {}
     uses = []
     for record in records:
-        key = record.zone_key
-        members.setdefault(key, []).append(record)
         if has_value(record, address):
-            uses.append(
-                Use(record.fqdn, f"{record.type}{' (disabled)' if record.disabled else ''}", str(key), owner_of(record))
-            )
-
-    async def read(zone: StoredZone) -> list[ApexRecord]:
-        return await read_apex_records(reader.client, zone, members.get(zone.key, ()))
-
-    for apex in (each for found in await map_concurrently(read, zones, _CONCURRENT_READS) for each in found):
+            kind = f"{record.type} (disabled)" if record.disabled else str(record.type)
+            uses.append(Use(record.fqdn, kind, str(record.zone_key), owner_of(record)))
+    for apex in await list_apex_records(reader.client, zones, records):
         if has_value(apex, address):
             uses.append(Use(apex.fqdn, apex.type, str(apex.zone.key), apex.manager))
     return uses

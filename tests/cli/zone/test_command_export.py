@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 import yaml
-from typer.testing import CliRunner
 
-from cli.zone.command import FoundZone, ZoneQuery, build_zone_app
+from cli.connection import ConnectionFlags
+from cli.zone.command import FoundZone
 from operations.read.manifests import ManifestError
 from tests.cli.command import Cli, Result
 from tests.operations.zone_files import ZONES, address, comparable, zone, zone_class
@@ -81,26 +81,26 @@ def test_missing_file_or_source_is_reported(tmp_path: Path) -> None:
     assert run().code == 2
 
 
-def test_zone_flag_reads_from_the_api() -> None:
-    queries: list[ZoneQuery] = []
+def test_zone_flag_reads_from_the_api(monkeypatch: pytest.MonkeyPatch) -> None:
+    queries: list[tuple[str, ConnectionFlags]] = []
 
-    def read(query: ZoneQuery) -> FoundZone:
-        queries.append(query)
+    def read(name: str, flags: ConnectionFlags) -> FoundZone:
+        queries.append((name, flags))
         return FoundZone([zone_class(), zone(), address("www")])
 
-    result = CliRunner().invoke(
-        build_zone_app(read), ["export", "--zone", "z", "--serial", "1", "--kubeconfig", "config"]
-    )
+    monkeypatch.setattr("cli.zone.command.read_zone_objects", read)
+    result = run("--zone", "z", "--serial", "1", "--kubeconfig", "config")
     assert "www 300 IN A 192.0.2.1\n" in result.stdout
-    assert queries == [ZoneQuery("z", None, Path("config"))]
+    assert queries == [("z", ConnectionFlags(kubeconfig=Path("config")))]
 
 
-def test_api_read_error_is_printed() -> None:
-    def read(query: ZoneQuery) -> FoundZone:
+def test_api_read_error_is_printed(monkeypatch: pytest.MonkeyPatch) -> None:
+    def read(name: str, flags: ConnectionFlags) -> FoundZone:
         raise ManifestError("the API at https://127.0.0.1:1 does not answer")
 
-    result = CliRunner().invoke(build_zone_app(read), ["export", "--zone", "z"])
-    assert (result.exit_code, result.stderr) == (1, "error: the API at https://127.0.0.1:1 does not answer\n")
+    monkeypatch.setattr("cli.zone.command.read_zone_objects", read)
+    result = run("--zone", "z")
+    assert (result.code, result.stderr) == (1, "error: the API at https://127.0.0.1:1 does not answer\n")
 
 
 def test_missing_kubeconfig_is_reported(tmp_path: Path) -> None:

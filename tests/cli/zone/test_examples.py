@@ -2,9 +2,6 @@
 
 from pathlib import Path
 
-from typer.testing import CliRunner
-
-from cli.zone.command import build_zone_app, read_zone_objects
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.provider import parse_provider
 from controllers.core.providercontract.contract import Contract, UnresolvedVersion, compile_contract, resolve_version
@@ -16,6 +13,7 @@ from operations.change.builder import ImportTarget
 from operations.imports.exporter import ExportOptions, export_zone
 from operations.imports.importer import import_zone
 from operations.read.manifests import load_manifests
+from tests.cli.command import Cli
 from zonemodel.name import to_wire
 from zonemodel.records import CORE_TYPES
 from zonemodel.zonefile.codec import read_zone_file
@@ -41,8 +39,8 @@ def test_hosted_example_survives_export_and_import() -> None:
 def test_zone_file_example_imports_completely() -> None:
     path = EXAMPLES / "zonefile" / "example.org.zone"
     assert read_zone_file(path, None).warnings == ()
-    result = CliRunner().invoke(build_zone_app(read_zone_objects), ["import", str(path)])
-    assert result.exit_code == 0
+    result = Cli({}).run("zone", "import", str(path))
+    assert result.code == 0
     assert "example.org: 8 record sets converted\n" in result.stderr
 
 
