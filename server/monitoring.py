@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import math
 import socket
-from collections.abc import Awaitable, Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Final
+from collections.abc import Awaitable, Callable, Iterator, Sequence, Set
+from typing import Final, Protocol
 
 import dns.rcode
 from aiohttp import web
@@ -19,16 +19,47 @@ from prometheus_client.registry import REGISTRY, Collector
 from kube.http_server import MonitoringServer
 from kube.text import pluralize
 from server.config import Address
+from server.listeners import Listeners
 from server.listening.sockets import ListenError, open_tcp
 from server.observe.counters import DURATION_BUCKETS, RCODE_COUNT, Counters
 from server.protocol.presentation import format_name, format_type
 from server.protocol.wire import Transport
+from server.sources.files import ZoneFileSource
 from server.transfer.service import TransferService
+from server.zone.catalog import Catalog
 from zonemodel import rdtype
-from zonemodel.name import WireName
+from zonemodel.name import Fqdn, WireName
 
-if TYPE_CHECKING:
-    from server.app import NameServer
+
+class ServerState(Protocol):
+    """The read-only view of a `NameServer` that the health and metrics endpoints use."""
+
+    @property
+    def catalog(self) -> Catalog: ...
+    @property
+    def transfers(self) -> TransferService: ...
+    @property
+    def listeners(self) -> Listeners: ...
+    @property
+    def zone_files(self) -> ZoneFileSource: ...
+    @property
+    def is_draining(self) -> bool: ...
+    @property
+    def group(self) -> str: ...
+
+    @property
+    def counters(self) -> Counters: ...
+
+    @property
+    def is_ready(self) -> bool: ...
+
+    @property
+    def is_cut_off(self) -> bool: ...
+
+    @property
+    def withheld_hosted_zones(self) -> Set[Fqdn]: ...
+
+    def snapshot_age_s(self) -> float | None: ...
 
 
 def collect_transfer_metrics(transfers: TransferService) -> Iterator[Metric]:
@@ -62,7 +93,7 @@ _OTHER_ZONES: Final = "other"
 class ServerCollector(Collector):
     """The Prometheus collector for a name server."""
 
-    def __init__(self, server: NameServer) -> None:
+    def __init__(self, server: ServerState) -> None:
         self._server = server
         self._zones = ZoneSeries()
 
@@ -228,7 +259,7 @@ class HealthServer:
 
     def __init__(
         self,
-        server: NameServer,
+        server: ServerState,
         addresses: Sequence[Address],
         process_metrics: Callable[[], Awaitable[bytes]] | None = None,
     ) -> None:
@@ -282,7 +313,7 @@ class HealthServer:
         return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
 
 
-def readiness_message(server: NameServer) -> str:
+def readiness_message(server: ServerState) -> str:
     """Describe how many zones are served and whether their data may be stale."""
     if server.is_draining:
         return "stopping"
