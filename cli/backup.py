@@ -15,10 +15,6 @@ from operations.backup.archive import Backup, collect_backup, encode_backup, wri
 from operations.read.name_servers import list_joined_servers
 
 
-def register(app: typer.Typer) -> None:
-    app.command("backup")(backup_command)
-
-
 def backup_command(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="File to create or replace.")],
     kubeconfig: KubeconfigOption = None,

@@ -15,12 +15,12 @@ import signal
 import sys
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
-from types import FrameType
+from types import FrameType, ModuleType
 from typing import Annotated, Any, Final, NoReturn
 
 import typer
 
-from cli.flags import RootGroup
+from cli.flags import RootGroup, with_option_groups
 from cli.run.help_sections import HelpAllOption, is_full_help
 from cli.run.process import GC_THRESHOLDS
 from cli.startup import QUICK_COMMANDS, prepare_quick_command
@@ -113,13 +113,25 @@ def build_app(command_name: str | None, subcommand: str = "") -> typer.Typer:
     )
     app.callback()(_global_options)
     for name, (module, text) in COMMANDS.items():
-        if name == command_name and name in ("record", "zone"):  # Their subcommands are loaded on demand too.
-            importlib.import_module(module).register(app, subcommand)
-        elif name == command_name:
-            importlib.import_module(module).register(app)
+        if name == command_name:
+            _add_command(app, name, importlib.import_module(module), subcommand)
         else:
             app.command(name, help=text)(_placeholder_command)
     return app
+
+
+def _add_command(app: typer.Typer, name: str, module: ModuleType, subcommand: str) -> None:
+    """Add a module's command. The command `update-gateway` is the function `update_gateway_command`.
+
+    A module that has subcommands, or that needs another command class, adds the command itself in `register`.
+    """
+    if name in ("record", "zone"):  # Their subcommands are loaded on demand too.
+        module.register(app, subcommand)
+    elif hasattr(module, "register"):
+        module.register(app)
+    else:
+        function = getattr(module, f"{name.replace('-', '_')}_command")
+        app.command(name)(with_option_groups(function))
 
 
 def _print_version(requested: bool) -> None:

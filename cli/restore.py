@@ -21,10 +21,6 @@ from operations.output.errors import CommandError
 from operations.read.name_servers import describe_locked_out
 
 
-def register(app: typer.Typer) -> None:
-    app.command("restore")(restore_command)
-
-
 def restore_command(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="File written by `dns-api backup` or `zone delete`.")],
     prune: Annotated[

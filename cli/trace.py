@@ -7,7 +7,7 @@ from typing import Annotated, Final
 import typer
 
 from cli.connection import ConnectionFlags, SystemNamespaceOption
-from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
+from cli.flags import OutputFormat, OutputFormatOption, print_data
 from cli.progress import show_progress
 from cli.server_options import parse_resolvers
 from kube.client import Client
@@ -16,10 +16,6 @@ from operations.diagnose.trace.run import TraceRequest, trace_name
 from operations.read.reader import CachingReader
 
 EXIT_CODES: Final = {Status.PROBLEM: 1, Status.UNKNOWN: 3}
-
-
-def register(app: typer.Typer) -> None:
-    app.command("trace")(with_option_groups(trace_command))
 
 
 def trace_command(

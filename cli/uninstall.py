@@ -18,10 +18,6 @@ from operations.output.table import TableWriter, wrap
 HEADER: Final = ("NAME", "TYPE", "SET", "TXT NAME", "TXT VALUE")
 
 
-def register(app: typer.Typer) -> None:
-    app.command("uninstall")(uninstall_command)
-
-
 def uninstall_command(
     dry_run: Annotated[
         bool, typer.Option("--dry-run", help="Only report. This also works while dns-api is running.")

@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from cli.connection import ConnectionFlags, SystemNamespaceOption
-from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
+from cli.flags import OutputFormat, OutputFormatOption, print_data
 from cli.progress import show_progress
 from cli.server_options import parse_resolvers, parse_server_option
 from cli.zone.arguments import ZONE_HELP
@@ -16,10 +16,6 @@ from kube.objects import ObjectKey
 from operations.diagnose.verify import VerifyRequest, verify_zone
 from operations.read.reader import Reader
 from operations.read.store import get_zone
-
-
-def register(app: typer.Typer) -> None:
-    app.command("verify")(with_option_groups(verify_command))
 
 
 def verify_command(

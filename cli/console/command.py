@@ -75,10 +75,6 @@ VIEWS: Final[dict[str, View]] = {
 }
 
 
-def register(app: typer.Typer) -> None:
-    app.command("console")(console_command)
-
-
 def console_command(
     port: Annotated[
         int, typer.Option(min=0, max=65535, help="Port on 127.0.0.1. If it is taken, a free port is used.")

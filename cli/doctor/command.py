@@ -15,10 +15,6 @@ from operations.read.reader import Reader
 from operations.read.scan import LowMemoryError, check_free_memory
 
 
-def register(app: typer.Typer) -> None:
-    app.command("doctor")(doctor_command)
-
-
 def doctor_command(
     namespace: Annotated[
         str | None,

@@ -9,7 +9,6 @@ from typing import Annotated
 import typer
 
 from cli.connection import ConnectionFlags, run_with_client
-from cli.flags import with_option_groups
 from kube.client import Client
 from kube.documents import Document, DocumentError, read_documents
 from kube.text import pluralize
@@ -26,10 +25,6 @@ FilenamesOption = Annotated[
         help="Manifest file or directory, or - for standard input. Repeatable.",
     ),
 ]
-
-
-def register(app: typer.Typer) -> None:
-    app.command("apply")(with_option_groups(apply_command))
 
 
 def apply_command(

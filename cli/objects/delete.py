@@ -13,7 +13,7 @@ from typing import Annotated, Final
 import typer
 
 from cli.connection import ConnectionFlags, SelectorOption, print_error
-from cli.flags import parse_duration, with_option_groups
+from cli.flags import parse_duration
 from cli.objects.apply import print_document_error
 from cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
 from kube import system
@@ -66,10 +66,6 @@ class DeleteRequest:
     )
     wait: Annotated[bool, typer.Option("--wait/--no-wait", help="Wait for deletion to complete.")] = True
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait, such as 30s or 5m.")] = "5m"
-
-
-def register(app: typer.Typer) -> None:
-    app.command("delete")(with_option_groups(delete_command))
 
 
 def delete_command(request: DeleteRequest, flags: ConnectionFlags) -> None:

@@ -13,7 +13,6 @@ from typing import Annotated, Any, Final
 import typer
 
 from cli.connection import AllNamespacesOption, ConnectionFlags, SelectorOption, print_error, run_with_client
-from cli.flags import with_option_groups
 from cli.objects import events as event
 from cli.objects.events import EVENTS, Event
 from cli.objects.get import MAX_CONCURRENT_READS, GetFormat, GetRequest, fetch_all, objects_argument
@@ -188,10 +187,6 @@ def _section(title: str, rows: Rows) -> list[str]:
 
 def _indent(rows: Rows) -> list[str]:
     return [f"  {line}" for line in TableWriter().format_rows(rows)]
-
-
-def register(app: typer.Typer) -> None:
-    app.command("describe")(with_option_groups(describe_command))
 
 
 def describe_command(

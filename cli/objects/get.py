@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final
 import typer
 
 from cli.connection import AllNamespacesOption, ConnectionFlags, SelectorOption, print_error, run_with_client
-from cli.flags import print_data, with_option_groups
+from cli.flags import print_data
 from kube.client import Client
 from kube.discovery import ApiResource
 from kube.errors import Gone, KubeError, RetryableError
@@ -134,10 +134,6 @@ def _validate_request(request: GetRequest, kind: ApiResource, names: Sequence[st
         raise CommandError(f"{kind.ref.plural} {names[0]!r}: a name requires a single namespace; use -n instead of -A")
     if request.watch and len(names) > 1:
         raise CommandError(f"{kind.ref.plural}: -w accepts at most one name")
-
-
-def register(app: typer.Typer) -> None:
-    app.command("get")(with_option_groups(get_command))
 
 
 def objects_argument(help_text: str) -> Any:

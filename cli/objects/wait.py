@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final
 import typer
 
 from cli.connection import AllNamespacesOption, ConnectionFlags, SelectorOption, print_error
-from cli.flags import parse_duration, with_option_groups
+from cli.flags import parse_duration
 from kube import system
 from kube.client import Client
 from kube.discovery import ApiResource
@@ -279,10 +279,6 @@ def _format_progress(tracker: WaitTracker) -> str:
     target, missing = next(iter(tracker.pending.items()))
     others = f" (and {len(tracker.pending) - 1:,} more)" if len(tracker.pending) > 1 else ""
     return f"{target}: {missing}{others}"
-
-
-def register(app: typer.Typer) -> None:
-    app.command("wait")(with_option_groups(wait_command))
 
 
 def wait_command(

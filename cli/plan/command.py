@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from cli.connection import ConnectionFlags, run_with_client
-from cli.flags import print_data, with_option_groups
+from cli.flags import print_data
 from cli.objects.apply import FilenamesOption
 from controllers.api.group import ZONE_UNITS
 from kube.client import Client
@@ -28,10 +28,6 @@ class PlanFormat(StrEnum):
     TABLE = "table"  # The same as text, which every other report calls table.
     JSON = "json"
     YAML = "yaml"
-
-
-def register(app: typer.Typer) -> None:
-    app.command("plan")(with_option_groups(plan_command))
 
 
 def plan_command(

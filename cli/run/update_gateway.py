@@ -12,7 +12,7 @@ from typing import Annotated
 
 import typer
 
-from cli.flags import parse_listen_address, with_option_groups
+from cli.flags import parse_listen_address
 from cli.run.dyndns_options import DyndnsOptions
 from cli.run.gateway_replica import GatewayReplica, holder_identity
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
@@ -31,10 +31,6 @@ from kube.leader_election import LeaderElector
 from server.protocol.address import Address
 
 ListenAddress = tuple[str | None, int]
-
-
-def register(app: typer.Typer) -> None:
-    app.command("update-gateway")(with_option_groups(update_gateway_command))
 
 
 def update_gateway_command(
