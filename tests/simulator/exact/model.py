@@ -234,19 +234,20 @@ class Model:
     def _add_entries(self, wanted: dict[tuple[str, str, str], Spec]) -> set[tuple[str, str]]:
         """Add the granted entries to `wanted`, and return each author and name whose records are frozen.
 
-        A new entry without a grant is left out, and affects no other record. An entry that has lost its grant freezes
-        all records that the sources of its namespace have at the name.
+        A new entry without a grant is left out, and affects no other record. But suppose that an existing record has
+        lost its grant. While the sources of its namespace request any refused type at the name, all their records
+        there are frozen, even one that they no longer request.
         """
         tenancy = self.main.tenancy
-        existing = {(each.author, *each.key) for each in tenancy.claims if each.writer == "source"}
-        frozen = set()
+        requested = set(wanted)
         for entry in self.entries.values():
             key = entry.author, entry.name, entry.type
+            requested.add(key)
             if tenancy.is_granted(*key):
                 wanted[key] = Spec(frozenset({entry.value}), entry.ttl_s)
-            elif key in existing:
-                frozen.add((entry.author, entry.name))
-        return frozen
+        refused = {key[:2] for key in requested if not tenancy.is_granted(*key)}
+        revoked = {(each.author, each.name) for each in tenancy.claims if _is_revoked_source_record(tenancy, each)}
+        return refused & revoked
 
     # Views (docs/reference/derived-records.md)
 
@@ -392,6 +393,15 @@ def _awaits_evicted_replacement(tenancy: Tenancy, old: Claim, requested: list[Cl
     at_name = [each for each in requested if (each.author, each.name) == (old.author, old.name)]
     replacements = [each for each in at_name if "CNAME" in (each.type, old.type)]
     return bool(replacements) and all(map(tenancy.is_evicted, replacements))
+
+
+def _is_revoked_source_record(tenancy: Tenancy, claim: Claim) -> bool:
+    """Return whether a RecordSet was generated for a source, and has lost its grant since."""
+    if claim.writer != "source" or tenancy.is_granted(claim.author, *claim.key):
+        return False
+    # The model also has claims for targets that were never granted, but an entry gets a claim only with a grant.
+    is_from_entry = claim.type not in ("A", "AAAA", "CNAME")
+    return is_from_entry or claim.published is not None
 
 
 def _is_excluded(zone: Zone, source: Source) -> bool:

@@ -145,10 +145,23 @@ def add_ungranted_entry(run: Run, dice: Dice) -> None:
     _change_address(run, dice.about("while refused"), name)
 
     grants = tenancy.grants
-    if dice.chance("granted for a while", 0.5):
+    sequel = dice.pick("sequel", ("grant for a while", "revoke the address", "replace the source", "delete the source"))
+    if sequel == "grant for a while":
         _set_grants(run, [*grants, Grant(entry.author, ((entry.name, (rdtype,)),))])
         _set_grants(run, grants)
         _change_address(run, dice.about("while revoked"), name)
+    elif sequel == "revoke the address":
+        # The revoked address outlasts its source while the refused entry stays. It goes when the grant returns.
+        _set_grants(run, [])
+        remove_source(run, name)
+        _check(run)
+        _set_grants(run, grants)
+    elif sequel == "replace the source":
+        # The refused entry must not shorten the delay before the address is deleted.
+        remove_source(run, name)
+        run.world.sleep(2.0)
+        apply_source(run, name, source)
+        _check(run)
     else:
         # The address goes with its source, and returns with it, although the refused entry stays.
         remove_source(run, name)
