@@ -12,16 +12,16 @@ from controllers.api.zone_sources import is_private_address
 from tests.cli.command import Cli
 from tests.simulator.cluster import Cluster, Features, run_cluster
 from tests.simulator.previews import ROWS, SECONDARY_TEXT, ZONE_FILES, Row
-from tests.simulator.published import Line, read_published, read_shown
+from tests.simulator.published import SETTLE_S, Line, find_wrong_lines, is_header, read_published
 from tests.simulator.site import PLATFORM, Change, View, create_namespaces, wait_until_programmed
 from tests.support.gateway_move import ingress
 from tests.support.objects import to_yaml
 
 pytestmark = pytest.mark.slow
 
-SETTLE_S = 90
 ZONE_NAMES = {
-    ("cloud", "shop.test"): "public",
+    ("cloudflare", "shop.test"): "public",
+    ("route53", "shop.test"): "public",
     ("ns-internal", "shop.test"): "lan",
     ("ns-internal", "100.51.198.in-addr.arpa"): "100.51.198.in-addr.arpa-internal",
     ("ns-internal", "0.0.10.in-addr.arpa"): "0.0.10.in-addr.arpa-internal",
@@ -78,14 +78,6 @@ def in_public(cluster: Cluster) -> set[tuple[str, str]]:
     return {(each.name, each.value) for each in lines if each.name != "shop.test"}
 
 
-def is_header(line: Line, row: Row, lines: set[Line]) -> bool:
-    if not row.own_header or line.zone != row.zone:
-        return False
-    apex = min((each.name for each in lines if each.zone == row.zone), key=len)
-    servers = {each.value for each in lines if (each.zone, each.name, each.type) == (row.zone, apex, "NS")}
-    return (line.name, line.type) == (apex, "NS") or line.name in servers
-
-
 def is_warned(output: str) -> bool:
     return "gets private addresses" in output or "wider audience" in output
 
@@ -106,13 +98,13 @@ def compare(cluster: Cluster, cli: Cli, row: Row, folder: Path) -> Iterator[str]
     if result.code or is_warned(result.stderr) != row.exposes:
         yield f"with --yes: {result.output}"
     after = settle(cluster)
-    if any(not is_header(each, row, before | after) for each in before ^ after) != row.changes_records:
+
+    def is_exempt(line: Line) -> bool:
+        return row.own_header and is_header(line, row.zone, before | after)
+
+    if any(not is_exempt(each) for each in before ^ after) != row.changes_records:
         yield "the row is wrong about whether records change"
-    for sign, shown, real in zip(
-        "-+", read_shown(preview.stdout, row.zone), (before - after, after - before), strict=True
-    ):
-        if wrong := {each for each in shown ^ real if not is_header(each, row, before | after)}:
-            yield f"{sign} not shown: {sorted(wrong & real)}, untrue: {sorted(wrong & shown)}\n{preview.stdout}"
+    yield from find_wrong_lines(preview.stdout, row.zone, before, after, is_exempt)
 
 
 @CLOUDS
