@@ -15,8 +15,15 @@ from ownership.view import ZoneOwnership
 from tests.effort import SEED, effort, vary_seed
 from tests.rules.source import ROOT
 from tests.simulator.exact.run import STEPS as EXACT_STEPS
-from tests.simulator.generated import coverage, reachability, values
-from tests.simulator.generated.generator import CONTESTED_STEPS, IN_USE_STEPS, VALUES_STEPS, reduce_steps, run_seed
+from tests.simulator.generated import coverage, handovers, previews, reachability, values
+from tests.simulator.generated.generator import (
+    CONTESTED_STEPS,
+    HANDOVER_STEPS,
+    IN_USE_STEPS,
+    VALUES_STEPS,
+    reduce_steps,
+    run_seed,
+)
 from tests.simulator.generated.run import STEPS
 
 SIGNED_SEED = 10
@@ -26,11 +33,16 @@ PROVIDER_SEED = 1
 IN_USE_SEED = 3
 """The third parts of this seed and of the next two are at other providers than that of SIGNED_SEED."""
 MISSPELT_SEED = 4262
-"""The first two steps of its fifth part misspell the Ingress class, with hosted zones and at Route 53."""
+"""The first two steps of its sixth part misspell the Ingress class, with hosted zones and at Route 53."""
 DECLARED_CHILD_SEED, UNDELEGATED_CHILD_SEED = 731008, 254
 """Their first parts have a child at home below Cloudflare. It is private by its field, or by default."""
 CLOUDFLARE_SEED = 28
-"""The second step of its fifth part is at Cloudflare, and has the hosted provider too."""
+"""The second step of its sixth part is at Cloudflare, and has the hosted provider too."""
+PREVIEW_SEED = 550049
+RECORD_STEP, REVERSE_STEP, CHILD_STEP = 1, 9, 39
+"""In PREVIEW_SEED, these steps compare the previews of `record add`, `zone set --reverse-from` and `zone create`."""
+HANDOVER_SEED = 550002
+"""Its fifth part has a view, and both safe and unsafe handovers."""
 
 
 def simulate(seed: int, *options: str) -> list[str]:
@@ -46,7 +58,30 @@ def digests(lines: list[str]) -> list[str]:
 
 @pytest.mark.slow
 def test_runs_keep_all_promises() -> None:
-    simulate(SEED or SIGNED_SEED, "--count", str(effort(1, full=30)), f"--steps=1-{effort(315, full=409)}")
+    simulate(
+        SEED or SIGNED_SEED, "--count", str(effort(1, full=30)), f"--steps=1-{effort(HANDOVER_STEPS[-1], full=409)}"
+    )
+
+
+@pytest.mark.slow
+def test_generator_draws_every_counted_situation() -> None:
+    with_previews = run_seed(PREVIEW_SEED, [RECORD_STEP, REVERSE_STEP, CHILD_STEP])
+    with_handovers = run_seed(HANDOVER_SEED, HANDOVER_STEPS)
+    assert with_previews.findings + with_handovers.findings == []
+    drawn = with_previews.situations + with_handovers.situations
+    assert set(drawn) == set(coverage.Situation), "If the steps have changed, choose other seeds."
+
+
+@pytest.mark.slow
+def test_runs_catch_a_preview_that_omits_derived_records() -> None:
+    with patch("operations.change.predict.consequences.Consequences.list_changes", return_value=[]):
+        assert run_seed(PREVIEW_SEED, [REVERSE_STEP]).outcome == previews.PROMISE
+
+
+@pytest.mark.slow
+def test_runs_catch_a_missing_warning_of_an_unsafe_handover() -> None:
+    with patch("controllers.apps.endpoint.status.report._warn_of_unsafe_handover", return_value=None):
+        assert run_seed(HANDOVER_SEED, HANDOVER_STEPS).outcome == handovers.PROMISE
 
 
 @pytest.mark.slow

@@ -6,6 +6,7 @@ import gc
 import multiprocessing
 import sys
 import traceback
+from collections import Counter
 from collections.abc import Sequence
 from functools import partial
 from multiprocessing.pool import Pool
@@ -35,6 +36,7 @@ class Batch:
                 self._print_run(seed, report)
             if reduced == "first":
                 self._reduce(pool)
+        self._print_situations()
         if len(self._seeds) > 1:
             self._print_gaps(commands)
         failed = sum(bool(each.findings) for each in self._reports.values())
@@ -57,6 +59,13 @@ class Batch:
             print(*pool.apply(_run, (seed, steps)).transcript, sep="\n")
             print(f"Reduced to {len(steps)} of {len(report.steps)} steps: {_replay(seed, steps)}")
             return
+
+    def _print_situations(self) -> None:
+        counts: Counter[coverage.Situation] = Counter()
+        for report in self._reports.values():
+            counts += report.situations
+        for situation in coverage.Situation:
+            print(f"Checked {counts[situation]} times: {situation}")
 
     def _print_gaps(self, commands: set[str]) -> None:
         pairs = coverage.valid_pairs()

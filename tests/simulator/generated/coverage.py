@@ -1,8 +1,9 @@
-"""What generated runs have to reach: every command that changes DNS, and every pair of features."""
+"""What generated runs have to reach: every command that changes DNS, every pair of features, and some situations."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from enum import StrEnum
 from itertools import combinations
 from typing import Any, Final
 
@@ -13,6 +14,22 @@ from tests.simulator.generated.model import Model
 from tests.simulator.site import HOSTED
 
 Pair = tuple[str, str]
+
+
+class Situation(StrEnum):
+    """A situation that a run counts, because its check would pass unnoticed if the generator never drew it.
+
+    A preview counts only if it shows a change, and if that change was compared with the published records.
+    """
+
+    PREVIEW_OF_RECORDS = "preview of an edit of records"
+    PREVIEW_OF_SETTINGS = "preview of an edit of a Zone"
+    PREVIEW_OF_ZONE = "preview of a new or deleted Zone"
+    PREVIEW_OF_OTHER_ZONE = "preview of records in another Zone"
+    SAFE_HANDOVER = "safe handover"
+    UNSAFE_HANDOVER = "unsafe handover"
+    ROUTE_IN_OTHER_VIEW = "route that serves only another view"
+
 
 _READING: Final = (
     *("zone list", "zone show", "zone history", "zone export", "record list", "name-server list", "token list"),

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import hashlib
 import traceback
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import Final
 
@@ -18,7 +19,7 @@ from tests.simulator.exact.installation import Installation, contested_zone, zon
 from tests.simulator.exact.installation import draw_installation as draw_exact_installation
 from tests.simulator.exact.run import BrokenPromiseError
 from tests.simulator.exact.run import Run as ExactRun
-from tests.simulator.generated import coverage, upgrades
+from tests.simulator.generated import coverage, handovers, upgrades
 from tests.simulator.generated.checks import REGISTRY
 from tests.simulator.generated.contest import ContestedRelease
 from tests.simulator.generated.dice import Dice, NoCandidateError
@@ -35,9 +36,17 @@ OVERLAPPING_STEPS: Final = range(1, 41)
 EXACT_STEPS: Final = range(101, 201)
 IN_USE_STEPS: Final = range(201, 231)
 CONTESTED_STEPS: Final = range(301, 316)
+HANDOVER_STEPS: Final = range(351, 359)
 VALUES_STEPS: Final = range(401, 410)
 CONTESTED_VALUES_STEPS: Final = VALUES_STEPS[6:]
-STEP_NUMBERS: Final = (*OVERLAPPING_STEPS, *EXACT_STEPS, *IN_USE_STEPS, *CONTESTED_STEPS, *VALUES_STEPS)
+STEP_NUMBERS: Final = (
+    *OVERLAPPING_STEPS,
+    *EXACT_STEPS,
+    *IN_USE_STEPS,
+    *CONTESTED_STEPS,
+    *HANDOVER_STEPS,
+    *VALUES_STEPS,
+)
 _LAST_STEP: Final = 250
 """The number of the steps that end every run."""
 
@@ -50,6 +59,7 @@ class Report:
         findings: The broken promises, in the order in which they were found.
         steps: The numbers of the steps that were taken. A run ends with the step that has a finding.
         digest: It covers all writes to the API and to providers, with their times.
+        situations: How often each situation was checked.
     """
 
     findings: list[str]
@@ -59,6 +69,7 @@ class Report:
     transcript: list[str]
     digest: str
     writes: int
+    situations: Counter[coverage.Situation] = field(default_factory=Counter)
 
     @property
     def outcome(self) -> str | None:
@@ -73,6 +84,7 @@ def run_seed(seed: int, numbers: Sequence[int] = STEP_NUMBERS) -> Report:
         EXACT_STEPS: _run_exact,
         IN_USE_STEPS: _run_in_use,
         CONTESTED_STEPS: _run_contested,
+        HANDOVER_STEPS: _run_handovers,
         VALUES_STEPS: _run_upgrades,
     }
     report = None
@@ -116,6 +128,7 @@ def _join(first: Report, second: Report) -> Report:
         transcript=[*first.transcript, *second.transcript],
         digest=_digest([first.digest.encode(), second.digest.encode()]),
         writes=first.writes + second.writes,
+        situations=first.situations + second.situations,
     )
 
 
@@ -154,6 +167,31 @@ def _run_one_by_one(seed: int, numbers: Sequence[int], installation: Installatio
         # A failure of the set-up is repeated with the first step.
         steps = taken or list(numbers[:1])
         return Report(findings, steps, set(), set(), transcript, _digest(writes), len(writes))
+
+
+def _run_handovers(seed: int, numbers: Sequence[int]) -> Report:
+    dice = Dice(str(seed)).about("handovers")
+    installation = handovers.draw_installation(dice)
+    with _run_slow_cluster(installation.features, seed) as cluster:
+        _lag_watches(cluster, dice.about("lag"))
+        writes = _trace_writes(cluster)
+        run = handovers.Handovers(cluster, installation)
+        taken: list[int] = []
+        findings = []
+        try:
+            with run.cleanup:
+                run.set_up()
+                for number in numbers:
+                    taken.append(number)
+                    run.take_step(dice.about(number), number)
+        except BrokenPromiseError as error:
+            findings.append(str(error))
+        except Exception:  # noqa: BLE001 - the transcript shows how it came to that
+            findings.append(f"step_can_be_taken: {traceback.format_exc(limit=-5, chain=False)}")
+        transcript = _with_log(run.transcript, cluster)
+        # A failure of the set-up is repeated with the first step.
+        steps = taken or list(numbers[:1])
+        return Report(findings, steps, set(), set(), transcript, _digest(writes), len(writes), run.situations)
 
 
 def _run_upgrades(seed: int, numbers: Sequence[int]) -> Report:
@@ -230,6 +268,7 @@ def _run_overlapping(seed: int, numbers: Sequence[int]) -> Report:
             transcript=_with_log(run.transcript, cluster),
             digest=_digest(writes),
             writes=len(writes),
+            situations=run.situations,
         )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -14,12 +15,15 @@ from kube.errors import KubeError
 from tests.cli.command import Result
 from tests.simulator import faults
 from tests.simulator.cluster import Cluster, Object
+from tests.simulator.generated import previews
 from tests.simulator.generated.checks import Checker
+from tests.simulator.generated.coverage import Situation
 from tests.simulator.generated.dice import Dice
 from tests.simulator.generated.findings import Finding
 from tests.simulator.generated.installation import Installation, ZoneView, view_of
 from tests.simulator.generated.model import REVERSE_PREFIX, Probe, Record, Zone
 from tests.simulator.monitors import Monitors
+from tests.simulator.published import SETTLE_S
 from tests.simulator.world import Process
 
 CALM_S: Final = 30.0
@@ -49,6 +53,8 @@ class Run:
     Attributes:
         findings: The broken promises.
         commands: The commands that have succeeded.
+        situations: How often each situation was checked.
+        compares_previews: Whether commands now run as a dry run first, and are compared with that.
         attacks: The objects that attackers have written, each with the zone that it aims at.
     """
 
@@ -64,6 +70,8 @@ class Run:
         self.findings: list[Finding] = []
         self.last_output = ""
         self.commands: set[str] = set()
+        self.situations: Counter[Situation] = Counter()
+        self.compares_previews = False
         self.transcript: list[str] = []
         self._repeat_edit = repeat_edit
         self.web_servers: dict[str, Process] = {}
@@ -138,8 +146,21 @@ class Run:
             self.calm_down()
             request()
 
-    def command(self, *arguments: str, interruption: Interruption | None = None, stdin: str | None = None) -> Result:
+    def command(
+        self,
+        *arguments: str,
+        zone: Zone | None = None,
+        interruption: Interruption | None = None,
+        stdin: str | None = None,
+    ) -> Result:
+        """Run a command. Its preview can be compared only if the caller names the `zone` that it works on."""
         self.note(f"  $ dns-api {' '.join(arguments)}")
+        has_preview = " ".join(arguments[:2]) in previews.SITUATIONS
+        if zone is not None and has_preview and self.compares_previews:
+            return self._run_after_preview(zone, arguments)
+        return self._run_command(arguments, interruption, stdin)
+
+    def _run_command(self, arguments: tuple[str, ...], interruption: Interruption | None, stdin: str | None) -> Result:
         try:
             with self._interrupting(interruption):
                 result = self.cluster.run_patiently(*arguments, stdin=stdin)
@@ -154,7 +175,9 @@ class Run:
         return result
 
     def zone_command(self, zone: Zone, command: str, *more: str, interruption: Interruption | None = None) -> Result:
-        return self.command(*command.split(), f"{zone.namespace}/{zone.name}", *more, interruption=interruption)
+        return self.command(
+            *command.split(), f"{zone.namespace}/{zone.name}", *more, zone=zone, interruption=interruption
+        )
 
     def insist(
         self,
@@ -229,6 +252,53 @@ class Run:
 
         with patch.object(world, "run", run_command), patch.object(self, "_on_command_write", count):
             yield
+
+    # Previews
+
+    @contextmanager
+    def comparing_previews(self) -> Iterator[None]:
+        """Compare each command within a block with its preview. No other change may be in progress when one starts."""
+        with patch.object(self, "compares_previews", new=True):
+            yield
+
+    def _run_after_preview(self, zone: Zone, arguments: tuple[str, ...]) -> Result:
+        self.world.sleep(2.0)  # A watch can lag without any fault, so a new ZoneClass may have no status yet.
+        preview = previews.Preview(self.cluster, self.model, zone, arguments)
+        result = self._run_command(arguments, None, None)
+        if preview.result.code == 0:
+            problems = self._wait_for_outcome(preview)
+            self._count_preview(preview, zone)
+        elif result.code == 0:
+            problems = [f"the command succeeds, but its dry run has failed: {preview.result.stderr}"]
+        else:
+            problems = []
+        for each in problems:
+            self.report(Finding(previews.PROMISE, f"`{preview.command}` of {zone}", each, (zone,), preview.command))
+        return result
+
+    def _wait_for_outcome(self, preview: previews.Preview) -> list[str]:
+        """Wait for the consequences of a command, and return what its preview has got wrong.
+
+        This cannot use `settle`, because the model may already expect the step's next change.
+        """
+        deadline = self.world.now + 2 * (SETTLE_S + self.world.propagation_s)
+        while True:
+            self.world.sleep(SETTLE_S)
+            problems = preview.find_wrong_lines()
+            if not problems or self.world.now > deadline:
+                return problems
+            # A preview shows the changes that the change guard blocks, but not the removal of frozen names.
+            for zone in self.model.zones:
+                if self.is_blocked(zone) and not self._has_frozen_names(zone):
+                    self._confirm(zone)
+
+    def _count_preview(self, preview: previews.Preview, zone: Zone) -> None:
+        changed = preview.list_changed_zones()
+        self.note(f"  compared with the preview, which changes the Zones {sorted(changed)}")
+        if changed:
+            self.situations[previews.SITUATIONS[preview.command]] += 1
+        if changed - {zone.name}:
+            self.situations[Situation.PREVIEW_OF_OTHER_ZONE] += 1
 
     # Faults
 
@@ -326,8 +396,15 @@ class Run:
     def confirm_blocked_changes(self) -> None:
         for zone in self.model.zones:
             if self.is_blocked(zone) and not zone.is_abandoned:
-                with suppress(KubeError):
-                    self.zone_command(zone, "zone confirm", "--yes", "--timeout", "20s")
+                self._confirm(zone)
+
+    def _has_frozen_names(self, zone: Zone) -> bool:
+        status = (self.stored(zone) or {}).get("status", {})
+        return bool(status.get("blockedChange", {}).get("cause") == "FrozenNames")
+
+    def _confirm(self, zone: Zone) -> None:
+        with suppress(KubeError):
+            self.zone_command(zone, "zone confirm", "--yes", "--timeout", "20s")
 
 
 @dataclass(frozen=True, slots=True)

@@ -65,7 +65,7 @@ def refuse_pointer(run: Run, dice: Dice) -> None:
         return
     for choice in ("never", "auto"):
         record.has_pointer.turn(choice == "auto")
-        run.command("record", "set", *edits.target_of(record), "--ptr", choice)
+        run.command("record", "set", *edits.target_of(record), "--ptr", choice, zone=record.zone)
         run.settle()
 
 

@@ -115,7 +115,7 @@ def draw_interruption(run: Run, dice: Dice, records: list[Record], writes: int) 
             edit(run, dice.about("meanwhile"), records)
         run.world.sleep(dice.pick("delay", (0.0, 0.1, 2.0)))
 
-    if kind == "none":
+    if kind == "none" or run.compares_previews:
         return None
     return Interruption(at_write, edit_meanwhile if kind == "edit" else None)
 
@@ -137,7 +137,7 @@ def run_record_command(run: Run, dice: Dice, record: Record, answer: Answer, *ar
     others = [each for each in editable(run, [record.zone]) if each is not record]
     was_certain = record.history.is_certain
     version = record.history.propose(answer)
-    result = run.command(*arguments, interruption=draw_interruption(run, dice, others, 2))
+    result = run.command(*arguments, zone=record.zone, interruption=draw_interruption(run, dice, others, 2))
     version.is_acknowledged = result.code == 0
     if version.is_acknowledged and was_certain:
         run.expect_done(

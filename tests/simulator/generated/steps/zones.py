@@ -110,7 +110,8 @@ def _create_one_of(run: Run, dice: Dice, zones: list[Zone]) -> None:
     if covered is not None:
         run.settle()
     # With a command, the manifest that follows could not take back a delegation that the command has asked for.
-    uses_command = dice.chance("command", 0.7) and "undelegated" not in zone.features
+    prefers_command = run.compares_previews or dice.chance("command", 0.7)
+    uses_command = prefers_command and "undelegated" not in zone.features
     options = _choose_reachability(dice, zone) if uses_command else []
     source = _publish_in_parent(run, dice, zone)
     prepare(run, zone)
@@ -125,7 +126,8 @@ def _create_one_of(run: Run, dice: Dice, zones: list[Zone]) -> None:
     if uses_command:
         arguments = ["--name", zone.name, "--zone-class", f"{PLATFORM}/{zone.name}", "-n", zone.namespace, "--yes"]
         interruption = edits.draw_interruption(run, dice, edits.editable(run, _needed_by(zone)), 2)
-        if run.command("zone", "create", zone.domain, *arguments, *options, interruption=interruption).code == 0:
+        result = run.command("zone", "create", zone.domain, *arguments, *options, zone=zone, interruption=interruption)
+        if result.code == 0:
             _check_stored_reachability(run, zone, "zone create")
             run.expect_done("zone create", [each for each in run.probes_of(zone) if each.kind == "record"])
     run.calm_down()
@@ -347,7 +349,8 @@ def change_reachability(run: Run, dice: Dice) -> None:
     value = dice.pick("value", (each for each in _REACHABLE_FROM if _can_declare(run, zone, each)))
     zone.reachable_from = value
     run.model.expect_reachability()
-    if not dice.chance("command", 0.6):
+    uses_command = run.compares_previews or dice.chance("command", 0.6)
+    if not uses_command:
         run.note(f"  set reachableFrom of {zone} to {value}")
         run.retry(partial(run.cluster.patch, run.view(zone).zone(), {"spec": {"reachableFrom": value}}))
     elif _change_setting(run, dice, zone, "zone set", "--reachable-from", _REACHABLE_FROM[value], "--yes", "--force"):
