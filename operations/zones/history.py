@@ -278,7 +278,10 @@ class _Planner:
         self, zone: StoredZone, records: Mapping[ObjectKey, Record], history: History, revision: int, glue: Glue
     ) -> None:
         self.skipped: list[CommandError] = []
-        self._zone, self._records, self._revision, self._glue = zone, records, revision, glue
+        self._zone, self._records, self._revision = zone, records, revision
+        # A restored RecordSet replaces a derived record, such as an included copy, so the preview must show that too.
+        derived = (each for each in records.values() if each.is_overridable and each.zone_key == zone.key)
+        self._glue = {(each.name, each.type): each for each in derived} | dict(glue)
         self._sources = history.sources_at(revision) | history.sources_at(history.latest)
         self._to_disable = history.disabled_at(revision)
         self._holders: defaultdict[str, dict[str, ObjectKey]] = defaultdict(dict)

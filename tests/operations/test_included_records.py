@@ -16,6 +16,7 @@ from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION
 from controllers.core.history.controller import _find_source
 from kube.errors import NotFound
 from kube.objects import ObjectKey, ObjectMeta
+from operations.change.diff import compare_changes
 from operations.change.records import ZoneEditor
 from operations.imports.convergence import Convergence, plan_records
 from operations.read.objects import StoredZone
@@ -87,6 +88,17 @@ def test_rollback_restores_an_override(metadata: dict[str, Any], steps: int) -> 
     planner = _Planner(StoredZone.parse(ZONE), records, History([], 1, {holder: item}, True), 1, {})
     planner.restore(ObjectKey("n", "override"), {"name": "www", "type": "A", "ttl": 60, "a": BODIES["A"]})
     assert len(planner.finish()) == steps
+
+
+@pytest.mark.parametrize(("zone_name", "replaced"), [("zone", ["60 192.0.2.1"]), ("other", [])])
+def test_rollback_shows_the_copy_that_its_override_replaces(zone_name: str, replaced: list[str]) -> None:
+    records = {ObjectKey("n", "a"): Record(www("A", COPY, ttl=60, zoneRef={"name": zone_name}), DOMAIN)}
+    planner = _Planner(StoredZone.parse(ZONE), records, History([], 1, {}, True), 1, {})
+    planner.restore(
+        ObjectKey("n", "override"), {"name": "www", "type": "A", "ttl": 60, "a": {"addresses": ["10.0.0.1"]}}
+    )
+    (row,) = compare_changes(planner.finish())
+    assert (list(row.old), list(row.new)) == (replaced, ["60 10.0.0.1"])
 
 
 @pytest.mark.parametrize(
