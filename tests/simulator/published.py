@@ -63,6 +63,8 @@ def read_shown(output: str, own_zone: str) -> tuple[set[Line], set[Line]]:
     for line in output.splitlines():
         if heading := _ZONE_HEADING.match(line) or _DOMAIN_HEADING.match(line):
             zone = heading[1]
+        elif line.endswith("(disabled)"):
+            continue  # A disabled RecordSet publishes nothing.
         elif (found := _DIFFERENCE.match(line)) and found[3] in _TYPES:
             shown[found[1]].add(Line(zone, found[2].removesuffix("."), found[3], found[4].removesuffix(".")))
     return shown["-"] - shown["+"], shown["+"] - shown["-"]

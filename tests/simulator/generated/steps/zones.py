@@ -154,9 +154,8 @@ def _choose_reachability(dice: Dice, zone: Zone) -> list[str]:
         return ["--delegate"]
     if zone.reachability != PRIVATE_NETWORK:
         return []
-    if zone.place == zone.parent.place and zone.parent.reachability == INTERNET:
-        return []  # The Internet reaches the name servers that the child shares with its parent.
     # The name servers have private addresses. Without an option, the command declares such a child private.
+    # It makes an exception if a public parent lists the same name servers, but each class of a run has names of its own.
     is_delegation_needed = breaks_chain_of_trust(zone)
     if is_delegation_needed or dice.chance("delegate", 0.25):
         return ["--delegate"]
