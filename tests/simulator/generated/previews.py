@@ -18,6 +18,7 @@ SITUATIONS: Final = {
     **dict.fromkeys(("zone create", "zone delete"), Situation.PREVIEW_OF_ZONE),
 }
 """The commands whose previews are compared, and what each counts as in the coverage of a run."""
+_UNKNOWN_SERVERS: Final = "(known when the zone is live)"
 _WEBHOOK: Final = Place("webhook")
 _CHOSEN_BY_PROVIDER: Final = ("alias", "health")
 """The writers of records whose addresses are chosen while they are served, so that no preview can know them."""
@@ -63,10 +64,19 @@ class Preview:
             return True
         if any(each.name == line.name and each.writer in _CHOSEN_BY_PROVIDER for each in self._model.records):
             return True
+        if self._is_announced_without_servers(line, lines):
+            return True
         # The deletion of a Zone lists every RecordSet that it deletes, even if the Zone has not published it.
         if self.command == "zone delete" and line.zone == self._zone.name and line not in lines:
             return self._is_refused_or_evicted(line.value)
         return any(_is_mixed_up_by_webhook(line, child) for child in self._model.zones)
+
+    def _is_announced_without_servers(self, line: Line, lines: set[Line]) -> bool:
+        """Return whether a line belongs to a published delegation whose name servers the preview could not know yet."""
+        _, added = read_shown(self.result.stdout, self._zone.name)
+        if line._replace(value=_UNKNOWN_SERVERS) not in added:
+            return False
+        return any((each.zone, each.name, each.type) == (line.zone, line.name, "NS") for each in lines)
 
     def _is_refused_or_evicted(self, value: str) -> bool:
         if value in self._model.refused_values or f"{value}." in self._model.refused_values:

@@ -263,6 +263,7 @@ class Run:
 
     def _run_after_preview(self, zone: Zone, arguments: tuple[str, ...]) -> Result:
         self.world.sleep(2.0)  # A watch can lag without any fault, so a new ZoneClass may have no status yet.
+        self._wait_for_pending_deletions()
         preview = previews.Preview(self.cluster, self.model, zone, arguments)
         result = self._run_command(arguments, None, None)
         if preview.result.code == 0:
@@ -275,6 +276,17 @@ class Run:
         for each in problems:
             self.report(Finding(previews.PROMISE, f"`{preview.command}` of {zone}", each, (zone,), preview.command))
         return result
+
+    def _wait_for_pending_deletions(self) -> None:
+        """Wait for the deletions that are still PENDING at Route 53, which `settle` takes for finished.
+
+        Route 53 stops listing a record at once, but its RecordSet and the copies in views stay until the change is INSYNC.
+        """
+        deadline = self.world.now + self.world.propagation_s  # An attacker's finalizer can block a deletion forever.
+        while self.world.now < deadline:
+            if not any("deletionTimestamp" in each["metadata"] for each in self.cluster.list(RECORD_SETS)):
+                return
+            self.world.sleep(QUIET_S)
 
     def _wait_for_outcome(self, preview: previews.Preview) -> list[str]:
         """Wait for the consequences of a command, and return what its preview has got wrong.
