@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator
 from datetime import datetime
 from typing import Final
@@ -82,7 +83,8 @@ def _cached_until_s(manifest: ManifestObject, entries: Iterable[SnapshotEntry], 
     ttls_s = [entry.record.ttl for entry in entries]
     if manifest.spec.soa is not None:
         ttls_s.append(manifest.spec.soa.ttl)  # It also bounds negative answers and the name servers' records.
-    until_s = int(now.timestamp()) + min(max(ttls_s, default=0), MAX_CACHE_TTL_S)
+    # Round up, because the name servers serve these answers for a moment longer, until they have loaded the snapshot.
+    until_s = math.ceil(now.timestamp()) + min(max(ttls_s, default=0), MAX_CACHE_TTL_S)
     return max(until_s, manifest.time_s(UNSIGNED_UNTIL))
 
 

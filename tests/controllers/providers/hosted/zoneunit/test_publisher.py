@@ -225,6 +225,13 @@ async def test_signed_revision_is_the_first_with_the_current_keys(zone: Publishi
     assert zone.signing.revision_in(history) is None
 
 
+async def test_wait_for_a_ds_record_is_rounded_up(zone: Publishing) -> None:
+    await zone.publish(WWW)
+    zone.passed_s = 0.8
+    await zone.publish(WWW, MAIL)
+    assert zone.manifest["metadata"]["annotations"][UNSIGNED_UNTIL] == str(START_S + 1 + zone.header.soa.ttl)
+
+
 async def test_only_unsigned_answers_extend_the_wait_for_a_ds_record(zone: Publishing) -> None:
     await zone.publish(WWW)
     zone.use_new_keys()
