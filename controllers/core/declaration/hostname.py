@@ -17,11 +17,10 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false
-from controllers.api.derived import gives_way, included_from
-from controllers.api.endpoint_group import OWNER_NAMESPACE_LABEL
+from controllers.api.derived import gives_way, included_from, tenant_of
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.state.grant import is_certificate_issuer
 from controllers.core.state.inputs import ZoneInputs
 from controllers.core.state.name_servers import find_name_server, name_server_names
@@ -234,17 +233,18 @@ class HostnameIndex:
         return hostnames
 
 
-def guess_endpoint_namespaces(claims: Iterable[RecordSet]) -> frozenset[str]:
-    """Return the namespaces that appear to store generated RecordSets for the sources of other namespaces.
+def guess_endpoint_namespaces(claims: Iterable[RecordSet], units: Iterable[ZoneUnit]) -> frozenset[str]:
+    """Return the namespaces that store generated RecordSets for the sources of other namespaces.
 
-    The guess relies on labels, which a tenant can forge. Use it only for previews, which do not know the endpoint
-    namespace in the manager's configuration.
+    A preview does not know the endpoint namespace in the manager's configuration, and a tenant can forge the label
+    that names a source's namespace. So the label of a RecordSet that the core controller has evaluated counts only if
+    the ZoneUnits show that the controller has believed the label.
     """
-    return frozenset(
-        claim.meta.namespace
-        for claim in claims
-        if claim.meta.labels.get(OWNER_NAMESPACE_LABEL, claim.meta.namespace) != claim.meta.namespace
-    )
+    labelled = [each for each in claims if tenant_of(each, [each.meta.namespace]) != tenant_of(each)]
+    if not labelled:
+        return frozenset()
+    believed = {item.key for unit in units for item in unit.spec.record_sets if item.tenant_namespace}
+    return frozenset(each.meta.namespace for each in labelled if each.key in believed or not each.status.conditions)
 
 
 def _warning(message: str) -> ConditionResult:

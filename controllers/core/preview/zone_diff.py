@@ -371,7 +371,7 @@ def find_rejection(
     # Items stay as they are without their RecordSets, so unrelated RecordSets need no evaluation.
     related = (each for each in existing if _names_of(each) & names or composed.get(each.key) != each.meta.generation)
     claims = {claim.key: claim for claim in (*related, *changed)}
-    inputs = inputs.with_endpoint_namespaces(guess_endpoint_namespaces(claims.values()))
+    inputs = inputs.with_endpoint_namespaces(guess_endpoint_namespaces(claims.values(), inputs.units))
     composition = compose(replace(inputs, record_sets=tuple(claims.values())))
     return first_rejection(composition, changed)
 
@@ -512,7 +512,7 @@ class _IndexedState:
             record_sets=tuple(claims),
             units=tuple(units),
             versions=resolve_versions(self._contracts, provider, zone, units),
-            namespaces=Namespaces.read(state.namespaces.get, namespaces, guess_endpoint_namespaces(claims)),
+            namespaces=Namespaces.read(state.namespaces.get, namespaces, guess_endpoint_namespaces(claims, units)),
             authority=self._directory.evaluate(zone),
             include=IncludeInputs(self._directory.included_zone(zone)),
             withdrawals=WithdrawalInputs(

@@ -7,12 +7,13 @@ from typing import Any
 
 import pytest
 
-from controllers.api.condition import ACCEPTED
+from controllers.api.condition import ACCEPTED, ConditionType
 from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.zone import ZoneStatus
 from controllers.core.declaration.hostname import HostnameIndex, guess_endpoint_namespaces
 from controllers.core.state.inputs import Namespaces
 from controllers.core.state.name_servers import name_server_names
+from operations.change.predict.assumed_status import with_conditions
 from tests.controllers.core import build
 from tests.controllers.core.declaration.tenants import LABELS, SharedZone, grant
 
@@ -198,8 +199,12 @@ def test_endpoint_records_in_a_shared_namespace_belong_to_their_sources(shared: 
     assert zone.add(f"{shared} shop AAAA", **source("b")) == CONFLICT
     assert zone.add(f"{shared} ns1 A", **source("b")) == CONFLICT
     assert zone.add("a _acme-challenge.shop TXT") == OK
-    assert guess_endpoint_namespaces(zone.claims.values()) == {shared}
+    assert guess_endpoint_namespaces(zone.claims.values(), ()) == {shared}, "new RecordSets are taken at their word"
     assert zone.add("b shop HTTPS", **source("a")) == CONFLICT, "the label is forged"
+    assert zone.add("b blog A", **source("a")) == OK
+
+    evaluated = [with_conditions(each, {ConditionType.ACCEPTED: ACCEPTED}) for each in zone.claims.values()]
+    assert guess_endpoint_namespaces(evaluated, zone.units) == {shared}
 
 
 def with_name_servers(zone: SharedZone, *names: str) -> SharedZone:
