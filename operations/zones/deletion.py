@@ -26,7 +26,7 @@ from operations.change.proposal import Effect, Fate, Proposal, Step, Wait, Write
 from operations.change.records import Change, apply_changes
 from operations.change.waiting import as_wait
 from operations.output.errors import CommandError
-from operations.read.conditions import DeletionGoal
+from operations.read.conditions import DeletionGoal, WaitState
 from operations.read.glue import read_zone_class, retains_records
 from operations.read.location import describe_location
 from operations.read.manifests import zone_ref_key
@@ -303,6 +303,11 @@ async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = REL
         await client.delete(ZONES, **zone.key._asdict(), uid=zone.meta.uid)
         if deletion.records:  # The user asked for their deletion, so deletion protection needs no second confirmation.
             await annotate_zone(client, zone, CONFIRM_CHANGE)
+        # Watches of different kinds are not ordered. If the manager saw a RecordSet go before it saw the Zone go, it
+        # would give the name or the quota to a rejected RecordSet. A timeout does no harm if the manager is down,
+        # because the next manager lists both kinds first.
+        if any(each.is_rejected for each in deletion.records):
+            await wait_for(client, ZONES, [zone.manifest], _has_manager_seen_deletion, timeout_s)
     for each in deletion.own_records:
         await apply_changes(client, [Change(each, None)])
     # A tenant can label a record as part of a delegation. The manager would never delete it, and the Zone would stay.
@@ -318,6 +323,11 @@ async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = REL
     if deletion.keeps_records:  # The Zone is gone already, so waiting for it would not cover them.
         deleted = [each.manifest for each in deletion.own_records]
         await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
+
+
+def _has_manager_seen_deletion(zone: Manifest | None) -> WaitState:
+    """Check that a deleted Zone's status is current. The API server raises the generation when a deletion starts."""
+    return WaitState(zone is None or parse_conditions(zone).find_current(ConditionType.PROGRAMMED) is not None)
 
 
 async def finish_deletion(client: Client, zone: StoredZone, timeout_s: float) -> list[str]:

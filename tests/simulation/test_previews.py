@@ -8,9 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from controllers.api.group import ZONE_UNITS
 from controllers.api.zone_sources import is_private_address
 from tests.cli.command import Cli
-from tests.simulator.cluster import Cluster, Features, run_cluster
+from tests.simulator.cluster import MANAGERS, Cluster, Features, run_cluster
+from tests.simulator.faults import lag_watches
 from tests.simulator.previews import ROWS, SECONDARY_TEXT, ZONE_FILES, Row
 from tests.simulator.published import SETTLE_S, Line, find_wrong_lines, is_header, read_published
 from tests.simulator.site import PLATFORM, Change, View, create_namespaces, wait_until_programmed
@@ -290,3 +292,20 @@ def test_import_asks_unless_the_user_names_the_public_zone() -> None:
         assert "private" not in cli.run(*arguments, "--name=public", stdin=text).stderr
         assert in_public(cluster) == {("nas.shop.test", "10.0.0.5")}
         assert "private" not in cli.run(*arguments, stdin=text).stderr
+
+
+@CLOUDS
+def test_deletion_gives_no_name_to_a_waiting_record_set_while_the_zones_watch_lags(provider: str) -> None:
+    with run_with_public_zone(provider) as (cluster, cli):
+        cli.ok("record", "add", "www.shop.test", "A", "192.0.2.1")
+        add_ingress(cluster, "www", "public", "192.0.2.66")  # The Ingress waits for the name.
+        assert in_public(cluster) == {("www.shop.test", "192.0.2.1")}
+
+        composed: list[object] = []
+        cluster.listeners.append(lambda _event: composed.extend(each["spec"] for each in cluster.list(ZONE_UNITS)))
+        lag_watches(
+            cluster, lambda component, plural: (5.0, 5.0) if component in MANAGERS and plural == "zones" else (0.0, 0.0)
+        )
+        cli.ok("zone", "delete", "public", "--with-records", "--force", "--timeout=15m")
+        assert composed
+        assert "192.0.2.66" not in str(composed)
