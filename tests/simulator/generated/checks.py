@@ -47,7 +47,7 @@ class Checker:
         self._contents: dict[str, dict[str, set[ProviderRecord]]] = {}
         self._caches: dict[Zone, ResolverCaches] = {}
         self._questions: dict[Zone, set[tuple[str, str]]] = {}
-        self._replies: dict[tuple[str, str, str], dns.message.Message] = {}
+        self._replies: dict[tuple[str, str, str], tuple[dns.message.Message, bool]] = {}
         self._outlasting: set[tuple[str, Zone]] = set()
         """The servers and children of deletions. Such a child must outlast its cut, as `_check_referrals` demands."""
         self._current: dict[str, dict[tuple[str, str], dns.message.Message]] = {}
@@ -299,11 +299,14 @@ class Checker:
         questions |= {(each.name, each.type) for each in probes if each.kind == "record"}
         for name, rdtype in sorted(questions):
             reply = self._query(server, name, rdtype)
-            if self._replies.get((server, name, rdtype)) is reply:
+            # A child's reply can stay the same while the parent is signed. Only from then on is the cut proven.
+            is_from_child = self._is_answered_by_child(server, zone, name)
+            last_reply, was_from_child = self._replies.get((server, name, rdtype), (None, False))
+            if last_reply is reply and was_from_child == is_from_child:
                 continue
-            self._replies[server, name, rdtype] = reply
+            self._replies[server, name, rdtype] = reply, is_from_child
             is_from_parent = _is_signed_by_parent(reply, zone) and not self._name_servers_of(server, zone)
-            if is_from_parent or self._is_answered_by_child(server, zone, name):
+            if is_from_parent or is_from_child:
                 reply = dns.message.make_response(dns.message.make_query(name, rdtype))  # Nothing of it is this zone's.
             caches.see(server, reply, self._cluster.world.time())
             if caches.is_secure and _is_denial_by(reply, zone) and not proves_absence(reply):
