@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from cli.connection import AllNamespacesOption, ConnectionFlags, run_with_client
-from cli.flags import OutputFormat, OutputFormatOption, add_group, parse_address, print_objects
+from cli.flags import OutputFormat, OutputFormatOption, parse_address, print_objects
 from controllers.api.condition import find_condition
 from controllers.api.switches import DYNDNS
 from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name, uses_http
@@ -48,13 +48,6 @@ ServerOption = Annotated[
 class RespondWhen(StrEnum):
     SERVED = "served"
     STORED = "stored"
-
-
-def register(app: typer.Typer) -> None:
-    commands = typer.Typer(
-        name="key", help="Manage keys for dynamic updates (RFC 2136, dyndns2, PowerDNS API).", no_args_is_help=True
-    )
-    add_group(app, commands, create_command, list_command, show_command, delete_command)
 
 
 def create_command(
@@ -271,3 +264,6 @@ def delete_command(name: NameArgument, *, flags: ConnectionFlags) -> None:
             typer.echo(f"deleted UpdateKey {short_name(key)}")
 
     flags.run(delete)
+
+
+SUBCOMMANDS = (create_command, list_command, show_command, delete_command)

@@ -20,7 +20,7 @@ from typing import Annotated, Any, Final, NoReturn
 
 import typer
 
-from cli.flags import RootGroup, with_option_groups
+from cli.flags import RootGroup, add_group, with_option_groups
 from cli.run.help_sections import HelpAllOption, is_full_help
 from cli.run.process import GC_THRESHOLDS
 from cli.startup import QUICK_COMMANDS, prepare_quick_command
@@ -63,7 +63,7 @@ RARE_TASKS: Final = {
         "backup": ("cli.backup", "Save all DNS objects and their ownership to a file."),
         "restore": ("cli.restore", "Restore a backup."),
         "ownership": ("cli.ownership.command", "Inspect and manage record ownership."),
-        "withdrawal": ("cli.withdrawal", "List address withdrawals, or waive their verification."),
+        "withdrawal": ("cli.withdrawal", "List or archive address withdrawals, or waive their verification."),
         "uninstall": ("cli.uninstall", "Remove the finalizers that are left after `helm uninstall`."),
     },
     "Run one component": {
@@ -123,12 +123,15 @@ def build_app(command_name: str | None, subcommand: str = "") -> typer.Typer:
 def _add_command(app: typer.Typer, name: str, module: ModuleType, subcommand: str) -> None:
     """Add a module's command. The command `update-gateway` is the function `update_gateway_command`.
 
-    A module that has subcommands, or that needs another command class, adds the command itself in `register`.
+    A module can instead list the functions of a group in `SUBCOMMANDS`, or add the command itself in `register`.
     """
     if name in ("record", "zone"):  # Their subcommands are loaded on demand too.
         module.register(app, subcommand)
     elif hasattr(module, "register"):
         module.register(app)
+    elif hasattr(module, "SUBCOMMANDS"):
+        _, summary = COMMANDS[name]
+        add_group(app, typer.Typer(name=name, help=summary, no_args_is_help=True), *module.SUBCOMMANDS)
     else:
         function = getattr(module, f"{name.replace('-', '_')}_command")
         app.command(name)(with_option_groups(function))

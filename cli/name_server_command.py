@@ -13,7 +13,6 @@ from cli.connection import Connection, ContextOption, KubeconfigOption, SystemNa
 from cli.flags import (
     OutputFormat,
     OutputFormatOption,
-    add_group,
     as_usage_error,
     parse_duration,
     print_data,
@@ -62,11 +61,6 @@ class RecordFlags:
 
     def __post_init__(self) -> None:
         parse_duration(self.timeout, "--timeout")
-
-
-def register(app: typer.Typer) -> None:
-    commands = typer.Typer(name="name-server", help="Add, list and delete name servers.", no_args_is_help=True)
-    add_group(app, commands, add_command, list_command, delete_command)
 
 
 def add_command(
@@ -207,3 +201,6 @@ def _offer_records(edit: NameServerEdit, records: RecordFlags, flags: ApiFlags) 
 def _ask(edit: NameServerEdit) -> bool:
     hint = " Answer after the server has started." if edit.mode is ListMode.ADD else ""
     return is_confirmed(f"Change the NS records?{hint}")
+
+
+SUBCOMMANDS = (add_command, list_command, delete_command)

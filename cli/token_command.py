@@ -7,18 +7,13 @@ from typing import Annotated, Any
 import typer
 
 from cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
-from cli.flags import OutputFormat, OutputFormatOption, add_group, print_data
+from cli.flags import OutputFormat, OutputFormatOption, print_data
 from kube.client import Client
 from operations.access.tokens import TokenRequest, create_token, list_tokens, revoke_token
 from operations.output.table import TableWriter
 from standalone.tokens import Role, Token
 
 NameArgument = Annotated[str, typer.Argument(metavar="NAME", help="Name of the token, which the history shows.")]
-
-
-def register(app: typer.Typer) -> None:
-    commands = typer.Typer(name="token", help="Give people and scripts access to `dns-api up`.", no_args_is_help=True)
-    add_group(app, commands, create_command, list_command, delete_command)
 
 
 def create_command(
@@ -106,3 +101,6 @@ def delete_command(name: NameArgument, kubeconfig: KubeconfigOption = None, cont
         typer.echo(f"Revoked {name}.", err=True)
 
     run_with_client(connect(kubeconfig, context), revoke)
+
+
+SUBCOMMANDS = (create_command, list_command, delete_command)

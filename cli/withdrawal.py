@@ -11,7 +11,7 @@ import typer
 import yaml
 
 from cli.connection import AllNamespacesOption, ConnectionFlags
-from cli.flags import OutputFormat, OutputFormatOption, add_group, as_usage_error, print_objects
+from cli.flags import OutputFormat, OutputFormatOption, as_usage_error, print_objects
 from controllers.api.condition import find_condition
 from controllers.api.record_withdrawal import (
     RECORD_WITHDRAWAL_WAIVERS,
@@ -33,15 +33,6 @@ from operations.records.withdrawal import create_waiver, delete_withdrawal, pars
 
 HEADER: Final = ("NAME", "ZONE", "OWNER", "ADDRESS", "ACCEPTED", "WITHDRAWN", "READY", "REASON")
 EXIT_NOT_READY: Final = 1
-
-
-def register(app: typer.Typer) -> None:
-    commands = typer.Typer(
-        name="withdrawal",
-        help="List or archive address withdrawals, or waive their verification.",
-        no_args_is_help=True,
-    )
-    add_group(app, commands, list_command, archive_command, waive_command)
 
 
 def list_command(
@@ -184,3 +175,6 @@ async def _waive(
         " do not reuse the address until the RecordWithdrawal is Ready"
     )
     typer.echo("  wait for it with: dns-api wait recordwithdrawal/" + f"{name} -n {namespace} --for condition=Ready")
+
+
+SUBCOMMANDS = (list_command, archive_command, waive_command)

@@ -36,12 +36,6 @@ class TrialFormat(StrEnum):
     VALUES = "values"
 
 
-def register(app: typer.Typer) -> None:
-    commands = typer.Typer(name="migrate", help="Migrate records from another DNS controller.", no_args_is_help=True)
-    commands.command("external-dns")(external_dns_command)
-    app.add_typer(commands)
-
-
 def external_dns_command(
     arguments: Annotated[
         list[str] | None,
@@ -132,3 +126,6 @@ def _print_report(report: TrialReport, output: TrialFormat) -> None:
     if report.values is None:
         raise CommandError("the values are withheld", "correct or waive each error above")
     typer.echo(dump_yaml([report.values]), nl=False)
+
+
+SUBCOMMANDS = (external_dns_command,)

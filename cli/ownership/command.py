@@ -12,7 +12,7 @@ import dns.tsig
 import typer
 
 from cli.connection import exit_on_error
-from cli.flags import OutputFormat, OutputFormatOption, add_group, as_usage_error, print_data
+from cli.flags import OutputFormat, OutputFormatOption, as_usage_error, print_data
 from cli.ownership.report import (
     EXIT_AMBIGUOUS,
     collect_findings,
@@ -154,11 +154,6 @@ MarkersOption = Annotated[
     bool, typer.Option("--markers", help="Include legacy markers even if that requires a zone transfer.")
 ]
 DryRunOption = Annotated[bool, typer.Option("--dry-run", help="Print the changes without applying them.")]
-
-
-def register(app: typer.Typer) -> None:
-    commands = typer.Typer(name="ownership", help="Inspect and manage record ownership.", no_args_is_help=True)
-    add_group(app, commands, show, verify, migrate_command, restore_command, release_command)
 
 
 def show(
@@ -354,3 +349,6 @@ async def _load_markers(backend: Backend, names: Iterable[str]) -> tuple[LegacyM
 
 def _parse_owners(texts: Iterable[str] | None) -> list[OwnerID]:
     return [parse_owner_id(text) for text in texts or ()]
+
+
+SUBCOMMANDS = (show, verify, migrate_command, restore_command, release_command)

@@ -518,10 +518,8 @@ class ZoneEditor:
         """Raise InputError if a copy of `record` at `name` would replace another record, or conflict with one."""
         if same_type := self.find_served(name, record.type):
             fix = "choose another name, or delete that record first"
-            if (set(same_type.rdatas), same_type.alias) == (
-                set(record.rdatas),
-                record.alias,
-            ):  # An interrupted rename leaves the same values at both names.
+            has_same_values = set(same_type.rdatas) == set(record.rdatas) and same_type.alias == record.alias
+            if has_same_values:  # An interrupted rename leaves the same values at both names.
                 fix = f"it has the same values, so to finish a rename, delete {record} once {same_type} is Live"
             raise InputError("name", f"{same_type} already exists", fix)
         derived = (each for each in self._derived.values() if each.name == name)
