@@ -6,7 +6,7 @@ Service keeps its records when its type changes.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
 from itertools import chain, islice, product
@@ -210,6 +210,11 @@ def _merge_hostnames(requests: Sequence[DesiredHostname]) -> DesiredHostname:
     return replace(merged, discovered=merge_targets([each.discovered or each.targets for each in requests]))
 
 
+def _nodes_with(address_type: str, nodes: Mapping[str, Iterable[tuple[str, str]]]) -> set[str]:
+    """Return the names of the Nodes that have an address of this type. `nodes` has pairs of type and address."""
+    return {name for name, addresses in nodes.items() if address_type in dict(addresses)}
+
+
 def _choose_nodes(candidates: set[str], ready: set[str], pods: Sequence[Pod]) -> set[str]:
     """Return the ready Nodes among `candidates`. If some of them run `pods`, return those with the healthiest Pods."""
     # If no Node is ready, the control plane may only have lost contact with them, so the name keeps all of them.
@@ -394,9 +399,8 @@ class ServicePlanner:
             pods = [pod for pod in in_namespace if pod.health is not PodHealth.NOT_RUNNING and service.selects(pod)]
             nodes = {pod.node: nodes[pod.node] for pod in pods if pod.node in nodes}
         # Choose the type of address first, so that a public name does not get internal addresses when a Node fails.
-        preferred = "ExternalIP" if "ExternalIP" in dict(chain.from_iterable(nodes.values())) else "InternalIP"
-        candidates = {name for name, addresses in nodes.items() if preferred in dict(addresses)}
-        chosen = _choose_nodes(candidates, ready, pods)
+        preferred = "ExternalIP" if _nodes_with("ExternalIP", nodes) else "InternalIP"
+        chosen = _choose_nodes(_nodes_with(preferred, nodes), ready, pods)
         addresses = (address for name in sorted(chosen) for kind, address in nodes[name] if kind == preferred)
         return parse_targets(addresses, ())
 
