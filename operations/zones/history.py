@@ -33,7 +33,7 @@ from kube.text import pluralize
 from operations.change.diff import format_values
 from operations.change.predict.record_edits import predict_changes
 from operations.change.proposal import Effect, Proposal, Wait, WriteContext
-from operations.change.records import Change, check_changes, with_suitable_provider
+from operations.change.records import Change, ZoneEditor, check_changes, with_suitable_provider
 from operations.change.steps import WriteRecords, split_phases
 from operations.output.errors import CommandError, StalePlanError
 from operations.read.glue import Glue, read_glue
@@ -280,8 +280,8 @@ class _Planner:
         self.skipped: list[CommandError] = []
         self._zone, self._records, self._revision = zone, records, revision
         # A restored RecordSet replaces a derived record, such as an included copy, so the preview must show that too.
-        derived = (each for each in records.values() if each.is_overridable and each.zone_key == zone.key)
-        self._glue = {(each.name, each.type): each for each in derived} | dict(glue)
+        derived = [each for each in records.values() if each.is_overridable and each.zone_key == zone.key]
+        self._without_record_sets = ZoneEditor(zone, derived, zone.key.namespace, glue=glue)
         self._sources = history.sources_at(revision) | history.sources_at(history.latest)
         self._to_disable = history.disabled_at(revision)
         self._holders: defaultdict[str, dict[str, ObjectKey]] = defaultdict(dict)
@@ -391,7 +391,7 @@ class _Planner:
     def _add(self, old: Record | None, new: Record | None) -> None:
         new = new and with_suitable_provider(self._zone, old, new, self._records)
         record = Change(old, new).record
-        self._changes.append(Change(old, new, self._glue.get((record.name, record.type))))
+        self._changes.append(Change(old, new, self._without_record_sets.find_served(record.name, record.type)))
 
 
 def _content_in(record: Record) -> Content:
