@@ -18,7 +18,7 @@ from operations.output.errors import CommandError
 from operations.read.objects import StoredZone
 from operations.read.store import Record, find_owner
 from operations.zones.approval import Approve, propose_approval
-from operations.zones.deletion import Deletion
+from operations.zones.deletion import Deletion, delete_zone
 from operations.zones.eviction import set_eviction
 from operations.zones.lifecycle import delete_dedicated_class
 from standalone.up.instances import state_directory
@@ -29,6 +29,7 @@ from tests.operations.objects import (
     DELETING,
     GITOPS,
     INCLUDED,
+    REJECTED,
     ROUTE53,
     SECONDARY,
     SERVED,
@@ -106,6 +107,33 @@ async def test_records_are_deleted_after_confirmation(api: FakeApi, run: Run) ->
     assert requests(api) == []
     assert "deleting zone" in await run("zone delete z --with-records --no-wait")
     assert requests(api) == ["DELETE zones/z", "PATCH zones/z", "DELETE recordsets/www"]
+
+
+@pytest.mark.parametrize(
+    ("other_state", "observed_generation", "waited_s"),
+    [
+        pytest.param(SERVED, 1, 0, id="no RecordSet waits for a name"),
+        pytest.param(REJECTED, 2, 0, id="the manager has seen the deletion"),
+        pytest.param(REJECTED, 1, 60, id="the manager is down"),
+    ],
+)
+async def test_deletion_waits_for_the_manager_if_a_rejected_record_set_could_take_a_name(
+    api: FakeApi, client: Client, other_state: Manifest, observed_generation: int, waited_s: int
+) -> None:
+    state = status()
+    for condition in state["conditions"]:
+        condition["observedGeneration"] = observed_generation
+    deleted = zone(meta={"generation": 2}, state=state)
+    record_sets = [record_set("www"), record_set("other", content("www"), state=other_state)]
+    store(api, deleted, *record_sets)
+    keep_deleted(api)
+    loop = asyncio.get_running_loop()
+    start_s = loop.time()
+
+    await delete_zone(client, Deletion(StoredZone.parse(deleted), [record(each) for each in record_sets]), 60)
+
+    assert loop.time() - start_s == pytest.approx(waited_s, abs=1)
+    assert requests(api) == ["DELETE zones/z", "PATCH zones/z", "DELETE recordsets/www", "DELETE recordsets/other"]
 
 
 async def test_release_does_not_start_while_the_zone_has_withdrawals(api: FakeApi, run: Run) -> None:
