@@ -38,10 +38,9 @@ class Preview:
     def find_wrong_lines(self) -> list[str]:
         """Return the differences between the preview and the change since then."""
         after = self._read_published()
-        lines = self._before | after
         output = self.result.stdout
         return list(
-            find_wrong_lines(output, self._zone.name, self._before, after, lambda each: self._is_exempt(each, lines))
+            find_wrong_lines(output, self._zone.name, self._before, after, lambda each: self._is_exempt(each, after))
         )
 
     def list_changed_zones(self) -> set[str]:
@@ -58,25 +57,31 @@ class Preview:
                 names[_first_server_of(place), zone.domain] = zone.name
         return read_published(self._cluster, names)
 
-    def _is_exempt(self, line: Line, lines: set[Line]) -> bool:
+    def _is_exempt(self, line: Line, after: set[Line]) -> bool:
+        lines = self._before | after
         creates_or_deletes_zone = SITUATIONS[self.command] is Situation.PREVIEW_OF_ZONE
         if creates_or_deletes_zone and is_header(line, self._zone.name, lines):
             return True
-        if any(each.name == line.name and each.writer in _CHOSEN_BY_PROVIDER for each in self._model.records):
-            return True
-        if self._is_announced_without_servers(line, lines):
+        if self._is_chosen_by_provider(line) or self._is_announced_without_servers(line, after):
             return True
         # The deletion of a Zone lists every RecordSet that it deletes, even if the Zone has not published it.
         if self.command == "zone delete" and line.zone == self._zone.name and line not in lines:
             return self._is_refused_or_evicted(line.value)
         return any(_is_mixed_up_by_webhook(line, child) for child in self._model.zones)
 
-    def _is_announced_without_servers(self, line: Line, lines: set[Line]) -> bool:
+    def _is_chosen_by_provider(self, line: Line) -> bool:
+        if line.type not in ("A", "AAAA"):
+            return False
+        return any(each.name == line.name and each.writer in _CHOSEN_BY_PROVIDER for each in self._model.records)
+
+    def _is_announced_without_servers(self, line: Line, after: set[Line]) -> bool:
         """Return whether a line belongs to a published delegation whose name servers the preview could not know yet."""
         _, added = read_shown(self.result.stdout, self._zone.name)
         if line._replace(value=_UNKNOWN_SERVERS) not in added:
             return False
-        return any((each.zone, each.name, each.type) == (line.zone, line.name, "NS") for each in lines)
+        if line.value != _UNKNOWN_SERVERS:
+            return line in after
+        return any((each.zone, each.name, each.type) == (line.zone, line.name, "NS") for each in after)
 
     def _is_refused_or_evicted(self, value: str) -> bool:
         if value in self._model.refused_values or f"{value}." in self._model.refused_values:
