@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any, Final
 from controllers.api.condition import AdvisoryType, Reason, find_condition
 from controllers.api.derived import derivation_of
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
-from controllers.api.record_set import RecordSet
+from controllers.api.record_set import RecordSet, is_active, is_programmed
 from controllers.api.zone import Zone
 from controllers.core.delegation.plan import PUBLIC_PARENT
-from controllers.core.preview.zone_diff import ClusterState, DryRunPlan, make_plan
+from controllers.core.preview.zone_diff import ClusterState, DryRunPlan, PlanAction, make_plan
 from controllers.core.state.inputs import class_key_of, zone_key_of
 from kube.objects import ObjectKey
 from kube.text import format_list
@@ -205,10 +205,25 @@ async def predict_consequences(
     follow too. This sends no requests.
     """
     followers = Followers.find(before, after, plan)
-    new = await _settle(assume_served(after, plan), followers, sources, max_rounds)
+    new = await _settle(_carry_out(plan, after), followers, sources, max_rounds)
     # Planning a source is expensive, so find the writes that are due anyway only for the sources that have any.
     old = await _settle(before, followers, sources and sources.before_change(), max_rounds)
     return Consequences(old, new)
+
+
+def has_waiting_record_sets(state: ClusterState) -> bool:
+    """Return whether some RecordSet asks for records that are not published, for example because its name is taken."""
+    return any(is_active(each) and not is_programmed(each) for each in state.record_sets.values())
+
+
+def _carry_out(plan: DryRunPlan, state: ClusterState) -> ClusterState:
+    """Return `state` once `plan` is published, and waiting RecordSets have got the names that the plan frees."""
+    served = assume_served(state, plan)
+    deletes_records = any(each.action is PlanAction.DELETE for zone in plan.zones for each in zone.record_sets)
+    if not deletes_records or not has_waiting_record_sets(served):
+        return served
+    # If a provider cannot swap records in one step, a name is free only after the provider has deleted the old records.
+    return assume_served(served, make_plan(state, served, skips_live=True))
 
 
 async def _settle(state: ClusterState, followers: Followers, sources: Sources | None, max_rounds: int) -> Settled:
@@ -233,7 +248,7 @@ async def _settle(state: ClusterState, followers: Followers, sources: Sources | 
         if number < max_rounds:
             plan = make_plan(previous, state, skips_live=True)
             guarded.update(each.domain_name for each in plan.zones if each.guard_result)
-            state = assume_served(state, plan)
+            state = _carry_out(plan, state)
     return Settled(state, _select_published(state, uncomposed=writes), origins, guarded, frozen.values())
 
 
@@ -242,7 +257,7 @@ def _select_published(state: ClusterState, uncomposed: Collection[ObjectKey]) ->
     items = {item.key for unit in state.zone_units.values() for item in unit.spec.record_sets}
     published = {}
     for key, each in state.record_sets.items():
-        is_active = not each.deleting and not each.spec.disabled and zone_key_of(each) in state.zones
-        if is_active and (key in items or key in uncomposed):
+        is_composed = key in items or key in uncomposed
+        if is_composed and is_active(each) and zone_key_of(each) in state.zones:
             published[key] = each
     return published

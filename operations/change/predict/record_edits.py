@@ -30,7 +30,7 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
         return Prediction()
     # These are slow to import, and most commands do not predict.
     from controllers.core.preview.zone_diff import make_plan
-    from operations.change.predict.consequences import format_changes, predict_consequences
+    from operations.change.predict.consequences import format_changes, has_waiting_record_sets, predict_consequences
     from operations.change.predict.derived_records import Followers
     from operations.change.predict.exposure import find_exposures
     from operations.change.predict.name_server_redirects import reject_name_server_redirects
@@ -51,8 +51,8 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
 
     prediction = summarize_plan(reject_name_server_redirects(plan, before))
     prediction = replace(prediction, rejections=_lasting_rejections(prediction.rejections, before, after, changes))
-    if not Followers.find(before, before, plan):  # Most edits need not parse the other RecordSets.
-        return prediction
+    if not Followers.find(before, before, plan) and not has_waiting_record_sets(before):
+        return prediction  # Most edits need not parse the other RecordSets.
     everything = parse_state({RECORD_SETS: stored}).record_sets
     old, new = replace(before, record_sets=everything), replace(before, record_sets={**everything, **written})
     # One round finds all that follows directly. Further rounds would compose whole zones, which an edit need not do.
