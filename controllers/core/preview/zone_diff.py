@@ -60,7 +60,6 @@ from controllers.core.state.inputs import (
     settings_keys_of,
     zone_key_of,
 )
-from controllers.core.state.withdrawal_informers import withdrawal_zone_key
 from controllers.core.withdrawal.inventory import WithdrawalAcceptance, WithdrawalInventory
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition, first_rejection
@@ -337,7 +336,7 @@ def make_plan(
     selected = {
         *named_zones,
         *(zone_key_of(after.record_sets[key]) for key in requested.record_sets),
-        *(withdrawal_zone_key(after.withdrawals[key]) for key in requested.withdrawals),
+        *(zone_key_of(after.withdrawals[key]) for key in requested.withdrawals),
     }
     plans = (
         _plan_zone(old.inputs(key), new.inputs(key), requested, key in selected)
@@ -421,7 +420,7 @@ class _IndexedState:
         for unit in sorted(active_units, key=lambda item: item.spec.part):
             self._units[unit.spec.zone.ref.key].append(unit)
         for withdrawal in state.withdrawals.values():
-            self._withdrawals[withdrawal_zone_key(withdrawal)].append(withdrawal)
+            self._withdrawals[zone_key_of(withdrawal)].append(withdrawal)
         for waiver in state.waivers.values():
             self._waivers[waiver.meta.namespace].append(waiver)
         self.keys = {*state.zones, *self._claims, *self._units, *self._withdrawals}

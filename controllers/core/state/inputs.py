@@ -419,8 +419,8 @@ class CoreInformers:
             self.withdrawals.register_indexes()
 
 
-def zone_key_of(claim: RecordSet) -> ObjectKey:
-    """Return the key of the Zone that a RecordSet references."""
+def zone_key_of(claim: RecordSet | RecordWithdrawal) -> ObjectKey:
+    """Return the key of the Zone that a RecordSet or a RecordWithdrawal references."""
     return claim.spec.zone_ref.resolve_key(claim.meta.namespace)
 
 

@@ -39,7 +39,7 @@ class WithdrawalInformers:
 
     def register_indexes(self) -> None:
         """Add the lookup indexes. Call this before starting the informers."""
-        self.claims.add_index(ZONE_INDEX, lambda claim: (withdrawal_zone_key(claim),))
+        self.claims.add_index(ZONE_INDEX, lambda claim: (claim.spec.zone_ref.resolve_key(claim.meta.namespace),))
         self.waivers.add_index(NAMESPACE_INDEX, lambda waiver: (waiver.meta.namespace,))
         self.waivers.add_index(CLAIM_INDEX, lambda waiver: (claim_key_of(waiver),))
 
@@ -50,11 +50,6 @@ class WithdrawalInformers:
         """Return all waivers in the namespaces of the given RecordWithdrawals, grouped by namespace."""
         namespaces = {claim.meta.namespace for claim in claims}
         return {namespace: tuple(self.waivers.by_index(NAMESPACE_INDEX, namespace)) for namespace in namespaces}
-
-
-def withdrawal_zone_key(claim: RecordWithdrawal) -> ObjectKey:
-    """Return the key of the Zone that a withdrawal references."""
-    return claim.spec.zone_ref.resolve_key(claim.meta.namespace)
 
 
 def claim_key_of(waiver: RecordWithdrawalWaiver) -> ObjectKey:

@@ -69,7 +69,7 @@ from controllers.core.state.inputs import (
 )
 from controllers.core.state.places import acknowledge_switch, combine_results, may_compose
 from controllers.core.state.projected_status import ProjectedStatus
-from controllers.core.state.withdrawal_informers import claim_key_of, withdrawal_zone_key
+from controllers.core.state.withdrawal_informers import claim_key_of
 from controllers.core.withdrawal.inventory import limit_warning
 from controllers.core.withdrawal.projection import changed_withdrawals
 from controllers.core.zoneunit.acceptance import with_pending_claims
@@ -717,7 +717,7 @@ class CoreReconciler:
         if not has_changed(change, lambda waiver: (waiver.meta.uid, waiver.meta.generation)):
             return
         claims = [withdrawal_informers.claims.get(claim_key_of(waiver)) for waiver in old_and_new(change)]
-        yield from {withdrawal_zone_key(claim) for claim in claims if claim is not None}
+        yield from {zone_key_of(claim) for claim in claims if claim is not None}
 
     def _keys_for_namespace(self, change: Change[ObjectMeta]) -> Iterator[ObjectKey]:
         if not has_changed(change, lambda meta: (meta.labels, meta.deleting)):
@@ -730,7 +730,7 @@ class CoreReconciler:
         yield from (key for key, cache in self._caches.items() if namespace in cache.namespaces)
         if (withdrawal_informers := self._informers.withdrawals) is not None:
             claims = (claim for key, claim in withdrawal_informers.claims.items() if key.namespace == namespace)
-            yield from {withdrawal_zone_key(claim) for claim in claims}
+            yield from {zone_key_of(claim) for claim in claims}
 
 
 def _may_check_later(inputs: ZoneInputs) -> bool:
@@ -752,7 +752,7 @@ def keys_for_record_set(change: Change[RecordSet]) -> Iterator[ObjectKey]:
 
 
 def keys_for_withdrawal(change: Change[RecordWithdrawal]) -> Iterator[ObjectKey]:
-    yield from {withdrawal_zone_key(claim) for claim in old_and_new(change)}
+    yield from {zone_key_of(claim) for claim in old_and_new(change)}
 
 
 def keys_for_zone_unit(change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
