@@ -309,3 +309,27 @@ def test_deletion_gives_no_name_to_a_waiting_record_set_while_the_zones_watch_la
         cli.ok("zone", "delete", "public", "--with-records", "--force", "--timeout=15m")
         assert composed
         assert "192.0.2.66" not in str(composed)
+
+
+@pytest.mark.parametrize("name", ["_acme-challenge.nas", "_acme-challenge.a.b.nas"])
+def test_deletion_shows_the_stand_ins_that_go_with_the_copy(name: str, tmp_path: Path) -> None:
+    with run_with_public_zone("cloudflare") as (cluster, cli):
+        preparation = (
+            SET_UP[2],
+            "zone include lan public",
+            "record add *.shop.test A 10.0.0.5 --zone lan",
+            f"record add {name}.shop.test TXT token --zone public",
+        )
+        row = Row(f"record delete {name}.shop.test TXT --zone public", "public", preparation=preparation)
+        assert not list(compare(cluster, cli, row, tmp_path))
+
+
+@CLOUDS
+def test_preview_does_not_remove_what_the_provider_has_refused(provider: str, tmp_path: Path) -> None:
+    with run_with_public_zone(provider) as (cluster, cli):
+        cluster.backends[provider].set_addresses("shop.test", "legacy.shop.test", "192.0.2.2")
+        add_ingress(cluster, "legacy", "public", "192.0.2.66")
+        add_ingress(cluster, "www", "public", "192.0.2.67")
+        assert in_public(cluster) == {("legacy.shop.test", "192.0.2.2"), ("www.shop.test", "192.0.2.67")}
+        row = Row("zone sources public --select ingress-class=other", "public")
+        assert not list(compare(cluster, cli, row, tmp_path))

@@ -50,7 +50,9 @@ def with_stand_ins(
     existing = [each for each in target.record_sets.values() if derivation_of(each) is WILDCARD]
     holders = {(each.spec.name, each.spec.type): tenant_of(each) for each in existing if not each.deleting}
     stand_ins = _StandIns(target, DerivedBudget(target.zone, find_namespace))
-    masked = _find_masked(own, types_at, existing, target.zone.spec.domain_name)
+    if not in_order:  # After the last step, the copies that are going no longer make their names exist.
+        types_at = {name: types for name, types in types_at.items() if types}
+    masked = _find_masked(own, types_at, existing if in_order else (), target.zone.spec.domain_name)
     # A stand-in waits for those above it, so they get the budget first.
     names = sorted(masked, key=lambda name: (name.count("."), name))
     new = []

@@ -253,8 +253,11 @@ async def _settle(state: ClusterState, followers: Followers, sources: Sources | 
 
 
 def _select_published(state: ClusterState, uncomposed: Collection[ObjectKey]) -> dict[ObjectKey, RecordSet]:
-    """Return the RecordSets that the ZoneUnits have. The writes of the last round are assumed to be accepted."""
-    items = {item.key for unit in state.zone_units.values() for item in unit.spec.record_sets}
+    """Return the RecordSets that the providers have. The writes of the last round are assumed to be accepted."""
+    items: set[ObjectKey] = set()
+    for unit in state.zone_units.values():
+        refused = {each.key for each in unit.status.record_sets if each.is_refused}
+        items.update(each.key for each in unit.spec.record_sets if each.key not in refused)
     published = {}
     for key, each in state.record_sets.items():
         is_composed = key in items or key in uncomposed
