@@ -164,7 +164,7 @@ class ReverseReconciler:
         # Everything else about a forward record comes from its ZoneUnit.
         if not has_changed(change, _fingerprint):
             return
-        for key in self._reverse_zones(_zone_of(versions[-1]).namespace):
+        for key in self._reverse_zones(versions[-1].spec.zone_ref.resolve_key(change.key.namespace).namespace):
             index = self._states[key].planner.index if key in self._states else None
             if index is not None and index.touch(change.key):
                 yield key
@@ -174,12 +174,9 @@ def _class_keys(zone: Zone) -> list[ObjectKey]:
     return [place.zone_class_ref.resolve_key(zone.meta.namespace) for place in zone.spec.places]
 
 
-def _zone_of(record_set: RecordSet) -> ObjectKey:
-    return record_set.spec.zone_ref.resolve_key(record_set.meta.namespace)
-
-
 def _pointer_keys(record_set: RecordSet) -> list[tuple[ObjectKey, str]]:
-    return [(_zone_of(record_set), record_set.spec.name)] if derivation_of(record_set) is REVERSE else []
+    zone = record_set.spec.zone_ref.resolve_key(record_set.meta.namespace)
+    return [(zone, record_set.spec.name)] if derivation_of(record_set) is REVERSE else []
 
 
 def _fingerprint(record_set: RecordSet) -> tuple[str, str | None]:

@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
-from typing import Final
+from typing import Final, TypeVar
 
 from controllers.api.condition import (
     ACCEPTED,
@@ -217,6 +217,7 @@ REPLACEMENT_GRACE: Final = timedelta(seconds=30)
 
 Claim = Zone | RecordSet | RecordWithdrawal
 ClaimStatus = ZoneStatus | RecordSetStatus | RecordWithdrawalStatus
+_InZone = TypeVar("_InZone", RecordSet, RecordWithdrawal)
 
 
 @dataclass(frozen=True, slots=True)
@@ -664,7 +665,7 @@ class CoreReconciler:
         watches.watch(informers.namespaces, self._keys_for_namespace, self.controller)
         watches.watch(self._delegation_reports.changes, lambda key: (key,), self.controller)
         if informers.withdrawals is not None:
-            watches.watch(informers.withdrawals.claims, keys_for_withdrawal, self.controller)
+            watches.watch(informers.withdrawals.claims, keys_for_claim, self.controller)
             watches.watch(informers.withdrawals.waivers, self._keys_for_waiver, self.controller)
 
     def _enqueue_unfinished(self) -> None:
@@ -680,7 +681,7 @@ class CoreReconciler:
     def _observe_record_set(self, change: Change[RecordSet]) -> Iterator[ObjectKey]:
         """Update the caches of the RecordSet's old and new Zone, and yield their keys."""
         self._unreported.observe(change)
-        for zone in keys_for_record_set(change):
+        for zone in keys_for_claim(change):
             is_member = change.new is not None and zone_key_of(change.new) == zone
             self._caches[zone].observe(change.key, change.new if is_member else None)
             if self._caches[zone].progress.take_echo(change.old, change.new):
@@ -747,11 +748,7 @@ def _may_check_later(inputs: ZoneInputs) -> bool:
     return inputs.change_guard is None
 
 
-def keys_for_record_set(change: Change[RecordSet]) -> Iterator[ObjectKey]:
-    yield from {zone_key_of(claim) for claim in old_and_new(change)}
-
-
-def keys_for_withdrawal(change: Change[RecordWithdrawal]) -> Iterator[ObjectKey]:
+def keys_for_claim(change: Change[_InZone]) -> Iterator[ObjectKey]:
     yield from {zone_key_of(claim) for claim in old_and_new(change)}
 
 

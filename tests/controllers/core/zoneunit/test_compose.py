@@ -17,7 +17,7 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
-from controllers.core.zoneunit.controller import keys_for_record_set
+from controllers.core.zoneunit.controller import keys_for_claim
 from kube.informer import Change
 from kube.objects import ObjectKey
 from tests.controllers.core.build import (
@@ -338,7 +338,7 @@ def test_record_set_provider_and_version_must_match_the_zone(other: dict[str, st
 def test_changed_zone_ref_enqueues_both_zones() -> None:
     before = record_set("www")
     after = record_set("www", zoneRef={"name": "another"})
-    assert set(keys_for_record_set(Change(before.key, before, after))) == {ZONE, ObjectKey("team", "another")}
+    assert set(keys_for_claim(Change(before.key, before, after))) == {ZONE, ObjectKey("team", "another")}
 
 
 def test_name_too_long_for_the_zone_is_rejected() -> None:
