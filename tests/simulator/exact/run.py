@@ -189,7 +189,7 @@ class Run:
         """Wait until every zone has the content that the declarations lead to. Raises BrokenPromiseError.
 
         Unless `allows_gaps`, each name must have had its old or its new records since the last check.
-        `has_several_writes` says that a command has written several RecordSets, one after another.
+        `has_several_writes` says that a command or a renamed source has written several RecordSets, one after another.
         """
         is_slow = self._is_disturbed or self._awaits_retry()
         deadline = self.world.now + max(within_s, RECOVERY_S if is_slow else 0.0) + self.world.propagation_s

@@ -40,8 +40,8 @@ def remove_source(run: Run, name: str) -> None:
     run.cluster.delete(*(objects[1:] if source.kind == SHARED_ROUTE else objects))
 
 
-def _check(run: Run) -> None:
-    run.check(allows_gaps=run.main.provider == "webhook")
+def _check(run: Run, *, has_several_writes: bool = False) -> None:
+    run.check(allows_gaps=run.main.provider == "webhook", has_several_writes=has_several_writes)
 
 
 @step(7, in_use=4)
@@ -70,7 +70,7 @@ def edit_source(run: Run, dice: Dice) -> None:
     }
     field = dice.pick_weighted("field", {"target": 3, "name": 1, "ttl_s": 1})
     apply_source(run, name, replace(run.model.sources[name], **{field: changes[field]}))  # type: ignore[arg-type]
-    _check(run)
+    _check(run, has_several_writes=field == "name")  # Each hostname has its own RecordSet.
 
 
 @step(5, in_use=1)
