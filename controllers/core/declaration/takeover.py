@@ -140,6 +140,9 @@ class Handover:
         signed = [each for each in neighbors if _is_signed(each.unit)]
         if any(self._child.zone.spec.delegation is not None or self._find_covered(each) for each in signed):
             return Awaited.DELEGATION
+        # An edit of the child Zone can revoke a grant, which the stored items show only after the next composition.
+        if neighbors and self._child.units[0].spec.zone.observed_generation != self._child.zone.meta.generation:
+            return Awaited.NAMES
         # Keep returning DELEGATION after the NS records have reached the parent's ZoneUnit, because the name servers
         # get those records only later.
         is_cut_on_its_way = not neighbors and self._child.units[0].spec.zone.awaits is Awaited.DELEGATION
@@ -251,7 +254,8 @@ class Handover:
         for name in name_server_names(child.zone, child.zone_class):
             types[name] += [RecordType.A, RecordType.AAAA]
         for item in items_of(child.units) if items is None else items:
-            if not item.deletion_requested:
+            # A provider does not publish an item whose grant was revoked before the item's first publication.
+            if item.allowed and not item.deletion_requested:
                 types[item.name].append(item.type)
         return {(name, kind) for name, kind in self._find_covered(parent) if not _keeps_answering(kind, types[name])}
 
