@@ -21,10 +21,12 @@ from tests.simulation.delegations import (
     wait_for_reason,
     wait_until_gone,
 )
+from tests.simulation.hostnames import states
 from tests.simulator import faults
+from tests.simulator.cluster import run_cluster
 from tests.simulator.paths import PATHS
 from tests.simulator.resolver import proves_zone_cut
-from tests.simulator.site import HOSTED, PLATFORM, SHOP, Change, View, only
+from tests.simulator.site import HOSTED, PLATFORM, SHOP, Change, Site, View, create_namespaces, only
 from zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION
 
 APP = Change(SHOP, "app.child", "192.0.2.6")
@@ -124,3 +126,45 @@ def test_confirmation_gives_up_names_in_all_views_and_a_grandchild_stays_delegat
         assert all(view.answers(DB.label) == only() for view in site.views)
         assert ("deep.child", "NS") not in generated(cluster, parent)
         assert ("deep", "NS") in generated(cluster, child)
+
+
+@contextmanager
+def run_parent_with_app() -> Iterator[Site]:
+    """Run an unsigned parent whose only name in the child's domain is that of the shop's Ingress."""
+    with run_cluster(PATHS["ingress"].features) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "example")
+        site.create()
+        cluster.apply(site.public.zone(allowedRecordSets=GRANTS))
+        PATHS["ingress"].publish(site, APP)
+        site.public.wait_for(APP.label, APP.value)
+        yield site
+
+
+@pytest.mark.parametrize("delay_ms", range(0, 3000, 500))
+def test_child_does_not_hide_a_name_whose_grant_it_revokes_just_after_its_creation(delay_ms: int) -> None:
+    with run_parent_with_app() as site:
+        cluster, child = site.cluster, child_of(site, PLATFORM)
+        # The lag widens the time between the admission of the name and the release of the child.
+        faults.lag_watches(cluster, lambda _, plural: (1.0, 1.0) if plural == "zoneunits" else (0.0, 0.0))
+        cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS))
+        cluster.world.sleep(delay_ms / 1000)
+        cluster.apply(child.zone())
+        cluster.world.sleep(60.0)
+
+        assert site.public.answers(APP.label) == only(APP.value)
+
+
+def test_hostname_is_frozen_in_a_rejected_child_that_is_still_delegated() -> None:
+    with run_parent_with_app() as site:
+        cluster, child = site.cluster, child_of(site, PLATFORM)
+        cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS, delegation={}))
+        wait_for_reason(child, "Delegated")
+        cluster.world.sleep(60.0)
+
+        misspelled = [{"name": f"{child.name_server}.{child.domain}", "addresses": ["912.0.2.53"]}]
+        cluster.patch(child.zone_class(), {"spec": {"parameters": {"nameServers": misspelled}}})
+        cluster.world.sleep(60.0)
+
+        assert child.answers("app") == only(APP.value)
+        assert states(site) == {f"app.{child.domain}": "Frozen/ZoneNotAccepted"}

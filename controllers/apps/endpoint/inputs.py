@@ -201,13 +201,13 @@ class HostnameInputs:
         candidates = [] if is_deciding else deciding
         # When a child Zone is rejected, its hostnames normally fall to the parent. Consider rejected children too, so
         # that the rejection of an internal child does not put internal addresses into a public parent.
-        candidates += self._rejected_below(zone)
+        candidates += self.rejected_below(zone)
         if not candidates:
             return None
         children = {each.key for each in self._children_in_other_views(zone)}
         return next((each for each in candidates if each.key in children), None)
 
-    def _rejected_below(self, zone: Zone) -> list[Zone]:
+    def rejected_below(self, zone: Zone) -> list[Zone]:
         """Return the rejected Zones that are closer to the hostname than `zone`."""
         closer = takewhile(lambda domain: domain != zone.spec.domain_name, domain_suffixes(self.hostname))
         return [each for domain in closer for each in self.zones_for_domain(domain) if find_zone_rejection(each)]
