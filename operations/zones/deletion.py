@@ -304,9 +304,9 @@ async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = REL
         if deletion.records:  # The user asked for their deletion, so deletion protection needs no second confirmation.
             await annotate_zone(client, zone, CONFIRM_CHANGE)
         # Watches of different kinds are not ordered. If the manager saw a RecordSet go before it saw the Zone go, it
-        # would give the name or the quota to a rejected RecordSet. A timeout does no harm if the manager is down,
-        # because the next manager lists both kinds first.
-        if any(each.is_rejected for each in deletion.records):
+        # would give the name or the quota to a rejected RecordSet, and delete the record's copy from an including view.
+        # A timeout does no harm if the manager is down, because the next manager lists both kinds first.
+        if deletion.has_other_views or any(each.is_rejected for each in deletion.records):
             await wait_for(client, ZONES, [zone.manifest], _has_manager_seen_deletion, timeout_s)
     for each in deletion.own_records:
         await apply_changes(client, [Change(each, None)])

@@ -217,11 +217,10 @@ async def _is_deleted(client: Client, namespace: str) -> bool:
     A list of namespaces cannot tell, because the embedded API server lists only those that the user has access to.
     """
     try:
-        await client.get(NAMESPACES, name=namespace)
+        with suppress(Forbidden):
+            await client.get(NAMESPACES, name=namespace)
     except NotFound:
         return True
-    except Forbidden:
-        return False
     return False
 
 

@@ -110,15 +110,16 @@ async def test_records_are_deleted_after_confirmation(api: FakeApi, run: Run) ->
 
 
 @pytest.mark.parametrize(
-    ("other_state", "observed_generation", "waited_s"),
+    ("other_state", "has_other_views", "observed_generation", "waited_s"),
     [
-        pytest.param(SERVED, 1, 0, id="no RecordSet waits for a name"),
-        pytest.param(REJECTED, 2, 0, id="the manager has seen the deletion"),
-        pytest.param(REJECTED, 1, 60, id="the manager is down"),
+        pytest.param(SERVED, False, 1, 0, id="nothing depends on the order"),
+        pytest.param(SERVED, True, 1, 60, id="a view may include the records"),
+        pytest.param(REJECTED, False, 2, 0, id="the manager has seen the deletion"),
+        pytest.param(REJECTED, False, 1, 60, id="the manager is down"),
     ],
 )
-async def test_deletion_waits_for_the_manager_if_a_rejected_record_set_could_take_a_name(
-    api: FakeApi, client: Client, other_state: Manifest, observed_generation: int, waited_s: int
+async def test_deletion_waits_for_the_manager_if_it_must_see_the_zone_go_first(
+    api: FakeApi, client: Client, other_state: Manifest, has_other_views: bool, observed_generation: int, waited_s: int
 ) -> None:
     state = status()
     for condition in state["conditions"]:
@@ -130,7 +131,8 @@ async def test_deletion_waits_for_the_manager_if_a_rejected_record_set_could_tak
     loop = asyncio.get_running_loop()
     start_s = loop.time()
 
-    await delete_zone(client, Deletion(StoredZone.parse(deleted), [record(each) for each in record_sets]), 60)
+    records = [record(each) for each in record_sets]
+    await delete_zone(client, Deletion(StoredZone.parse(deleted), records, has_other_views), 60)
 
     assert loop.time() - start_s == pytest.approx(waited_s, abs=1)
     assert requests(api) == ["DELETE zones/z", "PATCH zones/z", "DELETE recordsets/www", "DELETE recordsets/other"]
