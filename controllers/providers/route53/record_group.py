@@ -56,7 +56,7 @@ def build_group(
         values = member_values(source.type, member, () if member.alias else body, path)
         target = member.alias or (None if values else alias)
         _check_member(source.type, member, values, target, path)
-        plain = _build_alias(key, target, path) if target else _build_values(source, key, member, values, path)
+        plain = build_alias(key, target, path) if target else _build_values(source, key, member, values, path)
         records.append(parse_record({**plain.raw, **_routing_fields(member)}))
         values_by_id.append((member.id, values))
     check_members(source.type, body, values_by_id, routing.path)
@@ -95,7 +95,8 @@ def _latency_regions() -> frozenset[str]:
     return frozenset(model["shapes"]["ResourceRecordSetRegion"]["enum"])
 
 
-def _build_alias(key: RecordKey, alias: AliasTarget, path: str) -> Route53Record:
+def build_alias(key: RecordKey, alias: AliasTarget, path: str) -> Route53Record:
+    """Build an alias record. Raises ValueError for an invalid target, with a field path that starts with `path`."""
     try:
         return build_alias_record(
             key, alias.dns_name, alias.hosted_zone_id, evaluate_target_health=alias.evaluate_target_health

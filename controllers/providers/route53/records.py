@@ -17,7 +17,6 @@ from controllers.providers.route53.codec import (
     RecordKey,
     RecordValues,
     Route53Record,
-    build_alias_record,
     build_record,
     fingerprint,
     format_values,
@@ -28,6 +27,7 @@ from controllers.providers.route53.codec import (
 )
 from controllers.providers.route53.contract import parse_alias_target
 from controllers.providers.route53.record_group import (
+    build_alias,
     build_group,
     desired_sets,
     find_group_conflict,
@@ -209,12 +209,7 @@ def _to_record(source: UnitRecordSet, key: RecordKey, domain: Fqdn) -> Route53Re
         raise ValueError(f"options.alias: requires type A or AAAA, got {source.type}")
     for name in (*present_body_fields(source), *(("ttl",) if source.ttl is not None else ())):
         raise ValueError(f"{name}: must not be set with options.alias")
-    try:
-        return build_alias_record(
-            key, target.dns_name, target.hosted_zone_id, evaluate_target_health=target.evaluate_target_health
-        )
-    except ValueError as error:
-        raise ValueError(f"options.alias.dnsName: {error}") from error
+    return build_alias(key, target, "options")
 
 
 def _to_value_record(source: UnitRecordSet, key: RecordKey) -> Route53Record:
