@@ -22,13 +22,13 @@ from server.config import Address
 from server.listeners import Listeners
 from server.listening.sockets import ListenError, open_tcp
 from server.observe.counters import DURATION_BUCKETS, RCODE_COUNT, Counters
-from server.protocol.presentation import format_name, format_type
 from server.protocol.wire import Transport
 from server.sources.files import ZoneFileSource
 from server.transfer.service import TransferService
 from server.zone.catalog import Catalog
 from zonemodel import rdtype
 from zonemodel.name import Fqdn, WireName
+from zonemodel.presentation import format_name, format_type
 
 
 class ServerState(Protocol):

@@ -54,8 +54,8 @@ from ownership.legacy import (
 from ownership.naming import OwnerID, marker_name, parse_owner_id, parse_writer_id, quote
 from ownership.release import ReleaseResult, Selection, preview_release, release
 from ownership.state import ZoneState, read_state
-from server.protocol.presentation import format_name
 from zonemodel.name import Fqdn, validate_domain_name
+from zonemodel.presentation import format_name
 
 T = TypeVar("T")
 

@@ -8,8 +8,8 @@ from typing import Final
 
 from kube import system
 from server.protocol.address import Address
-from server.protocol.presentation import format_name, format_type
 from zonemodel.name import to_wire
+from zonemodel.presentation import format_name, format_type
 from zonemodel.protocol.client import Budget, Client, PrimaryError
 from zonemodel.protocol.tsig import TsigKey
 from zonemodel.records.rdata import format_rdata

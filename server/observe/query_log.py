@@ -14,8 +14,8 @@ import dns.rdataclass
 import structlog
 
 from kube import system
-from server.protocol.presentation import format_name, format_type
 from server.protocol.wire import MalformedQueryError, Transport, read_question, read_rcode
+from zonemodel.presentation import format_name, format_type
 
 Endpoint = tuple[str, int]
 """An IP address and a port."""

@@ -14,12 +14,12 @@ from server._native import BulkZone, BulkZoneBuilder, Tables, ZoneWeights
 from server.answer.responder import META_TYPES
 from server.answer.response import NOT_AUTHORITATIVE, NOT_READY, NOTIMP, ErrorResponse
 from server.plane.index import NativeIndex
-from server.protocol.presentation import format_name
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
 from server.zone.weights import WeightedSet, Weights
 from zonemodel import rdtype
 from zonemodel.name import WireName, is_within
+from zonemodel.presentation import format_name
 from zonemodel.rrset import RRset
 from zonemodel.zonefile.reader import parse_entry
 

@@ -7,10 +7,10 @@ from itertools import islice
 from typing import Final
 
 from server._native import BulkZone
-from server.protocol.presentation import format_name
 from server.zone.index import RRsetsByType, ZoneChanges, ZoneIndex
 from server.zone.validation import InvalidZoneError
 from zonemodel.name import WireName
+from zonemodel.presentation import format_name
 from zonemodel.rrset import RRset
 
 _BATCH_SIZE: Final = 1000

@@ -12,8 +12,8 @@ from typing import Final
 
 import structlog
 
-from server.protocol.presentation import format_name
 from zonemodel.name import WireName, to_wire
+from zonemodel.presentation import format_name
 from zonemodel.protocol.tsig import TsigAlgorithm, TsigKey
 
 _KEY_SYNTAX: Final = 'ALGORITHM:NAME:BASE64 or key "NAME" { algorithm ALGORITHM; secret "BASE64"; };'

@@ -11,11 +11,11 @@ import structlog
 
 from kube import system
 from server.config import ZoneFile
-from server.protocol.presentation import format_name
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError, validate_zone
 from server.zone.version import Zone
 from zonemodel.name import WireName
+from zonemodel.presentation import format_name
 from zonemodel.zonefile.codec import read_zone_file
 from zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError
 from zonemodel.zonefile.scope import ALL_FILES

@@ -32,7 +32,6 @@ from server.answer.response import (
 from server.observe.counters import TransferCounters
 from server.protocol.edns import EdeCode
 from server.protocol.keyring import Keyring, KeyStore
-from server.protocol.presentation import format_name
 from server.protocol.wire import (
     NOTIFY,
     QUERY,
@@ -56,6 +55,7 @@ from server.zone.catalog import Catalog
 from server.zone.index import ZoneIndex
 from zonemodel import rdtype
 from zonemodel.name import WireName
+from zonemodel.presentation import format_name
 from zonemodel.protocol.rdata import locate_records, read_rdata
 from zonemodel.protocol.record import Record, ZoneDiff, is_newer, read_soa
 from zonemodel.protocol.tsig import (

@@ -18,7 +18,6 @@ from kube.udp import open_udp_socket
 from server.observe.counters import TransferCounters
 from server.protocol.address import Address
 from server.protocol.keyring import KeyStore
-from server.protocol.presentation import format_name
 from server.protocol.wire import HEADER_BYTES, NOTIFY
 from server.transfer.config import Peer
 from server.transfer.message_writer import MessageBuilder
@@ -28,6 +27,7 @@ from server.transfer.record import soa_record, zone_serial
 from server.zone.catalog import Catalog
 from zonemodel import rdtype
 from zonemodel.name import WireName
+from zonemodel.presentation import format_name
 from zonemodel.protocol.message_reader import read_message
 from zonemodel.protocol.tsig import SignatureError, TsigVerifier, sign_request
 

@@ -10,11 +10,11 @@ import structlog
 
 from kube import system
 from server.protocol.keyring import KeyStore
-from server.protocol.presentation import format_name
 from server.transfer.policy import TransferPolicies
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
 from zonemodel.name import WireName
+from zonemodel.presentation import format_name
 
 REFUSAL_INTERVAL_S: Final = 10.0
 UNKNOWN_KEY_INTERVAL_S: Final = 60.0

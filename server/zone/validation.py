@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
-from server.protocol.presentation import format_name, format_type
 from server.zone.index import RRsetsByType, ZoneChanges, ZoneIndex
 from zonemodel import nsec3, rdtype
 from zonemodel.name import WireName, is_within
+from zonemodel.presentation import format_name, format_type
 from zonemodel.rrset import MAX_ANSWER_OCTETS, ZoneData, answer_octets
 
 Rule = Callable[[ZoneIndex, WireName, RRsetsByType], str | None]

@@ -13,6 +13,7 @@ import dns.rdataclass
 import dns.rdatatype
 
 from zonemodel.name import WireName, is_within, wire_labels
+from zonemodel.presentation import format_name
 from zonemodel.rdtype import CNAME, DNAME, NS, RRSIG, SOA
 from zonemodel.records import MAX_TTL_S
 from zonemodel.rrset import RRset, ZoneData
@@ -117,7 +118,7 @@ def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedR
         rrset = sets[record.owner, record.rdtype] = _MutableRRset(record.ttl_s, record.location)
     elif record.canonical not in rrset.rdatas and (kind := _SINGLETON_TYPES.get(record.rdtype)) is not None:
         first = f"the first is at {rrset.location}"
-        raise record.location.error(f"a second {kind} record at {_format_name(record.owner)} is not allowed; {first}")
+        raise record.location.error(f"a second {kind} record at {format_name(record.owner)} is not allowed; {first}")
     rrset.rdatas.setdefault(record.canonical, record.rdata)
     if record.comment:
         rrset.comments.append(record.comment)
@@ -128,7 +129,7 @@ def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedR
     # Each signature has the TTL of the set that it covers (RFC 4034 section 3).
     if are_both_stated and record.rdtype != RRSIG:
         kind = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(record.rdtype))
-        detail = f"{_format_name(record.owner)} {kind}"
+        detail = f"{format_name(record.owner)} {kind}"
         warnings.append(
             f"{record.location}: {detail} has the TTLs {rrset.ttl_s} and {record.ttl_s}; using {min_ttl_s} (RFC 2181 section 5.2)"
         )
@@ -153,7 +154,7 @@ def _recover_apex(
     if apex is not None and apex in owners:
         misplaced = [owner for owner in valid_owners if owner != apex]
         for owner in misplaced:
-            error = sets.pop((owner, SOA)).location.error(f"an SOA record must be at the origin {_format_name(apex)}")
+            error = sets.pop((owner, SOA)).location.error(f"an SOA record must be at the origin {format_name(apex)}")
             unparsed.append(UnparsedRecord(owner, "SOA", error))
         return apex
 
@@ -188,10 +189,10 @@ def _find_apex(
     (owner, first), *others = owners
     if others:
         detail = f"the first is at {first}"
-        raise others[0][1].error(f"a second SOA record at {_format_name(others[0][0])} is not allowed; {detail}")
+        raise others[0][1].error(f"a second SOA record at {format_name(others[0][0])} is not allowed; {detail}")
     if explicit_origin is not None and owner != explicit_origin:
         raise first.error(
-            f"the SOA record must be at the origin {_format_name(explicit_origin)}, got {_format_name(owner)}"
+            f"the SOA record must be at the origin {format_name(explicit_origin)}, got {format_name(owner)}"
         )
     return owner
 
@@ -201,7 +202,7 @@ def _drop_out_of_zone(sets: dict[tuple[WireName, int], _MutableRRset], apex: Wir
     outside = [key for key in sets if not is_within(key[0], apex)]
     if outside:
         others = f" and {len(outside) - 1} more record sets" if len(outside) > 1 else ""
-        description = f"skipped {_format_name(outside[0][0])}{others}, outside the zone {_format_name(apex)}"
+        description = f"skipped {format_name(outside[0][0])}{others}, outside the zone {format_name(apex)}"
         warnings.append(f"{sets[outside[0]].location}: {description} (RFC 1035 section 5.2)")
     for key in outside:
         del sets[key]
@@ -214,7 +215,7 @@ def format_zone_file(zone: ZoneData, *, repeats_comments: bool = False) -> str:
     Names are in canonical order (RFC 4034 section 6.1). Within a name, SOA and NS precede the other types.
     The comment of a record set follows its first record or, with `repeats_comments`, each of its records.
     """
-    lines = [f"$ORIGIN {_format_name(zone.origin)}"]
+    lines = [f"$ORIGIN {format_name(zone.origin)}"]
     apex = dns.name.from_wire(zone.origin, 0)[0]
     for rrset in sorted(zone.rrsets, key=_sort_key):
         owner = dns.name.from_wire(rrset.owner, 0)[0].relativize(apex).to_text()
@@ -260,7 +261,3 @@ def _format_rdata(rdtype: dns.rdatatype.RdataType, wire: bytes) -> str:
         kind = dns.rdatatype.to_text(rdtype)
         raise ValueError(f"invalid {kind} record data {wire.hex()}: {error}") from error
     return generic
-
-
-def _format_name(name: WireName) -> str:
-    return dns.name.from_wire(name, 0)[0].to_text()

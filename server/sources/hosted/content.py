@@ -10,13 +10,13 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from server.protocol.presentation import format_name, format_type
 from server.zone.index import ZoneChanges
 from server.zone.weights import WeightedSet, Weights
 from zonemodel import rdtype
 from zonemodel.hosted_zone import SOA, HostedRecordSet, NameServer, SecondaryState, Transfer
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, WireName, to_wire
+from zonemodel.presentation import format_name, format_type
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.snapshot import Snapshot, decode_wire, rrsets, snapshot_digest, to_rrset, to_variants
 

@@ -22,7 +22,6 @@ from kube.objects import ObjectKey
 from kube.workqueue import WorkerPool
 from server.peers import CONTACT_TIMEOUT_S, WATCH_POLICY, PeerMonitor
 from server.protocol.address import Address
-from server.protocol.presentation import format_name
 from server.sources.hosted.cache import CacheWriter, SnapshotCache
 from server.sources.hosted.content import SnapshotContent
 from server.sources.hosted.manifest import (
@@ -42,6 +41,7 @@ from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, ServerState, group_selector
 from zonemodel.name import Fqdn, WireName, ancestors, validate_domain_name
+from zonemodel.presentation import format_name
 from zonemodel.protocol.record import is_newer
 
 _DOMAIN_INDEX: Final = "domain"
