@@ -26,7 +26,7 @@ from tests.simulator import faults
 from tests.simulator.cluster import run_cluster
 from tests.simulator.paths import PATHS
 from tests.simulator.resolver import proves_zone_cut
-from tests.simulator.site import HOSTED, PLATFORM, SHOP, Change, Site, View, create_namespaces, only
+from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, Change, Site, View, create_namespaces, only
 from zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION
 
 APP = Change(SHOP, "app.child", "192.0.2.6")
@@ -168,3 +168,28 @@ def test_hostname_is_frozen_in_a_rejected_child_that_is_still_delegated() -> Non
 
         assert child.answers("app") == only(APP.value)
         assert states(site) == {f"app.{child.domain}": "Frozen/ZoneNotAccepted"}
+
+
+def test_name_keeps_its_holder_in_a_child_that_the_parent_covers() -> None:
+    with run_parent_with_app() as site:
+        cluster, child = site.cluster, child_of(site, PLATFORM)
+        cluster.patch(site.public.zone(), {"spec": {"sources": {"coverChildZones": True}}})
+        cluster.apply(child.record_set(Change(OTHER_TEAM, "app", "192.0.2.66")))  # It is older than the shop's will be.
+        cluster.world.sleep(5.0)
+        cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS))
+        cluster.world.sleep(60.0)
+
+        assert child.answers("app") == only(APP.value)
+
+
+def test_foreign_record_in_a_covering_parent_does_not_block_the_name_in_the_child() -> None:
+    with run_parent_site("route53", parent="route53") as site:
+        cluster, parent, child = site.cluster, site.public, child_of(site, PLATFORM)
+        cluster.backends["route53"].set_addresses(site.domain, f"{APP.label}.{site.domain}", "192.0.2.2")
+        cluster.apply(parent.zone(allowedRecordSets=GRANTS, sources={"coverChildZones": True}), parent.record_set(APP))
+        cluster.world.sleep(60.0)
+        cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS))
+        cluster.apply(child.record_set(replace(APP, label="app")))
+
+        child.wait_for("app", APP.value)
+        assert parent.answers(APP.label) == only("192.0.2.2")

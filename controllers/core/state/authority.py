@@ -149,7 +149,6 @@ class ZoneDirectory:
         # shop.example.com, the records of `blog` must not affect who holds the names in shop.example.com.
         above = (unit for domain in ancestors(zone.spec.domain_name) for unit in self.units_at(domain))
         parents = [unit for unit in above if trusts(zone.meta.namespace, refs, unit.meta.namespace)]
-        parents = [unit for unit in parents if not covers_child(self.zone(_zone_key(unit)), zone)]
         if not parents and not children:
             return None
         return Relatives(zone, self._servers_of(zone), parents, children, self.units_at, self.zone, self.record_set)

@@ -29,7 +29,7 @@ from controllers.api.condition import (
 from controllers.api.derived import gives_way
 from controllers.api.record_set import RecordSet
 from controllers.api.traits import traits_of
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit
 from kube.objects import ObjectKey
@@ -221,7 +221,8 @@ class Relatives:
             return
         # If someone else has delegated this zone at the parent's provider, that delegation explains why the item is not
         # published. The delegation also hides any records that the parent has at the name, so nothing needs protection.
-        if not self._has_foreign_delegation:
+        # Nor do the records of a parent with `coverChildZones`, which goes on answering for the name.
+        if not self._has_foreign_delegation and not covers_child(self.zone_of(unit.spec.zone.ref.key), self.zone):
             yield SOMEONE_ELSE
 
     @cached_property
