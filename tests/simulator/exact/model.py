@@ -259,8 +259,14 @@ class Model:
             may_conflict = claim.author != OWNER and any(each.hostnames & claim.hostnames for each in own)
             # No copy is made that an override would have to replace, even if that is in conflict with something else.
             may_conflict = may_conflict or any(_hides(each, claim) for each in view.tenancy.claims)
+            may_conflict = may_conflict or self._is_below_delegation_of_another(claim)
             if not may_conflict or observer.has_copy(view, claim):
                 yield claim
+
+    def _is_below_delegation_of_another(self, claim: Claim) -> bool:
+        """Return whether a delegation hides the record. A view refuses a new copy of it, which changes no answer."""
+        cuts = (each for each in self.main.tenancy.published if each.type == "NS" and each.author != claim.author)
+        return any(is_at_or_below(claim.name, each.name) for each in cuts)
 
     # Delegations (docs/reference/derived-records.md)
 

@@ -59,7 +59,8 @@ class Claim:
 
     Attributes:
         is_refused: Whether unmanaged records keep it from being published.
-        may_have_lost_turn: Whether they ever have, or it has been created again in another zone.
+        may_have_lost_turn: Whether they ever have, whether it has been created again in another zone, or whether its
+            eviction may have been lifted before its records were gone.
     """
 
     author: str

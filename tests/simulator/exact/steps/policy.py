@@ -58,6 +58,9 @@ def evict_or_lift(run: Run, dice: Dice) -> None:
     )
     tenancy = zone.tenancy
     if tenancy.evictions:
+        # Route 53 may still be deleting the evicted records. A RecordSet that has waited can then replace them.
+        for claim in filter(tenancy.is_evicted, tenancy.claims):
+            claim.may_have_lost_turn |= zone.provider == "route53"
         tenancy.evictions.clear()
     else:
         claim = dice.pick("record", (each for each in run.main.tenancy.published if each.author != OWNER))
