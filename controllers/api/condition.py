@@ -12,6 +12,7 @@ from typing import Annotated, Any, Final
 
 from pydantic import Field
 
+from controllers.api.meta import ApiObject
 from controllers.api.ownership import TrackingFault
 from kube.objects import ObjectMeta
 from zonemodel.model import INTERNED, Model
@@ -123,6 +124,12 @@ Conditions = Annotated[
 
 def find_condition(conditions: Iterable[Condition], condition_type: ConditionType | str) -> Condition | None:
     return next((condition for condition in conditions if condition.type == condition_type), None)
+
+
+def current_condition(obj: ApiObject[Any, Any], condition_type: str) -> Condition | None:
+    """Return an object's condition of a type, or None if the condition is missing or from an older generation."""
+    condition = find_condition(obj.status.conditions, condition_type)
+    return condition if condition is not None and condition.observed_generation == obj.meta.generation else None
 
 
 def is_condition_true(conditions: Iterable[Condition], condition_type: str) -> bool:

@@ -15,6 +15,7 @@ from controllers.api.condition import (
     ConditionType,
     ObservedGeneration,
     ProgrammedCause,
+    current_condition,
     find_condition,
 )
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
@@ -126,10 +127,8 @@ def is_active(claim: RecordSet) -> bool:
 
 def is_programmed(record_set: RecordSet) -> bool:
     """Return whether a RecordSet is Programmed at its current generation."""
-    found = find_condition(record_set.status.conditions, ConditionType.PROGRAMMED)
-    if found is None or found.observed_generation != record_set.meta.generation:
-        return False
-    return found.status is ConditionStatus.TRUE
+    found = current_condition(record_set, ConditionType.PROGRAMMED)
+    return found is not None and found.status is ConditionStatus.TRUE
 
 
 def is_live(record_set: RecordSet) -> bool:

@@ -17,7 +17,7 @@ from controllers.api.condition import (
     ConditionStatus,
     ConditionType,
     ObservedGeneration,
-    find_condition,
+    current_condition,
 )
 from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser, selector_matches
@@ -602,10 +602,8 @@ def is_usable(zone: Zone) -> bool:
 
 def find_zone_rejection(zone: Zone) -> Condition | None:
     """Return the Zone's Accepted=False condition if it applies to the current generation."""
-    found = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
-    if found is None or found.observed_generation != zone.meta.generation:
-        return None
-    return found if found.status is ConditionStatus.FALSE else None
+    found = current_condition(zone, ConditionType.ACCEPTED)
+    return found if found is not None and found.status is ConditionStatus.FALSE else None
 
 
 def covers_child(parent: Zone | None, child: Zone | None) -> bool:

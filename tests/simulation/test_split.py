@@ -193,3 +193,34 @@ def test_foreign_record_in_a_covering_parent_does_not_block_the_name_in_the_chil
 
         child.wait_for("app", APP.value)
         assert parent.answers(APP.label) == only("192.0.2.2")
+
+
+def test_public_parent_keeps_a_name_until_it_delegates_a_child_that_was_private() -> None:
+    """The child is already Delegated, but only in the internal view of the parent."""
+    with run_cluster(replace(PATHS["ingress"].features, providers={"cloudflare"})) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "example", "cloudflare", internal=True)
+        site.create()
+        parent, child, backend = site.public, child_of(site, PLATFORM), cluster.backends["cloudflare"]
+        cluster.apply(parent.zone(allowedRecordSets=GRANTS))
+        PATHS["ingress"].publish(site, APP)
+        parent.wait_for(APP.label, APP.value)
+        cluster.apply(
+            child.zone_class(), child.zone(allowedRecordSets=GRANTS, delegation={}, reachableFrom="PrivateNetwork")
+        )
+        wait_for_reason(child, "Delegated")
+        cluster.world.sleep(60.0)
+
+        resolves = []
+
+        def check(*_cause: object) -> None:
+            resolves.append(
+                bool(backend.lookup(site.domain, child.domain, "NS")) or parent.answers(APP.label) == only(APP.value)
+            )
+
+        with faults.after_provider_write(cluster, "cloudflare", check):
+            cluster.apply(child.zone(allowedRecordSets=GRANTS, delegation={}))
+            cluster.world.sleep(60.0)
+
+        assert set(resolves) == {True}
+        assert APP.label not in names_in(parent)

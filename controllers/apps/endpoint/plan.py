@@ -19,11 +19,7 @@ from itertools import chain
 from typing import Any, Final
 
 from controllers.api.adoption import generated_adoption
-from controllers.api.condition import (
-    STALLED,
-    AdvisoryType,
-    is_condition_true,
-)
+from controllers.api.condition import STALLED, AdvisoryType, ConditionStatus, current_condition, is_condition_true
 from controllers.api.derived import DELEGATION, derivation_of
 from controllers.api.endpoint import (
     CONVERSION_KIND,
@@ -737,7 +733,9 @@ def _link_to(child: Zone, parent: Zone, inputs: HostnameInputs) -> Link:
 
 def _lacks_delegation(new: Zone, old: Zone, inputs: HostnameInputs) -> bool:
     """Return whether the parent Zone `old` is expected to get NS records for its child `new`, and has none yet."""
-    if is_condition_true(new.status.conditions, AdvisoryType.DELEGATED):
+    # An edit of the child can add a parent, so a condition from before the edit says nothing about `old`.
+    delegated = current_condition(new, AdvisoryType.DELEGATED)
+    if delegated is not None and delegated.status is ConditionStatus.TRUE:
         return False
     if new.spec.delegation is not None:
         return True

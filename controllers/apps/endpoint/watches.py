@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.condition import AdvisoryType, ConditionType, find_condition
+from controllers.api.condition import AdvisoryType, ConditionType, current_condition, find_condition
 from controllers.api.endpoint import EndpointProviderCapability, EndpointRecordSet
 from controllers.api.endpoint_group import (
     ADOPTION_ANNOTATION,
@@ -213,7 +213,7 @@ def _metadata_fingerprint(meta: ObjectMeta) -> tuple[object, ...]:
 def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
     annotations = [zone.meta.annotations.get(name) for name in ZONE_ANNOTATIONS]
     accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
-    delegated = find_condition(zone.status.conditions, AdvisoryType.DELEGATED)
+    delegated = current_condition(zone, AdvisoryType.DELEGATED)
     return (
         zone.meta.uid,
         zone.spec,

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from controllers.api.addresses import list_addresses
-from controllers.api.condition import ConditionType, Reason, find_condition
+from controllers.api.condition import ConditionType, Reason, current_condition
 from controllers.api.derived import INCLUDED, derivation_of, gives_way, tenant_of
 from controllers.api.include import COPY_PREFIX, FOLLOWS_ANNOTATION, may_displace_copy, overrides
 from controllers.api.meta import NamespacedRef, ProviderRef
@@ -258,9 +258,8 @@ class _LocalRecords:
 
 
 def _is_accepted(record_set: RecordSet) -> bool:
-    accepted = find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
-    is_current = accepted is not None and accepted.observed_generation == record_set.meta.generation
-    return is_current and accepted_reason(record_set) == Reason.ACCEPTED
+    accepted = current_condition(record_set, ConditionType.ACCEPTED)
+    return accepted is not None and accepted.reason == Reason.ACCEPTED
 
 
 def translate(spec: RecordSetSpec, zone: Zone) -> RecordSetSpec | None:

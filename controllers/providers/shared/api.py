@@ -9,7 +9,7 @@ from typing import Annotated, Any, Final, TypeVar
 
 from pydantic import ConfigDict, Field, ValidationError
 
-from controllers.api.condition import Condition, Conditions, ConditionStatus, find_condition
+from controllers.api.condition import Condition, Conditions, ConditionStatus, current_condition
 from controllers.api.meta import ApiObject, ProviderRef, SpecT
 from controllers.api.zone_class import ZoneClass
 from kube.objects import ObjectKey
@@ -70,12 +70,6 @@ def identity_key(zone_class: ZoneClass) -> ObjectKey | None:
     """Return the key of the identity that a ZoneClass references, if any."""
     ref = zone_class.spec.identity_ref
     return ObjectKey(zone_class.meta.namespace, ref.name) if ref is not None else None
-
-
-def current_condition(identity: ApiObject[SpecT, IdentityStatusT], condition_type: str) -> Condition | None:
-    """Return an identity's condition of a type, or None if the condition is missing or from an older generation."""
-    condition = find_condition(identity.status.conditions, condition_type)
-    return condition if condition is not None and condition.observed_generation == identity.meta.generation else None
 
 
 def identity_condition(identity: ApiObject[Any, Any], kind: str, reason: str, message: str = "") -> Condition:

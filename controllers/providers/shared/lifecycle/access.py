@@ -29,6 +29,7 @@ from controllers.api.condition import (
     Reason,
     condition_false,
     condition_unknown,
+    current_condition,
 )
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
@@ -37,7 +38,6 @@ from controllers.providers.shared.api import (
     RECORD_DELETION_ERROR,
     DeletionPolicy,
     ProviderBinding,
-    current_condition,
     is_ready,
 )
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Identities, Identity, Parameters
