@@ -13,7 +13,7 @@ from typing import Final
 import yaml
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
-from controllers.api.group import ZONES
+from controllers.api.group import ZONE_CLASSES, ZONES
 from kube.errors import Forbidden, Invalid, KubeError
 from tests.simulator import faults
 from tests.simulator.backends import CloudflareBackend, Route53Backend
@@ -195,6 +195,7 @@ class Release:
                 self._apply(each)
             except (Invalid, Forbidden) as error:
                 self.note(f"  {each['kind']} {each['metadata']['name']} is rejected: {str(error)[-200:]}")
+        self._resolved = {each for each in self._resolved if not self._is_getting_own_view(*each)}
         self.private_child.read_declarations()
 
     def _stored_spec(self, obj: Object) -> Object | None:
@@ -283,12 +284,26 @@ class Release:
                 is_home_down = not any(self.cluster.ready_servers(DEFAULT_SERVER_GROUP))
                 if is_home_down and self._refers_to_home(server, hostname):
                     continue  # A restart of all name servers is the cause, and not an edit.
-                if self.resolve(server, hostname):
+                if self._is_getting_own_view(server, hostname):
+                    self._resolved.discard((server, hostname))
+                elif self.resolve(server, hostname):
                     if not self._has_overtaken_upgrade:
                         self._resolved.add((server, hostname))
                 elif (server, hostname) in self._resolved:
                     self._resolved.remove((server, hostname))
                     self.report("edit_keeps_names", f"{hostname} has stopped resolving at {server}")
+
+    def _is_getting_own_view(self, server: str, hostname: str) -> bool:
+        """Return whether a server still refers a name to the child at home, although its group has a Zone for the child.
+
+        That Zone replaces the referral, and has only the names that it selects.
+        """
+        if NAME_SERVERS.get(server) != INTERNAL_GROUP or not self._refers_to_home(server, hostname):
+            return False
+        classes = {each["metadata"]["name"]: each["spec"] for each in self.cluster.list(ZONE_CLASSES)}
+        children = (each["spec"] for each in self.cluster.list(ZONES) if each["spec"]["domainName"] == CHILD)
+        parameters = (classes.get(each["zoneClassRef"]["name"], {}).get("parameters", {}) for each in children)
+        return any(each.get("serverGroup") == INTERNAL_GROUP for each in parameters)
 
     def find_behind(self, generation: int) -> Iterator[Source]:
         """Yield the sources whose addresses are not served in the view that the first values give them."""
