@@ -333,3 +333,24 @@ def test_preview_does_not_remove_what_the_provider_has_refused(provider: str, tm
         assert in_public(cluster) == {("legacy.shop.test", "192.0.2.2"), ("www.shop.test", "192.0.2.67")}
         row = Row("zone sources public --select ingress-class=other", "public")
         assert not list(compare(cluster, cli, row, tmp_path))
+
+
+@pytest.mark.parametrize("wildcard", ["*", "*.wild"])
+def test_edits_of_a_wildcard_show_its_stand_ins(wildcard: str, tmp_path: Path) -> None:
+    with run_with_public_zone("cloudflare") as (cluster, cli):
+        challenge = wildcard.replace("*", "_acme-challenge.nas")
+        preparation = (
+            SET_UP[2],
+            "zone include lan public",
+            f"record add {challenge}.shop.test TXT token --zone public",
+        )
+        delete_public = "zone delete public --with-records --timeout=15m"
+        rows = (
+            Row(f"record add {wildcard}.shop.test A 10.0.0.5 --zone lan", "lan", preparation=preparation),
+            Row(f"record set {wildcard}.shop.test A 10.0.0.6 --zone lan", "lan"),
+            Row(f"record add {wildcard}.shop.test AAAA fd00::6 --zone lan", "lan"),
+            Row(f"record delete {wildcard}.shop.test A --zone lan", "lan"),
+            # The copy of the challenge outlasts the included Zone, so the stand-ins do too.
+            Row(f"record add {wildcard}.shop.test A 10.0.0.7 --zone lan", "lan", preparation=(delete_public,)),
+        )
+        assert not [each for row in rows for each in compare(cluster, cli, row, tmp_path)]

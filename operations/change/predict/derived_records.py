@@ -153,10 +153,10 @@ class _Planner:
         if zone.spec.include is None:
             return plan_removal((INCLUDED, WILDCARD), self._claims.get(zone.key, ()))
         source = self._state.zones.get(ObjectKey(zone.meta.namespace, zone.spec.include.name))
-        if source is None or find_include_problem(zone, source):
-            return DerivedPlan()
-        target, included = self._read(zone), self._read(source)
-        copies = plan_include(target, included, Tenancy.from_units(included.units))
+        target, copies = self._read(zone), DerivedPlan()
+        if source is not None and not find_include_problem(zone, source):  # Otherwise, the copies stay as they are.
+            included = self._read(source)
+            copies = plan_include(target, included, Tenancy.from_units(included.units))
         return with_stand_ins(copies, target, self._state.namespaces.get, in_order=False)
 
     def _read(self, zone: Zone) -> ZoneState:
