@@ -10,6 +10,7 @@ import dns.flags
 import pytest
 
 from controllers.api.group import HOSTED_ZONES
+from tests.product.harness import is_programmed
 from tests.simulation.delegations import (
     DB,
     GRANTS,
@@ -23,10 +24,11 @@ from tests.simulation.delegations import (
 )
 from tests.simulation.hostnames import states
 from tests.simulator import faults
-from tests.simulator.cluster import run_cluster
+from tests.simulator.cluster import INTERNAL_GROUP, run_cluster
 from tests.simulator.paths import PATHS
 from tests.simulator.resolver import proves_zone_cut
 from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, Change, Site, View, create_namespaces, only
+from tests.support.gateway_move import ingress
 from zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION
 
 APP = Change(SHOP, "app.child", "192.0.2.6")
@@ -179,6 +181,7 @@ def test_name_keeps_its_holder_in_a_child_that_the_parent_covers() -> None:
         cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS))
         cluster.world.sleep(60.0)
 
+        assert is_programmed(cluster.get(child.zone()) or {})
         assert child.answers("app") == only(APP.value)
 
 
@@ -224,3 +227,23 @@ def test_public_parent_keeps_a_name_until_it_delegates_a_child_that_was_private(
 
         assert set(resolves) == {True}
         assert APP.label not in names_in(parent)
+
+
+def test_holder_in_the_internal_view_does_not_get_the_public_name_in_the_child() -> None:
+    with run_parent_with_app() as site:
+        cluster, child = site.cluster, child_of(site, PLATFORM)
+        lan = View(cluster, "lan", site.domain, group=INTERNAL_GROUP)
+        sources = {"select": [{"ingressClasses": ["internal"]}]}
+        cluster.apply(lan.zone_class(), lan.zone(allowedRecordSets=GRANTS, sources=sources))
+        source = ingress({"namespace": OTHER_TEAM, "name": "app"}, f"app.{child.domain}", address="10.0.0.66")
+        source["spec"]["ingressClassName"] = "internal"
+        cluster.apply(source)
+        cluster.apply(source, subresource="status")
+        lan.wait_for(APP.label, "10.0.0.66")
+        cluster.apply(child.record_set(Change(OTHER_TEAM, "app", "10.0.0.66")))  # It is older than the shop's will be.
+        cluster.world.sleep(5.0)
+        cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS))
+        cluster.world.sleep(60.0)
+
+        assert is_programmed(cluster.get(child.zone()) or {})
+        assert child.answers("app") == only(APP.value)

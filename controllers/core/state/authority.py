@@ -34,7 +34,7 @@ from controllers.api.record_set import RecordSet, accepted_reason
 from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, covers_child, is_usable
 from controllers.api.zone_class import ZoneClass
-from controllers.api.zone_tree import Servers, is_cut_off, is_visible, trusts
+from controllers.api.zone_tree import Servers, is_cut_off, trusts
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.state.grant import evaluate_grants, evaluate_zone_grant, is_granted_to_anyone
 from controllers.core.state.name_servers import name_server_names
@@ -149,14 +149,9 @@ class ZoneDirectory:
         # shop.example.com, the records of `blog` must not affect who holds the names in shop.example.com.
         above = (unit for domain in ancestors(zone.spec.domain_name) for unit in self.units_at(domain))
         parents = [unit for unit in above if trusts(zone.meta.namespace, refs, unit.meta.namespace)]
-        # If an internal view covers a public child, a tenant of that view must not keep a name out of the public zone.
-        servers = self._servers_of(zone)
-        covering = (unit for unit in parents if covers_child(self.zone(_zone_key(unit)), zone))
-        internal = {unit.key for unit in covering if not is_visible(Servers.of_unit(unit.spec).group, servers.group)}
-        parents = [unit for unit in parents if unit.key not in internal]
         if not parents and not children:
             return None
-        return Relatives(zone, servers, parents, children, self.units_at, self.zone, self.record_set)
+        return Relatives(zone, self._servers_of(zone), parents, children, self.units_at, self.zone, self.record_set)
 
     def _with_predecessor(self, result: AuthorityResult, zone: Zone, unit: ZoneUnit | None) -> AuthorityResult:
         """Add `replaces` and `inherited_names` to `result`, if the Zone replaces a hosted Zone, as in a rename.

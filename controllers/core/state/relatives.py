@@ -30,7 +30,7 @@ from controllers.api.derived import gives_way
 from controllers.api.record_set import RecordSet
 from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, covers_child
-from controllers.api.zone_tree import Servers
+from controllers.api.zone_tree import Servers, is_visible
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit
 from kube.objects import ObjectKey
 from zonemodel.hostname import hostnames_of
@@ -180,11 +180,15 @@ class Relatives:
         If `cut` is the apex, return the holders that this zone's names have in the parent zones.
         """
         if cut not in self._holders:
-            holders = defaultdict(set)
+            holders, in_other_views = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
             for unit in self.parents if cut == APEX else self._units_of_child(cut):
+                is_other_view = cut == APEX and not is_visible(Servers.of_unit(unit.spec).group, self.servers.group)
+                if is_other_view and covers_child(self.zone_of(unit.spec.zone.ref.key), self.zone):
+                    continue  # That view goes on answering for the names itself, so its tenants lose nothing.
                 for name, tenant in self._read_holders(unit):
-                    holders[name].add(tenant)
-            self._holders[cut] = holders
+                    (in_other_views if is_other_view else holders)[name].add(tenant)
+            # If the parent's views have different holders, a tenant of an internal view must not get the public name.
+            self._holders[cut] = in_other_views | holders
         return self._holders[cut]
 
     def _read_holders(self, unit: ZoneUnit) -> Iterator[tuple[str, str]]:
