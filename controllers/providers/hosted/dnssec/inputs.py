@@ -65,12 +65,13 @@ def _soa_expiration_s(manifest: ManifestObject) -> int | None:
 
 @dataclass(frozen=True, slots=True)
 class SignedRollout:
-    """A configuration that this manager has published, the TTLs of that zone, and whether all name servers serve it."""
+    """A configuration that this manager has published, the zone's latest TTLs, and whether all servers serve each."""
 
     config: SigningConfig
     zone_ttl_s: int
     dnskey_ttl_s: int
     is_served: bool
+    are_ttls_served: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,7 +177,8 @@ def _signed_rollout(
         return None
     rollout = compute_rollout(view.live, view.manifest, history, decision.min_ready_servers)
     is_served = rollout.record_condition(revision) is PROGRAMMED
-    return SignedRollout(signer.config, signer.max_ttl_s, signer.dnskey_ttl_s, is_served)
+    are_ttls_served = rollout.record_condition(history.revision) is PROGRAMMED
+    return SignedRollout(signer.config, signer.max_ttl_s, signer.dnskey_ttl_s, is_served, are_ttls_served)
 
 
 def reported_keys(main: ZoneUnit) -> Sequence[Mapping[str, Any]]:

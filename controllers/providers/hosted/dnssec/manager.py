@@ -608,11 +608,17 @@ def _may_have_been_unsigned(ring: KeyRing, inputs: ZoneInputs) -> bool:
 
 
 def _observe_ttls(ring: KeyRing, rollout: SignedRollout, inputs: ZoneInputs, now_s: int) -> KeyRing:
-    zone_ttl = ring.zone_ttl.observe(rollout.zone_ttl_s, now_s)
+    zone_ttl_s, dnskey_ttl_s = rollout.zone_ttl_s, rollout.dnskey_ttl_s
+    if (
+        not rollout.are_ttls_served
+    ):  # If a TTL was lowered, a name server that is behind still answers with the old one.
+        zone_ttl_s = max(zone_ttl_s, ring.zone_ttl.ttl_s)
+        dnskey_ttl_s = max(dnskey_ttl_s, ring.dnskey_ttl.ttl_s)
+    zone_ttl = ring.zone_ttl.observe(zone_ttl_s, now_s)
     unsigned_until_s = inputs.published.unsigned_until_s if inputs.published else 0
     if unsigned_until_s <= now_s + MAX_CACHE_TTL_S:  # A later time was recorded before the clock went back.
         zone_ttl = replace(zone_ttl, until_s=max(zone_ttl.until_s, unsigned_until_s))
-    return replace(ring, zone_ttl=zone_ttl, dnskey_ttl=ring.dnskey_ttl.observe(rollout.dnskey_ttl_s, now_s))
+    return replace(ring, zone_ttl=zone_ttl, dnskey_ttl=ring.dnskey_ttl.observe(dnskey_ttl_s, now_s))
 
 
 def _propagation_delay_s(policy: DnssecPolicy, inputs: ZoneInputs) -> int:

@@ -170,7 +170,7 @@ class Rig:
             published = replace(published or PublishedZone(True), is_signed=True, ring=parse_ring(zone.signing.state))
             expiration_s = config.new_validity(self.now_s).expiration_s
             published = replace(published, first_expiration_s=expiration_s, soa_expiration_s=expiration_s)
-            rollout = SignedRollout(config, ZONE_TTL_S, DNSKEY_TTL_S, self.is_served)
+            rollout = SignedRollout(config, ZONE_TTL_S, DNSKEY_TTL_S, self.is_served, are_ttls_served=self.is_served)
             self.inputs = replace(self.inputs, published=published, rollout=rollout)
         else:
             self.inputs = replace(self.inputs, published=PublishedZone(is_signed=False), rollout=None)
