@@ -17,7 +17,7 @@ the second step. A prediction is slow, and most edits of records need none, so t
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from controllers.api.group import ZONE_CLASSES, ZONES
@@ -30,7 +30,7 @@ from operations.change.records import Change
 from operations.read.objects import StoredZone, publishes_to_internet
 from operations.read.reader import Reader
 from operations.read.search import networks_of
-from operations.read.store import Record
+from operations.read.store import ObjectStatus, Record
 
 
 async def predict_proposal(
@@ -78,11 +78,10 @@ async def _may_reach_public_zone(reader: Reader, effects: Sequence[Effect]) -> b
     """
     for effect in (each for each in effects if each.zone.is_readable):
         zone = effect.zone
-        removed = {each.record.name for each in effect.changes if each.removes_records}
-        if removed and publishes_to_internet(zone) and await _may_have_private_successor(reader, effect, removed):
-            return True
         writes_private = any(each.new and _has_private_address(each.new) for each in effect.changes)
         if writes_private and not effect.is_chosen and publishes_to_internet(zone):
+            return True
+        if publishes_to_internet(zone) and await _may_have_private_successor(reader, effect):
             return True
         if await _may_be_copied_to_public_zone(reader, effect, writes_private=writes_private):
             return True
@@ -95,26 +94,33 @@ async def _may_be_copied_to_public_zone(reader: Reader, effect: Effect, *, write
     # A deletion can change glue too: without its RecordSet, a name server has the addresses in the ZoneClass again.
     at_name_server = any(each.record.fqdn in zone.status.name_servers for each in effect.changes)
     changes_glue = at_name_server and zone.spec.delegation is not None
-    if not writes_private and not changes_glue:
+    if not writes_private and not changes_glue and not any(each.removes_records for each in effect.changes):
         return False
     try:
         related = await reader.list_zones_above([zone.domain])
-    except Forbidden:
-        return True  # The related Zones are unknown. The prediction then tells the user that the preview is incomplete.
+    except Forbidden:  # The related Zones are unknown. A prediction then tells the user that the preview is incomplete.
+        return writes_private or changes_glue
     public = [each for each in related if publishes_to_internet(each)]
     if changes_glue and any(each.domain != zone.domain for each in public):
         return True
     views = (each for each in public if each.domain == zone.domain and each.is_readable)
-    return writes_private and any(each.included_name == zone.key.name for each in views)
+    is_included = any(each.included_name == zone.key.name for each in views)
+    return is_included and (writes_private or await _may_have_private_successor(reader, effect))
 
 
-async def _may_have_private_successor(reader: Reader, effect: Effect, removed: Collection[str]) -> bool:
-    """Return whether an included record or a waiting RecordSet with a private address may get a `removed` name."""
+async def _may_have_private_successor(reader: Reader, effect: Effect) -> bool:
+    """Return whether removing records may make room for an included record or a RecordSet with a private address.
+
+    A removal frees more than the record's own name: a quota, the names below a delegation, or an ACME challenge's host.
+    """
+    if not any(each.removes_records for each in effect.changes):
+        return False
     if effect.zone.spec.include is not None:
         return True
     changed = {each.record.key for each in effect.changes}
     listed = (Record(each, effect.zone.domain) for each in await reader.list_record_sets([effect.zone.key]))
-    return any(each.name in removed and each.key not in changed and _has_private_address(each) for each in listed)
+    waiting = (each for each in listed if each.status not in (ObjectStatus.LIVE, ObjectStatus.DISABLED))
+    return any(each.key not in changed and _has_private_address(each) for each in waiting)
 
 
 def _has_private_address(record: Record) -> bool:
