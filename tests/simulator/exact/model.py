@@ -142,6 +142,7 @@ class Model:
         first_sources: The object that has had each author's name the longest, and so wins if targets cannot be merged.
         healthy: The addresses, of both families, of the hostname that has health checks.
         pointees: The name that each address points to.
+        candidates: The names that each address was allowed to point to after the last change.
         gateway_target: The target of every SHARED_ROUTE.
     """
 
@@ -156,6 +157,7 @@ class Model:
     first_sources: dict[tuple[str, str], str] = field(default_factory=dict)
     healthy: frozenset[str] = frozenset()
     pointees: dict[str, Pointee] = field(default_factory=dict)
+    candidates: dict[str, list[Pointee]] = field(default_factory=dict)
     gateway_target: str = f"{ADDRESS_PREFIX}1"
 
     @property
@@ -311,14 +313,16 @@ class Model:
 
     def _add_pointers(self, reverse: Zone, observer: Observer) -> None:
         previous, self.pointees = self.pointees, {}
+        earlier, self.candidates = self.candidates, {}
         for address, names in self._names_by_address().items():
             label = address.removeprefix(ADDRESS_PREFIX)
-            if (label, "PTR") in reverse.content:
-                continue
-            granted = [each for each in names if self._may_point(reverse, each.author, label)]
-            if not granted:
+            granted = self.candidates[address] = [
+                each for each in names if self._may_point(reverse, each.author, label)
+            ]
+            if not granted or (label, "PTR") in reverse.content:
                 continue
             allowed = _allowed_pointees(granted, previous.get(address))
+            allowed += _pointees_in_any_order(granted, earlier.get(address, []), previous.get(address))
             observed = observer.pointer_of(reverse, label)
             chosen = next((each for each in allowed if (each and each.name) == observed), allowed[0])
             if chosen is not None:
@@ -447,3 +451,17 @@ def _allowed_pointees(names: list[Pointee], previous: Pointee | None) -> list[Po
     if allowed == [None] and authors != {OWNER}:  # A tenant that wants no record need not keep the address.
         allowed += [each for each in names if each.choice != "never"]
     return allowed
+
+
+def _pointees_in_any_order(
+    names: list[Pointee], earlier: list[Pointee], previous: Pointee | None
+) -> Iterator[Pointee | None]:
+    """Yield the results if one change, such as a rollback, has given an address to several names. Any can be first."""
+    known = {(each.zone, each.name) for each in earlier}
+    arrived = [each for each in names if (each.zone, each.name) not in known]
+    if len(arrived) < 2:
+        return
+    for first in arrived:
+        present = [each for each in names if each is first or each not in arrived]
+        for holder in _allowed_pointees(present, previous):
+            yield from _allowed_pointees(names, holder)

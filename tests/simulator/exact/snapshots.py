@@ -22,13 +22,13 @@ SNAPSHOT_DELAY_S: Final = 60.0
 """How long the snapshot may lag behind the zone."""
 _MANIFEST_PREFIX: Final = "dnsweaver-state=v1:"
 _PAGE_PREFIX: Final = "dnsweaver-page=v1:"
-_LONG_VALUE_CHARS: Final = 255
-"""A longer value may be stored as a digest."""
+_LONG_VALUE_CHARS: Final = 800
+"""A longer value is stored as a digest."""
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """`value` is empty if the entry does not show it."""
+    """`value` is the digest of a long value, and empty if the entry hides the value."""
 
     key: Key
     value: str
@@ -79,7 +79,9 @@ def read_snapshots(cluster: Cluster, zone: Zone) -> Snapshots:
 def _parse_entry(zone: Zone, marker: Object) -> Entry:
     fields = dict(each.split("=", 1) for each in marker["value"].split(","))
     name = zone.relative(marker["name"].removeprefix("_dnsweaver."))
-    return Entry((name, fields["record-type"]), _decode(fields.get("record-target", "")).decode())
+    substitute = fields.get("dns-api-value", "")
+    value = substitute if substitute.startswith("sha256:") else _decode(fields.get("record-target", "")).decode()
+    return Entry((name, fields["record-type"]), value)
 
 
 def _decode(text: str) -> bytes:
@@ -100,7 +102,7 @@ def wrong_entries(snapshots: Snapshots, zone: Zone) -> Iterator[str]:
     rejected = {*zone.at_provider, *(each.key for each in tenancy.claims if each.is_refused)} - zone.content.keys()
     for key in sorted((ours | listed.keys()) - rejected):
         wanted = _listed_values(zone, key) if key in ours else set()
-        found = {_shown(each) for each in listed.get(key, ())}
+        found = listed.get(key, set())
         if found != wanted:
             yield f"it lists {sorted(found)} for {' '.join(key)}, and not {sorted(wanted)}"
 
@@ -114,4 +116,4 @@ def _listed_values(zone: Zone, key: Key) -> set[str]:
 
 
 def _shown(value: str) -> str:
-    return "" if len(value) > _LONG_VALUE_CHARS else value
+    return f"sha256:{hashlib.sha256(value.encode()).hexdigest()[:32]}" if len(value) > _LONG_VALUE_CHARS else value

@@ -251,6 +251,9 @@ class Release:
         if self._refers_to_home(server, hostname):
             servers = self.cluster.ready_servers(DEFAULT_SERVER_GROUP)
             return {address for each in servers for address in self.resolve(each, hostname)}
+        if self._refers_to_cloud(server, hostname):
+            assert self._backend is not None
+            return {text for each in _ADDRESS_TYPES for _, text in self._backend.lookup(CHILD, hostname, each)}
         if server != _PROVIDER:
             replies = (self.cluster.query(server, hostname, each) for each in _ADDRESS_TYPES)
             return {str(rdata) for reply in replies for rrset in reply.answer for rdata in rrset}
@@ -259,18 +262,24 @@ class Release:
         zone = CHILD if is_delegated else DOMAIN
         return {text for each in _ADDRESS_TYPES for _, text in self._backend.lookup(zone, hostname, each)}
 
-    def _refers_to_home(self, server: str, hostname: str) -> bool:
-        """Return whether the provider or the internal view refers a name to a child in the default server group."""
+    def _find_referral(self, server: str, hostname: str) -> list[str]:
+        """Return the name servers of the child to which the provider or the internal view refers a name."""
         if not hostname.endswith(f".{CHILD}") or NAME_SERVERS.get(server) == DEFAULT_SERVER_GROUP:
-            return False
+            return []
         if server == _PROVIDER:
             assert self._backend is not None
-            targets = [text for _, text in self._backend.lookup(DOMAIN, CHILD, "NS")]
-        else:
-            authority = self.cluster.query(server, hostname, "A").authority
-            targets = [str(rdata) for rrset in authority if rrset.rdtype.name == "NS" for rdata in rrset]
+            return [text.removesuffix(".") for _, text in self._backend.lookup(DOMAIN, CHILD, "NS")]
+        authority = self.cluster.query(server, hostname, "A").authority
+        return [str(rdata).removesuffix(".") for rrset in authority if rrset.rdtype.name == "NS" for rdata in rrset]
+
+    def _refers_to_home(self, server: str, hostname: str) -> bool:
+        """Return whether a server refers a name to a child in the default server group."""
         # Only that child has a name server inside its own domain. An edit can misspell the first label.
-        return any(each.removesuffix(".").endswith(CHILD) for each in targets)
+        return any(each.endswith(CHILD) for each in self._find_referral(server, hostname))
+
+    def _refers_to_cloud(self, server: str, hostname: str) -> bool:
+        """Return whether a server refers a name to a child at Route 53 or Cloudflare."""
+        return any(".awsdns-" in each or ".ns.cloudflare." in each for each in self._find_referral(server, hostname))
 
     def check_names(self, *_cause: object) -> None:
         """Report a name that has resolved at a server and no longer does, unless its removal was confirmed.
@@ -294,11 +303,11 @@ class Release:
                     self.report("edit_keeps_names", f"{hostname} has stopped resolving at {server}")
 
     def _is_getting_own_view(self, server: str, hostname: str) -> bool:
-        """Return whether a server still refers a name to the child at home, although its group has a Zone for the child.
+        """Return whether a server still refers a name to the child, although its group has a Zone for the child.
 
         That Zone replaces the referral, and has only the names that it selects.
         """
-        if NAME_SERVERS.get(server) != INTERNAL_GROUP or not self._refers_to_home(server, hostname):
+        if NAME_SERVERS.get(server) != INTERNAL_GROUP or not self._find_referral(server, hostname):
             return False
         classes = {each["metadata"]["name"]: each["spec"] for each in self.cluster.list(ZONE_CLASSES)}
         children = (each["spec"] for each in self.cluster.list(ZONES) if each["spec"]["domainName"] == CHILD)

@@ -136,9 +136,10 @@ def override_as_tenant(run: Run, dice: Dice) -> None:
     included = [
         each for each in run.main.tenancy.published if each.hostnames == {each.name} and each.key in view.content
     ]
-    original = dice.pick(
-        "record", (each for each in included if each.author != OTHER_TEAM and each.name not in overridden)
-    )
+    # The holder of a hostname may override it, also if the Zone's namespace has added a record to that hostname.
+    own = (each for each in (*run.main.tenancy.published, *view.tenancy.published) if each.author == OTHER_TEAM)
+    excluded = overridden | {hostname for each in own for hostname in each.hostnames}
+    original = dice.pick("record", (each for each in included if each.name not in excluded))
     claim = Claim(OTHER_TEAM, original.name, "A", records.draw_spec(dice, "A"), object_name=run.new_name())
     run.write(view, claim, claim.spec)  # The model is not updated, because nothing may change.
     run.check()

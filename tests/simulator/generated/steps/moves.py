@@ -34,7 +34,7 @@ def _destinations(run: Run, zone: Zone) -> Iterator[Place]:
         return
     hosted = PUBLIC if zone.included is None else INTERNAL
     for place in (hosted, *map(Place, run.cluster.backends)):
-        if place == zone.place or not _keeps_delegations(run, zone, place):
+        if place == zone.place or not _keeps_delegations(run, zone, place) or _joins_leaving_zone(run, zone, place):
             continue
         if place == hosted or _can_use_provider(run, zone, place):
             yield place
@@ -63,6 +63,19 @@ def _lacks_delegation(run: Run, zone: Zone) -> bool:
     for child in (zone, *run.model.children_of(zone)):
         are_together = child.parent is not None and child.may_be_at(PUBLIC) and child.parent.may_be_at(PUBLIC)
         if are_together and child.exists.target and not child.is_delegated.target:
+            return True
+    return False
+
+
+def _joins_leaving_zone(run: Run, zone: Zone, place: Place) -> bool:
+    """Return whether a zone would join a relative that is moving away from the name servers, without a delegation.
+
+    The child would then resolve only because both are on those servers, so the relative's move could not finish.
+    """
+    pairs = [(zone, zone.parent), *((child, child) for child in run.model.children_of(zone))]
+    for child, relative in pairs:
+        is_leaving = relative is not None and relative.move is not None and relative.move.origin == place
+        if is_leaving and child.exists.target and not child.is_delegated.target:
             return True
     return False
 
