@@ -36,11 +36,11 @@ _CUT_TYPES: Final = frozenset({RecordType.NS, RecordType.DNAME})
 
 
 def with_stand_ins(
-    copies: DerivedPlan, target: ZoneState, find_namespace: NamespaceLookup, *, in_order: bool = True
+    copies: DerivedPlan, target: ZoneState, find_namespace: NamespaceLookup, *, is_preview: bool = False
 ) -> DerivedPlan:
     """Return the plan for a Zone's copies with the changes to its stand-ins.
 
-    With `in_order`, it leaves out the records that must wait for a stand-in. Otherwise it is a preview of all steps.
+    The controller gets only the next step, without the records that must wait. A preview gets the result of all steps.
     """
     if not target.units or find_missing_part(target.units) is not None:
         # Its wildcards are unknown. A new Zone has no ZoneUnit only until it is accepted, and serves nothing before.
@@ -50,9 +50,9 @@ def with_stand_ins(
     existing = [each for each in target.record_sets.values() if derivation_of(each) is WILDCARD]
     holders = {(each.spec.name, each.spec.type): tenant_of(each) for each in existing if not each.deleting}
     stand_ins = _StandIns(target, DerivedBudget(target.zone, find_namespace))
-    if not in_order:  # After the last step, the copies that are going no longer make their names exist.
+    if is_preview:  # After the last step, the copies that are going no longer make their names exist.
         types_at = {name: types for name, types in types_at.items() if types}
-    masked = _find_masked(own, types_at, existing if in_order else (), target.zone.spec.domain_name)
+    masked = _find_masked(own, types_at, () if is_preview else existing, target.zone.spec.domain_name)
     # A stand-in waits for those above it, so they get the budget first.
     names = sorted(masked, key=lambda name: (name.count("."), name))
     new = []
@@ -66,7 +66,7 @@ def with_stand_ins(
         stand_ins.add(name, original, types_at.get(name, ()), is_new=True)
     plan = plan_derived(WILDCARD, stand_ins.desired, existing, stand_ins.undecided)
 
-    awaited = _find_awaited(stand_ins.desired, existing) if in_order else set()
+    awaited = set() if is_preview else _find_awaited(stand_ins.desired, existing)
     writes = [each for each in (*plan.writes, *copies.writes) if not _must_wait(each, awaited)]
     return DerivedPlan(
         writes, copies.deletions + plan.deletions, [*copies.problems, *dict.fromkeys(stand_ins.problems)]

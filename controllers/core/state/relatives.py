@@ -225,7 +225,7 @@ class Relatives:
             return
         # If someone else has delegated this zone at the parent's provider, that delegation explains why the item is not
         # published. The delegation also hides any records that the parent has at the name, so nothing needs protection.
-        # Nor do the records of a parent with `coverChildZones`, which goes on answering for the name.
+        # A parent with `coverChildZones` goes on answering for the name, so that parent's records need no protection.
         if not self._has_foreign_delegation and not covers_child(self.zone_of(unit.spec.zone.ref.key), self.zone):
             yield SOMEONE_ELSE
 

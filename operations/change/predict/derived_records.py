@@ -157,7 +157,7 @@ class _Planner:
         if source is not None and not find_include_problem(zone, source):  # Otherwise, the copies stay as they are.
             included = self._read(source)
             copies = plan_include(target, included, Tenancy.from_units(included.units))
-        return with_stand_ins(copies, target, self._state.namespaces.get, in_order=False)
+        return with_stand_ins(copies, target, self._state.namespaces.get, is_preview=True)
 
     def _read(self, zone: Zone) -> ZoneState:
         claims = {each.key: each for each in self._claims.get(zone.key, ())}

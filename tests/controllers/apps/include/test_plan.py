@@ -362,7 +362,7 @@ def test_wildcard_is_repeated_at_the_names_that_copies_create(
     zones.original(included)
     target, source = zones.reconciler._read(inside), zones.reconciler._read(zones.zone())
     plan = with_stand_ins(
-        plan_include(target, source, zones.reconciler._tenancy), target, zones.context.namespaces.get, in_order=False
+        plan_include(target, source, zones.reconciler._tenancy), target, zones.context.namespaces.get, is_preview=True
     )
     names = [each.record.spec.name for each in plan.writes if each.record.derivation is WILDCARD]
     assert (sorted(names), len(plan.problems)) == (stand_ins.split(), problems)
@@ -376,6 +376,6 @@ def test_stand_ins_count_against_the_grant_of_their_wildcard(zones: Zones) -> No
     zones.original({"name": "a.b.nas", **TEXT})
     target, source = zones.reconciler._read(inside), zones.reconciler._read(zones.zone())
     copies = plan_include(target, source, zones.reconciler._tenancy)
-    plan = with_stand_ins(copies, target, zones.context.namespaces.get, in_order=False)
+    plan = with_stand_ins(copies, target, zones.context.namespaces.get, is_preview=True)
     names = [each.record.spec.name for each in plan.writes if each.record.derivation is WILDCARD]
     assert (names, len(plan.problems)) == (["nas", "*.nas"], 1)
