@@ -8,7 +8,7 @@ import pytest
 
 from tests.simulator.cluster import Features, run_cluster
 from tests.simulator.published import SETTLE_S, find_wrong_lines, read_published
-from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, Change, Site, create_namespaces
+from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, Change, Site, create_namespaces, only
 from tests.support.objects import to_yaml
 
 pytestmark = pytest.mark.slow
@@ -102,3 +102,43 @@ def test_preview_shows_the_record_set_that_gets_a_freed_quota(provider: str) -> 
         assert "+ blog.shop.test 60 A 192.0.2.20" in cli.ok("record", "delete", "www.shop.test", "A", "--dry-run")
         cli.ok("record", "delete", "www.shop.test", "A")
         view.wait_for("blog", "192.0.2.20")
+
+
+@pytest.mark.parametrize("provider", [HOSTED, "route53", "cloudflare", "rfc2136", "webhook"])
+@pytest.mark.parametrize("removal", [("delete",), ("set", "--disable")], ids=["delete", "disable"])
+def test_removal_asks_before_a_freed_quota_publishes_a_private_address(provider: str, removal: tuple[str, ...]) -> None:
+    with run_cluster(Features(providers={provider} - {HOSTED})) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "shop", provider)
+        site.create()
+        site.limit(1)
+        view, cli = site.public, cluster.cli.in_namespace(SHOP)
+        cluster.patch(view.zone(), {"spec": {"reachableFrom": "Internet"}})
+        cluster.apply(view.record_set(Change(SHOP, "www", "192.0.2.10")))
+        view.wait_for("www", "192.0.2.10")
+        cluster.apply(view.record_set(Change(SHOP, "nas", "10.0.0.20")))
+        cluster.world.sleep(SETTLE_S)
+
+        assert "nas.shop.test A 10.0.0.20" in cli.fails("record", *removal, "www.shop.test", "A")
+        assert view.answers("www") == only("192.0.2.10")
+
+
+@pytest.mark.parametrize(("address", "asks"), [("10.0.0.20", True), ("192.0.2.20", False)])
+def test_deletion_in_an_included_zone_asks_only_for_a_private_successor(address: str, asks: bool) -> None:
+    with run_cluster(Features(providers={"cloudflare"})) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "shop", "cloudflare", internal=True)
+        site.create()
+        public, internal = site.views
+        cluster.apply(internal.zone(), public.zone(include={"name": internal.name}))
+        cluster.apply(internal.record_set(Change(PLATFORM, "www", "192.0.2.10")))
+        public.wait_for("www", "192.0.2.10")
+        waiting = internal.record_set(Change(PLATFORM, "www", address))
+        waiting["metadata"]["name"] += "-waiting"
+        cluster.apply(waiting)
+        cluster.world.sleep(SETTLE_S)
+
+        result = cluster.cli.run("record", "delete", "www.shop.test", "A", f"--zone={PLATFORM}/{internal.name}")
+        cluster.world.sleep(SETTLE_S)
+
+        assert (result.code != 0, public.answers("www")) == (asks, only("192.0.2.10" if asks else address))

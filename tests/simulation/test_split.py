@@ -4,13 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from copy import deepcopy
 from dataclasses import replace
 
 import dns.flags
 import pytest
 
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import HOSTED_ZONES
-from tests.product.harness import is_programmed
+from controllers.api.zone import parse_zone
+from controllers.apps.endpoint.watches import changed_domains
+from kube.informer import Change as ZoneChange
+from kube.objects import ObjectKey
+from tests.product.harness import condition, is_programmed
 from tests.simulation.delegations import (
     DB,
     GRANTS,
@@ -22,7 +28,7 @@ from tests.simulation.delegations import (
     wait_for_reason,
     wait_until_gone,
 )
-from tests.simulation.hostnames import states
+from tests.simulation.hostnames import findings, states
 from tests.simulator import faults
 from tests.simulator.cluster import INTERNAL_GROUP, run_cluster
 from tests.simulator.paths import PATHS
@@ -131,11 +137,11 @@ def test_confirmation_gives_up_names_in_all_views_and_a_grandchild_stays_delegat
 
 
 @contextmanager
-def run_parent_with_app() -> Iterator[Site]:
+def run_parent_with_app(provider: str = HOSTED) -> Iterator[Site]:
     """Run an unsigned parent whose only name in the child's domain is that of the shop's Ingress."""
-    with run_cluster(PATHS["ingress"].features) as cluster:
+    with run_cluster(replace(PATHS["ingress"].features, providers={provider} - {HOSTED})) as cluster:
         create_namespaces(cluster)
-        site = Site(cluster, "example")
+        site = Site(cluster, "example", provider)
         site.create()
         cluster.apply(site.public.zone(allowedRecordSets=GRANTS))
         PATHS["ingress"].publish(site, APP)
@@ -157,8 +163,9 @@ def test_child_does_not_hide_a_name_whose_grant_it_revokes_just_after_its_creati
         assert site.public.answers(APP.label) == only(APP.value)
 
 
-def test_hostname_is_frozen_in_a_rejected_child_that_is_still_delegated() -> None:
-    with run_parent_with_app() as site:
+@pytest.mark.parametrize("provider", [HOSTED, "route53", "cloudflare"])
+def test_hostname_is_frozen_in_a_rejected_child_that_is_still_delegated(provider: str) -> None:
+    with run_parent_with_app(provider) as site:
         cluster, child = site.cluster, child_of(site, PLATFORM)
         cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS, delegation={}))
         wait_for_reason(child, "Delegated")
@@ -170,6 +177,53 @@ def test_hostname_is_frozen_in_a_rejected_child_that_is_still_delegated() -> Non
 
         assert child.answers("app") == only(APP.value)
         assert states(site) == {f"app.{child.domain}": "Frozen/ZoneNotAccepted"}
+        # The state sends the Zone's owner to `dns-api doctor`, which must show the mistake.
+        (finding,) = findings(site)
+        assert f"owner of Zone {PLATFORM}/{child.name}" in str(finding)
+        assert "912.0.2.53" in cluster.cli.run("doctor").stdout
+
+        cluster.apply(child.zone_class())
+        cluster.world.sleep(60.0)
+        assert states(site) == {f"app.{child.domain}": "Live/Programmed"}
+
+
+def test_rejected_zone_of_a_tenant_does_not_change_the_state_of_another_tenant() -> None:
+    with run_parent_with_app() as site:
+        cluster, child = site.cluster, child_of(site, OTHER_TEAM)
+        cluster.apply(site.public.record_set(Change(PLATFORM, "taken.child", "192.0.2.9")))
+        site.public.wait_for("taken.child", "192.0.2.9")
+        PATHS["ingress"].publish(site, Change(SHOP, "taken.child", "192.0.2.10"))
+        cluster.apply(child.zone_class(), child.zone())
+        cluster.world.sleep(60.0)
+
+        assert (condition(cluster.get(child.zone()) or {}, "Accepted") or {})["status"] == "False"
+        assert states(site)[f"taken.{child.domain}"] == "Refused/RecordSetConflict"
+
+
+def test_hostname_in_a_child_without_a_delegation_names_that_child() -> None:
+    with run_parent_with_app("cloudflare") as site:
+        cluster, child = site.cluster, child_of(site, PLATFORM)
+        cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS))
+        cluster.world.sleep(60.0)
+        PATHS["ingress"].publish(site, Change(SHOP, "new.child", "192.0.2.10"))
+        cluster.world.sleep(60.0)
+
+        assert states(site)[f"new.{child.domain}"] == "Waiting/NotDelegated"
+        assert f"Zone {PLATFORM}/{child.name} is not delegated" in str(cluster.list(ENDPOINT_RECORD_SETS))
+
+
+def test_hostnames_are_planned_again_when_the_delegated_condition_becomes_current() -> None:
+    """The parent keeps a name while that condition is outdated, and no other event need follow."""
+    with run_parent_with_app() as site:
+        cluster, child = site.cluster, child_of(site, PLATFORM)
+        cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS, delegation={}))
+        wait_for_reason(child, "Delegated")
+        current = cluster.get(child.zone()) or {}
+        outdated = deepcopy(current)
+        (condition(outdated, "Delegated") or {})["observedGeneration"] -= 1
+
+        change = ZoneChange(ObjectKey.parse(current), parse_zone(outdated), parse_zone(current))
+        assert changed_domains(change) == {child.domain}
 
 
 def test_name_keeps_its_holder_in_a_child_that_the_parent_covers() -> None:
