@@ -609,9 +609,7 @@ def _may_have_been_unsigned(ring: KeyRing, inputs: ZoneInputs) -> bool:
 
 def _observe_ttls(ring: KeyRing, rollout: SignedRollout, inputs: ZoneInputs, now_s: int) -> KeyRing:
     zone_ttl_s, dnskey_ttl_s = rollout.zone_ttl_s, rollout.dnskey_ttl_s
-    if (
-        not rollout.are_ttls_served
-    ):  # If a TTL was lowered, a name server that is behind still answers with the old one.
+    if not rollout.are_ttls_served:  # A name server that is behind still answers with a TTL that was lowered since.
         zone_ttl_s = max(zone_ttl_s, ring.zone_ttl.ttl_s)
         dnskey_ttl_s = max(dnskey_ttl_s, ring.dnskey_ttl.ttl_s)
     zone_ttl = ring.zone_ttl.observe(zone_ttl_s, now_s)
