@@ -112,20 +112,26 @@ async def preview_restore(client: Client, scope: Scope) -> list[str]:
 
 async def restore_backup(client: Client, request: RestoreRequest) -> RestoreResult:
     """Pause the controllers, write the saved objects, and resume them. Raises CommandError or KubeError."""
-    leases = [
-        ObjectKey.parse(obj) for obj in (await client.list(LEASES, field_selector=f"metadata.name={LEASE_NAME}")).items
-    ]
+    listed = (await client.list(LEASES, field_selector=f"metadata.name={LEASE_NAME}")).items
+    leases = [ObjectKey.parse(each) for each in listed]
     if not leases:
         raise CommandError(f"Lease {LEASE_NAME} does not exist; start the manager before restoring")
     # If the first patch fails, for example for lack of permission, nothing is paused and the warning would be wrong.
     await _patch_leases(client, leases[:1], PAUSED)
+    # An earlier restore that has failed leaves the controllers paused, because they must not act on half of a backup.
+    has_written = all(each.get("spec", {}).get("holderIdentity") == RESTORE_HOLDER for each in listed)
     try:
         await _patch_leases(client, leases[1:], PAUSED)
         await asyncio.sleep(STEP_DOWN_S)
         scope = await check_restore(client, request)
+        has_written = True
         result = await _write_all(client, scope)
         await _patch_leases(client, leases, RESUMED)
-    except BaseException:
+    except BaseException as error:
+        if isinstance(error, CommandError) and not has_written:
+            # A zone can start to terminate just before the pause, and only the controllers can finish that deletion.
+            await _patch_leases(client, leases, RESUMED)
+            raise
         commands = " and ".join(f"`dns-api delete lease {LEASE_NAME} -n {each.namespace}`" for each in leases)
         warn(
             f"the restore is incomplete and the controllers remain paused; run it again, or resume them with {commands}"

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from itertools import count
 from pathlib import Path
 
 import pytest
 
-from controllers.api.group import RECORD_SETS, ZONE_UNITS
+from controllers.api.group import LEASES, RECORD_SETS, RESTORE_HOLDER, ZONE_UNITS
+from kube.client import Client
 from kube.objects import ObjectKey
+from operations.backup import restore as backup_restore
 from operations.output.errors import CommandError
 from operations.zones import deletion, undelete
 from tests.cli.command import printed_restore
@@ -416,3 +419,29 @@ def test_cancellation_waits_for_a_record_set_that_another_finalizer_keeps() -> N
         cluster.world.sleep(SETTLE_S)
         wait_until_programmed(cluster, record_set)
         assert public.answers(ANCHOR) == only(ANCHOR_ADDRESS)
+
+
+@pytest.mark.parametrize("was_paused", [False, True])
+def test_restore_that_is_refused_after_the_pause_resumes_the_controllers(
+    was_paused: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """They stay paused only if an earlier restore has left them so, because the objects may then be half written."""
+    with run_shared_site() as site:
+        cluster = site.cluster
+        arguments = delete_zone(site)
+        (lease,) = (each for each in cluster.list(LEASES) if each["metadata"]["name"] == backup_restore.LEASE_NAME)
+        if was_paused:
+            cluster.patch(lease, {"spec": backup_restore.PAUSED})
+        check_restore, checks = backup_restore.check_restore, count(1)
+
+        async def refuse_after_the_pause(client: Client, request: backup_restore.RestoreRequest) -> object:
+            if next(checks) > 1:  # The command checks once before it pauses the controllers.
+                raise CommandError("cannot restore: a ZoneUnit has started to terminate")
+            return await check_restore(client, request)
+
+        monkeypatch.setattr(backup_restore, "check_restore", refuse_after_the_pause)
+        output = cluster.cli.fails(*arguments)
+
+        assert "started to terminate" in output
+        assert ("remain paused" in output) == was_paused
+        assert ((cluster.get(lease) or {})["spec"]["holderIdentity"] == RESTORE_HOLDER) == was_paused

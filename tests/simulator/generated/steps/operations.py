@@ -77,6 +77,12 @@ def restore(run: Run, dice: Dice, zone: Zone, file: Path, *options: str) -> bool
     if result.code != 0:
         result = run.command(*arguments)
         run.disturb()
+    # The user follows the advice to wait. The deletion of a zone at a provider takes minutes.
+    deadline = run.world.now + 600.0
+    while "is terminating; wait until it is deleted" in result.stderr and run.world.now < deadline:
+        run.world.sleep(30.0)
+        result = run.command(*arguments)
+        run.disturb()
     if result.code != 0:
         run.abandon(zone, "command_can_be_repeated", "restore", result.stderr)
     return result.code == 0
