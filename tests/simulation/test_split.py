@@ -164,12 +164,13 @@ def test_child_does_not_hide_a_name_whose_grant_it_revokes_just_after_its_creati
 
 
 @pytest.mark.parametrize("provider", [HOSTED, "route53", "cloudflare"])
-def test_hostname_is_frozen_in_a_rejected_child_that_is_still_delegated(provider: str) -> None:
+@pytest.mark.parametrize("age_s", [60.0, 900.0])
+def test_hostname_is_frozen_in_a_rejected_child_that_is_still_delegated(provider: str, age_s: float) -> None:
     with run_parent_with_app(provider) as site:
         cluster, child = site.cluster, child_of(site, PLATFORM)
         cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS, delegation={}))
         wait_for_reason(child, "Delegated")
-        cluster.world.sleep(60.0)
+        cluster.world.sleep(age_s)
 
         misspelled = [{"name": f"{child.name_server}.{child.domain}", "addresses": ["912.0.2.53"]}]
         cluster.patch(child.zone_class(), {"spec": {"parameters": {"nameServers": misspelled}}})
@@ -187,17 +188,19 @@ def test_hostname_is_frozen_in_a_rejected_child_that_is_still_delegated(provider
         assert states(site) == {f"app.{child.domain}": "Live/Programmed"}
 
 
-def test_rejected_zone_of_a_tenant_does_not_change_the_state_of_another_tenant() -> None:
+def test_new_hostname_in_a_rejected_child_is_not_frozen() -> None:
     with run_parent_with_app() as site:
-        cluster, child = site.cluster, child_of(site, OTHER_TEAM)
-        cluster.apply(site.public.record_set(Change(PLATFORM, "taken.child", "192.0.2.9")))
-        site.public.wait_for("taken.child", "192.0.2.9")
-        PATHS["ingress"].publish(site, Change(SHOP, "taken.child", "192.0.2.10"))
-        cluster.apply(child.zone_class(), child.zone())
+        cluster, child = site.cluster, child_of(site, PLATFORM)
+        cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS, delegation={}))
+        wait_for_reason(child, "Delegated")
+        misspelled = [{"name": f"{child.name_server}.{child.domain}", "addresses": ["912.0.2.53"]}]
+        cluster.patch(child.zone_class(), {"spec": {"parameters": {"nameServers": misspelled}}})
         cluster.world.sleep(60.0)
 
-        assert (condition(cluster.get(child.zone()) or {}, "Accepted") or {})["status"] == "False"
-        assert states(site)[f"taken.{child.domain}"] == "Refused/RecordSetConflict"
+        PATHS["ingress"].publish(site, Change(SHOP, "new.child", "192.0.2.10"))
+        cluster.world.sleep(60.0)
+
+        assert states(site)[f"new.{child.domain}"].startswith("Refused/")
 
 
 def test_hostname_in_a_child_without_a_delegation_names_that_child() -> None:

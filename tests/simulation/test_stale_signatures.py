@@ -36,3 +36,22 @@ def test_rollover_waits_for_the_higher_ttl_that_a_stale_server_has_served(rolls_
 
         assert validator.status["phase"] == "RollingOver"
         validator.wait_until_secure()
+
+
+def test_new_key_waits_for_the_higher_dnskey_ttl_that_a_stale_server_has_served() -> None:
+    with run_cluster(Features()) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "example", signed=True)
+        site.create()
+        cluster.patch(site.public.zone_class(), {"spec": {"parameters": {"soa": {"ttl": 300}}}})
+        validator = Validator(site.public)
+        validator.wait_until_secure()
+        cluster.world.sleep(10.0)
+
+        with faults.cut_off(cluster, "ns-0"):
+            cluster.patch(site.public.zone_class(), {"spec": {"parameters": {"soa": {"ttl": SIGNED_TTL}}}})
+            cluster.world.sleep(30.0)
+        cluster.cli.ok("dnssec", "rollover", f"{PLATFORM}/{site.public.name}", "--key", "zsk")
+        cluster.world.sleep(10.0)
+
+        validator.wait_until_secure()
