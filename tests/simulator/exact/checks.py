@@ -118,6 +118,10 @@ class Observations:
         records = _reply_of(self._cluster.query(SERVERS[""], reverse.absolute(name), "PTR")).records
         return min(records.values) if records else None
 
+    def addresses_of(self, zone: Zone, name: str) -> frozenset[str]:
+        records = _reply_of(self._cluster.query(SERVERS[""], zone.absolute(name), "A")).records
+        return records.values if records else frozenset()
+
     def _stored(self, zone: Zone, claim: Claim, namespace: str) -> Iterator[Object]:
         for each in self._cluster.list(RECORD_SETS):
             metadata, spec = each["metadata"], each["spec"]

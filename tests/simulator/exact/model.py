@@ -129,6 +129,8 @@ class Observer(Protocol):
 
     def pointer_of(self, reverse: Zone, name: str) -> str | None: ...
 
+    def addresses_of(self, zone: Zone, name: str) -> frozenset[str]: ...
+
 
 @dataclass
 class Model:
@@ -166,6 +168,7 @@ class Model:
 
     def advance(self, observer: Observer) -> None:
         """Compute the content of all zones from the declarations and the previous content."""
+        old_keys = set(self.main.content)
         for zone in self.zones:
             if zone in (self.main, self.view):
                 self._generate_claims(zone)
@@ -176,7 +179,7 @@ class Model:
         for zone in (each for each in (self.main, self.view) if each is not None):
             zone.content = self._delegation_in(zone) | zone.content
         for zone in self.others:
-            self._resolve_aliases(zone)
+            self._resolve_aliases(zone, observer, old_keys)
         if self.reverse is not None:
             self._add_pointers(self.reverse, observer)
         self.main.content |= {key: each.records for key, each in self.main.tenancy.unmanaged.items()}
@@ -284,24 +287,33 @@ class Model:
 
     # Aliases (docs/reference/provider-behavior.md)
 
-    def _resolve_aliases(self, zone: Zone) -> None:
+    def _resolve_aliases(self, zone: Zone, observer: Observer, old_keys: set[Key]) -> None:
+        """Give the aliases their addresses. `old_keys` are the record sets of the main zone before the change."""
         aliases = {each.key: each.published for each in zone.tenancy.published if each.published and each.spec.alias}
         zone.alias_addresses = {key: found for key, found in zone.alias_addresses.items() if key in aliases}
         for key, spec in aliases.items():
             assert spec.alias is not None
             if addresses := self.resolve(spec.alias):
                 zone.alias_addresses[key] = addresses
+            else:
+                # An alias keeps its last addresses. If a deletion makes room for a waiting RecordSet, those can be the
+                # addresses that the target had between the deletion and the admission.
+                remaining = {each: records for each, records in self.main.content.items() if each in old_keys}
+                between = self.resolve(spec.alias, main_content=remaining)
+                if between and between == observer.addresses_of(zone, key[0]):
+                    zone.alias_addresses[key] = between
             if key in zone.alias_addresses:
                 zone.content[key] = RRset(spec.ttl_s, zone.alias_addresses[key])
 
-    def resolve(self, name: str) -> frozenset[str]:
-        """Return the IPv4 addresses to which the public hosted zones lead."""
+    def resolve(self, name: str, main_content: Content | None = None) -> frozenset[str]:
+        """Return the IPv4 addresses to which the public hosted zones lead, or would lead with `main_content`."""
         hosted = [each for each in (self.main, *self.others) if each.provider == HOSTED]
         for _ in range(MAX_CHAIN):
             zone = next((each for each in hosted if is_at_or_below(name, each.domain)), None)
             if zone is None:
                 break
-            reply = look_up(zone.content, zone.relative(name), "A")
+            content = main_content if zone is self.main and main_content is not None else zone.content
+            reply = look_up(content, zone.relative(name), "A")
             if reply.records is None or reply.kind == "referral":
                 break
             if reply.kind == "A":
