@@ -129,6 +129,7 @@ def declare_foreign_record(run: Run, dice: Dice) -> None:
     value = FOREIGN_ADDRESS if dice.chance("same value", 0.4) else _refused_value(run, record.author, "A")
     manifest = run.view(record.zone).record_set(Change(record.author, record.label, value))
     run.note(f"  {record.author} asks for {record} with {value}, and gives up")
+    record.zone.refused.add((record.label, "A"))  # The provider can still have the request when the next step starts.
     run.retry(partial(run.cluster.apply, manifest))
     run.world.sleep(dice.pick("wait", (0.05, 3.0)))
     run.retry(partial(run.cluster.delete, manifest))
