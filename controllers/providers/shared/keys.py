@@ -8,7 +8,7 @@ from controllers.api.provider import Provider
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.shared.context import CLASS_INDEX, DOMAIN_INDEX, IDENTITY_INDEX, ControllerContext
-from controllers.runtime.controller import Controller, Watches, has_changed, old_and_new
+from controllers.runtime.controller import has_changed, old_and_new
 from kube.informer import Change
 from kube.objects import ObjectKey
 
@@ -26,13 +26,6 @@ class KeyMapper:
         self._classes = context.informers.zone_classes
         self._units = context.informers.zone_units
         self._by_domain = by_domain
-        self._context = context
-
-    def watch_zone_settings(self, watches: Watches, controller: Controller[ObjectKey]) -> None:
-        """Make a ZoneUnit controller reconcile a zone whenever the zone's ZoneClass or Provider changes."""
-        watches.watch(self._classes, self.zones_for_zone_class, controller)
-        watches.watch(self._context.informers.providers, self.zones_for_provider, controller)
-        watches.watch(self._context.converted_classes, self.zones_using_class, controller)
 
     def classes_for_provider(self, change: Change[Provider]) -> Iterator[ObjectKey]:
         if change.key.name == self._provider_name:

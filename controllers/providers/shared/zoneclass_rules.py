@@ -1,4 +1,4 @@
-"""Provider-independent ZoneClass acceptance checks, and the controller that reports their result."""
+"""Provider-independent ZoneClass acceptance checks, and the status patch that reports their result."""
 
 from __future__ import annotations
 
@@ -23,11 +23,8 @@ from controllers.core.providercontract.contract import storage_version
 from controllers.core.providercontract.conversion_queue import CONVERSION_PENDING, ConvertedClass
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import ControllerContext
-from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.reporter import replace_status
-from controllers.runtime.controller import Controller, Watches, own_key
-from controllers.runtime.writes import PatchSequence, send_patches
-from kube.client import Client
+from controllers.runtime.writes import PatchSequence
 from kube.objects import ObjectKey
 
 P = TypeVar("P")
@@ -114,18 +111,3 @@ def _check_storage_version(
             f"but this controller requires {binding.provider_version}.",
         )
     return ACCEPTED
-
-
-def create_zone_class_controller(
-    name: str, client: Client, context: ControllerContext, watches: Watches, rule: ZoneClassRule[P]
-) -> Controller[ObjectKey]:
-    """Create a controller that checks a provider's ZoneClasses with `rule`. The caller adds the watch of identities."""
-
-    async def reconcile(key: ObjectKey) -> None:
-        await send_patches(client, zone_class_patches(context, key, rule))
-
-    controller = Controller(name, reconcile, workers=1)
-    watches.watch(context.informers.zone_classes, own_key, controller)
-    watches.watch(context.informers.providers, KeyMapper(context).classes_for_provider, controller)
-    watches.watch(context.converted_classes, lambda key: (key,), controller)
-    return controller

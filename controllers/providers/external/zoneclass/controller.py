@@ -4,12 +4,23 @@ from __future__ import annotations
 
 from controllers.providers.external.parameters import evaluate_parameters
 from controllers.providers.shared.context import ControllerContext
-from controllers.providers.shared.zoneclass_rules import create_zone_class_controller
-from controllers.runtime.controller import Controller, Watches
+from controllers.providers.shared.keys import KeyMapper
+from controllers.providers.shared.zoneclass_rules import zone_class_patches
+from controllers.runtime.controller import Controller, Watches, own_key
+from controllers.runtime.writes import send_patches
 from kube.client import Client
 from kube.objects import ObjectKey
 
 
 def setup_zone_class_controller(client: Client, context: ControllerContext, watches: Watches) -> Controller[ObjectKey]:
     """Create the ZoneClass controller and register its watches."""
-    return create_zone_class_controller("external-zone-class", client, context, watches, evaluate_parameters)
+
+    async def reconcile(key: ObjectKey) -> None:
+        await send_patches(client, zone_class_patches(context, key, evaluate_parameters))
+
+    controller = Controller("external-zone-class", reconcile, workers=1)
+    keys = KeyMapper(context)
+    watches.watch(context.informers.zone_classes, own_key, controller)
+    watches.watch(context.informers.providers, keys.classes_for_provider, controller)
+    watches.watch(context.converted_classes, lambda key: (key,), controller)
+    return controller

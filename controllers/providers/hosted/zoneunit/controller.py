@@ -475,7 +475,9 @@ def setup_zone_unit_controller(
     watches.watch(
         context.informers.zone_units, partial(zones_for_other_place, context.informers.zone_units), controller
     )
-    keys.watch_zone_settings(watches, controller)
+    watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
+    watches.watch(context.informers.providers, keys.zones_for_provider, controller)
+    watches.watch(context.converted_classes, keys.zones_using_class, controller)
     watches.watch(context.health.changed, lambda zone: (zone,), controller)
     watches.watch(probed, lambda zone: (zone,), controller)
     watches.watch(reconciler.refreshed, lambda zone: (zone,), controller)

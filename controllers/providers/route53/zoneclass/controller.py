@@ -9,8 +9,9 @@ from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.lifecycle.access import check_zone_class
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
-from controllers.providers.shared.zoneclass_rules import create_zone_class_controller
-from controllers.runtime.controller import Controller, Watches
+from controllers.providers.shared.zoneclass_rules import zone_class_patches
+from controllers.runtime.controller import Controller, Watches, own_key
+from controllers.runtime.writes import send_patches
 from kube.client import Client
 from kube.informer import Informer
 from kube.objects import ObjectKey
@@ -24,7 +25,14 @@ def setup_zone_class_controller(
     provider: ApiProvider,
 ) -> Controller[ObjectKey]:
     """Create the ZoneClass controller and register its watches."""
-    rule = partial(check_zone_class, provider)
-    controller = create_zone_class_controller("route53-zone-class", client, context, watches, rule)
-    watches.watch(identities, lambda change: KeyMapper(context).classes_using_identity(change.key), controller)
+
+    async def reconcile(key: ObjectKey) -> None:
+        await send_patches(client, zone_class_patches(context, key, partial(check_zone_class, provider)))
+
+    controller = Controller("route53-zone-class", reconcile, workers=1)
+    keys = KeyMapper(context)
+    watches.watch(context.informers.zone_classes, own_key, controller)
+    watches.watch(context.informers.providers, keys.classes_for_provider, controller)
+    watches.watch(context.converted_classes, lambda key: (key,), controller)
+    watches.watch(identities, lambda change: keys.classes_using_identity(change.key), controller)
     return controller

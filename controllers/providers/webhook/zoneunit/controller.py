@@ -26,6 +26,8 @@ def setup_zone_unit_controller(
     keys = KeyMapper(context)
     watches.on_delete(context.informers.zone_units, lifecycle.forget_unit)
     watches.watch(context.informers.zone_units, keys.zones_for_zone_unit, controller)
-    keys.watch_zone_settings(watches, controller)
+    watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
+    watches.watch(context.informers.providers, keys.zones_for_provider, controller)
+    watches.watch(context.converted_classes, keys.zones_using_class, controller)
     watches.watch(context.health.changed, lambda zone: (zone,), controller)
     return controller
