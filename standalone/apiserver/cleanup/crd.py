@@ -7,55 +7,27 @@ from functools import partial
 from kube.client import PropagationPolicy
 from kube.objects import has_condition
 from kube.ratelimit import map_concurrently
-from kube.workqueue import WorkerPool
-from standalone.apiserver.cleanup.workers import (
-    MAX_CONCURRENT_DELETES,
-    RETRYABLE_ERRORS,
-    delete_record,
-)
+from standalone.apiserver.cleanup.workers import MAX_CONCURRENT_DELETES, ContainerFinalizer, delete_record
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.kinds.crd import CRD_FINALIZER
 from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION
 from standalone.apiserver.request import CRD_CONTROLLER, RequestTarget
 from standalone.apiserver.write import store_or_delete
-from standalone.store.record import Event, EventType, Record
+from standalone.store.record import Key
 
 TERMINATING = "Terminating"
 
 
-class CrdFinalizer:
+class CrdFinalizer(ContainerFinalizer):
     """A controller that deletes a terminating CRD's custom resources, then removes the CRD's finalizer."""
 
     def __init__(self, api: ApiContext) -> None:
-        self._api = api
-        self._terminating: set[str] = set()
-        self._queue = WorkerPool[str]("definition termination", self._finalize, expected_errors=RETRYABLE_ERRORS)
+        super().__init__(api, CUSTOM_RESOURCE_DEFINITION, "definition termination")
 
-    def start(self) -> None:
-        """Enqueue CRDs that were already terminating at startup."""
-        for record in self._api.store.records(*CUSTOM_RESOURCE_DEFINITION.storage_key):
-            self._enqueue_if_terminating(record)
-
-    async def run(self) -> None:
-        await self._queue.run()
-
-    def on_event(self, event: Event) -> None:
-        """Enqueue a CRD when it starts terminating or its last custom resource is deleted."""
-        key = event.record.key
-        if (key.group, key.plural) == CUSTOM_RESOURCE_DEFINITION.storage_key:
-            if event.type is EventType.DELETED:
-                self._terminating.discard(key.name)
-            else:
-                self._enqueue_if_terminating(event.record)
-        elif event.type is EventType.DELETED and self._terminating and not self._api.store.size(key.group, key.plural):
-            name = f"{key.plural}.{key.group}"
-            if name in self._terminating:
-                self._queue.add(name)
-
-    def _enqueue_if_terminating(self, record: Record) -> None:
-        if record.terminating and record.key.name not in self._terminating:
-            self._terminating.add(record.key.name)
-            self._queue.add(record.key.name)
+    def _enqueue_container_of(self, deleted: Key) -> None:
+        name = f"{deleted.plural}.{deleted.group}"
+        if name in self._terminating and not self._api.store.size(deleted.group, deleted.plural):
+            self._queue.add(name)
 
     async def _finalize(self, name: str) -> None:
         store = self._api.store

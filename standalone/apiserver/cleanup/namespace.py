@@ -7,10 +7,9 @@ from collections.abc import Iterable
 
 from kube.client import PropagationPolicy
 from kube.ratelimit import map_concurrently
-from kube.workqueue import WorkerPool
 from standalone.apiserver.cleanup.workers import (
     MAX_CONCURRENT_DELETES,
-    RETRYABLE_ERRORS,
+    ContainerFinalizer,
     delete_record,
     resolve_target,
 )
@@ -22,45 +21,24 @@ from standalone.apiserver.request import NAMESPACE_CONTROLLER, RequestTarget
 from standalone.apiserver.write import store_or_delete
 from standalone.resource import JsonObject
 from standalone.status import ApiError
-from standalone.store.record import Event, EventType, Record
+from standalone.store.record import Key, Record
 
 RETRY_DELAY_S = 1.0
 
 
-class NamespaceController:
+class NamespaceController(ContainerFinalizer):
     """A controller that empties terminating namespaces and reports progress in their conditions."""
 
     def __init__(self, api: ApiContext) -> None:
-        self._api = api
-        self._terminating: set[str] = set()
-        self._queue = WorkerPool[str]("namespace termination", self._finalize, expected_errors=RETRYABLE_ERRORS)
+        super().__init__(api, NAMESPACE, "namespace termination")
 
-    def start(self) -> None:
-        """Enqueue namespaces that were already terminating at startup."""
-        for record in self._api.store.records(*NAMESPACE.storage_key):
-            self._enqueue_if_terminating(record)
-
-    async def run(self) -> None:
-        await self._queue.run()
-
-    def on_event(self, event: Event) -> None:
-        """Enqueue a namespace when it starts terminating, and again as its objects are deleted."""
-        key = event.record.key
-        if (key.group, key.plural) == NAMESPACE.storage_key:
-            if event.type is EventType.DELETED:
-                self._terminating.discard(key.name)
-            else:
-                self._enqueue_if_terminating(event.record)
-        elif event.type is EventType.DELETED and key.namespace in self._terminating:
-            if self._api.store.is_namespace_empty(key.namespace):
-                self._queue.add(key.namespace)
-            else:
-                self._queue.add_after(key.namespace, RETRY_DELAY_S)  # coalesces a burst of deletions
-
-    def _enqueue_if_terminating(self, record: Record) -> None:
-        if record.terminating and record.key.name not in self._terminating:
-            self._terminating.add(record.key.name)
-            self._queue.add(record.key.name)
+    def _enqueue_container_of(self, deleted: Key) -> None:
+        if deleted.namespace not in self._terminating:
+            return
+        if self._api.store.is_namespace_empty(deleted.namespace):
+            self._queue.add(deleted.namespace)
+        else:
+            self._queue.add_after(deleted.namespace, RETRY_DELAY_S)  # coalesces a burst of deletions
 
     async def _finalize(self, name: str) -> None:
         """Delete the namespace's objects, and remove its finalizer once it is empty."""
