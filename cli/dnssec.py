@@ -16,11 +16,7 @@ from cli.zone.arguments import ZONE_HELP
 from cli.zone.lifecycle_command import disable_command, enable_command
 from controllers.api.group import DNSSEC_NAMESPACE
 from controllers.providers.hosted.dnssec.keys import Role, ds_record
-from controllers.providers.hosted.dnssec.secret import (
-    ABANDON_ANNOTATION,
-    RESTORE_HINT,
-    secret_name,
-)
+from controllers.providers.hosted.dnssec.secret import ABANDON_ANNOTATION, RESTORE_HINT, secret_name
 from kube.client import Client
 from kube.errors import NotFound
 from kube.objects import ObjectKey

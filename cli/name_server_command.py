@@ -10,13 +10,7 @@ import typer
 
 from cli.change import is_confirmed, show_plan
 from cli.connection import Connection, ContextOption, KubeconfigOption, SystemNamespaceOption, connect, run_with_client
-from cli.flags import (
-    OutputFormat,
-    OutputFormatOption,
-    as_usage_error,
-    parse_duration,
-    print_data,
-)
+from cli.flags import OutputFormat, OutputFormatOption, as_usage_error, parse_duration, print_data
 from cli.run.server import parse_server_group
 from controllers.providers.hosted.parameters import SERVER_DESCRIPTION, parse_address_port
 from kube.client import Client

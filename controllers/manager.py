@@ -17,13 +17,7 @@ import structlog
 from controllers.api.condition import ConditionStatus
 from controllers.api.derived import is_for_source
 from controllers.api.endpoint import EndpointConversion
-from controllers.api.group import (
-    NAMESPACES,
-    PROVIDERS,
-    RECORD_SETS,
-    RESTORE_HOLDER,
-    ZONES,
-)
+from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, RESTORE_HOLDER, ZONES
 from controllers.api.provider import Provider, parse_provider
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone, parse_zone

@@ -14,14 +14,7 @@ from typing import Annotated, Final
 import orjson
 import typer
 
-from cli.connection import (
-    ContextOption,
-    KubeconfigOption,
-    SystemNamespaceOption,
-    connect,
-    fail,
-    run_with_client,
-)
+from cli.connection import ContextOption, KubeconfigOption, SystemNamespaceOption, connect, fail, run_with_client
 from cli.console import changes, diagnostics, dnssec, keys, move, pages, search, secondary, settings, tokens, views
 from cli.console.cluster import Cluster
 from cli.console.proxy import Proxy

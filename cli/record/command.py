@@ -45,15 +45,7 @@ from operations.read.store import (
     record_namespace,
     relative_name,
 )
-from operations.read.values import (
-    ALIAS,
-    InputError,
-    Ttl,
-    alias_target,
-    is_alias,
-    parse_record_ttl,
-    parse_type,
-)
+from operations.read.values import ALIAS, InputError, Ttl, alias_target, is_alias, parse_record_ttl, parse_type
 from zonemodel.name import APEX, OwnerName, is_at_or_below
 from zonemodel.policies import is_only_first_tag
 from zonemodel.records import RecordType

@@ -24,12 +24,7 @@ from operations.read.published import secondary_status
 from operations.read.reader import Reader, fetch_zone
 from operations.read.store import find_owner, get_zone
 from operations.zones.connection import change_connection, uses_own_server
-from operations.zones.secondary import (
-    only_primary,
-    request_retransfer,
-    set_primaries,
-    wait_for_transfer,
-)
+from operations.zones.secondary import only_primary, request_retransfer, set_primaries, wait_for_transfer
 from operations.zones.tsig import parse_primary_key
 
 

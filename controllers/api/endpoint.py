@@ -16,10 +16,7 @@ import dns.name
 from pydantic import Field
 
 from controllers.api.condition import Conditions, ObservedGeneration
-from controllers.api.endpoint_group import (
-    ENDPOINT_PROVIDER_CAPABILITIES,
-    ENDPOINT_VERSION,
-)
+from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_VERSION
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBERS, MAX_WEIGHT
 from controllers.api.traits import SettingScope

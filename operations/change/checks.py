@@ -35,12 +35,7 @@ from operations.read.glue import read_standby_class, read_zone_class, retains_re
 from operations.read.objects import StoredZone, parse_each, servers_of
 from operations.read.reach import warn_of_exposed_zones
 from operations.read.reader import Reader
-from operations.read.selection import (
-    MAX_REQUESTS,
-    Selection,
-    below_domains,
-    with_domain,
-)
+from operations.read.selection import MAX_REQUESTS, Selection, below_domains, with_domain
 from operations.read.store import ObjectStatus, Owner, Record, is_refused, list_records, short_name
 from operations.read.switches import find_health_warnings
 from zonemodel.name import is_at_or_below, relative_to, with_ancestors

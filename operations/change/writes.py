@@ -28,12 +28,7 @@ from operations.read.glue import read_zone_class
 from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import CachingReader, Reader
-from operations.read.selection import (
-    EVERYTHING,
-    Selection,
-    named,
-    using_classes,
-)
+from operations.read.selection import EVERYTHING, Selection, named, using_classes
 from operations.read.store import Owner, Record, find_owner
 from operations.read.switches import find_disabled_providers
 

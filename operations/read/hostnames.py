@@ -14,10 +14,7 @@ from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import Manifest
 from operations.output.escaping import escape_line
 from operations.read.reader import Reader
-from operations.read.selection import (
-    EVERYTHING,
-    mentioning,
-)
+from operations.read.selection import EVERYTHING, mentioning
 from operations.read.store import describe_source
 
 _UNREPORTED: Final = {

@@ -18,15 +18,7 @@ from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.output.notices import warn
 from operations.read.manifests import domain_of, find_invalid_spec, in_list_order, zone_ref_key
 from operations.read.objects import SharedZone, StoredZone, parse_each, parse_required, select_active_units
-from operations.read.selection import (
-    EVERYTHING,
-    ListRequest,
-    Selection,
-    below_domains,
-    in_zones,
-    units_of,
-    with_domain,
-)
+from operations.read.selection import EVERYTHING, ListRequest, Selection, below_domains, in_zones, units_of, with_domain
 from zonemodel.name import ancestors, with_ancestors
 
 

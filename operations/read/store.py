@@ -13,11 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, Reason
 from controllers.api.derived import CHILD_DS, DELEGATION, INCLUDED, Derivation, find_derivation, has_endpoint_label
-from controllers.api.endpoint_group import (
-    ENDPOINT_RECORD_SETS,
-    OWNER_NAME_LABEL,
-    source_endpoint,
-)
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABEL, source_endpoint
 from controllers.api.group import DESCRIPTION, HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.managed_by import find_tool
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice

@@ -34,12 +34,7 @@ from operations.read.installation import NAME_SERVER_LABEL, find_up_address, fin
 from operations.read.moves import classes_in_use
 from operations.read.objects import StoredZone, parse_each, parse_required
 from operations.read.reader import Reader, fetch_zones
-from operations.read.selection import (
-    EVERYTHING,
-    named,
-    using_classes,
-    with_domain,
-)
+from operations.read.selection import EVERYTHING, named, using_classes, with_domain
 from operations.read.setting import NAME_SERVERS, edit_spec, validate_hosted
 from operations.read.store import choose_zone
 from operations.read.switches import require_provider

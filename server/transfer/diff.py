@@ -11,14 +11,7 @@ from hashlib import blake2b
 from struct import Struct, error
 from typing import Final
 
-from server.transfer.record import (
-    decode_records,
-    encode_record,
-    encode_records,
-    iter_records,
-    soa_record,
-    zone_records,
-)
+from server.transfer.record import decode_records, encode_record, encode_records, iter_records, soa_record, zone_records
 from server.zone.index import ZoneIndex
 from zonemodel import rdtype
 from zonemodel.name import WireName

@@ -10,14 +10,7 @@ import orjson
 from standalone.apiserver import delete, patch, read, roles, watch, write
 from standalone.apiserver.context import ApiContext, WriteResult
 from standalone.apiserver.decoding import decode_json, decode_object, decode_yaml, find_duplicate_fields
-from standalone.apiserver.encoding import (
-    JSON,
-    ResponseFormat,
-    encode_decoded,
-    encode_object,
-    encode_page,
-    negotiate,
-)
+from standalone.apiserver.encoding import JSON, ResponseFormat, encode_decoded, encode_object, encode_page, negotiate
 from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION
 from standalone.apiserver.request import (
     ApiRequest,

@@ -14,13 +14,7 @@ from standalone.patch.merge_patch import merge_patch
 from standalone.patch.strategic import strategic_merge_patch
 from standalone.resource import JsonObject, PatchType, Resource
 from standalone.schema.errors import forbidden, required
-from standalone.status import (
-    ApiError,
-    bad_request,
-    conflict,
-    invalid_options,
-    unsupported_media_type,
-)
+from standalone.status import ApiError, bad_request, conflict, invalid_options, unsupported_media_type
 
 
 def parse_patch_type(resource: Resource, media_type: str) -> PatchType:

@@ -7,10 +7,7 @@ from standalone.apiserver.context import ApiContext
 from standalone.apiserver.decoding import translate_document_errors
 from standalone.apiserver.kinds.resources import coerce_value
 from standalone.apiserver.metadata.object_meta import normalize_metadata
-from standalone.apiserver.metadata.validation import (
-    collect_metadata_warnings,
-    validate_object_meta,
-)
+from standalone.apiserver.metadata.validation import collect_metadata_warnings, validate_object_meta
 from standalone.apiserver.request import FieldValidation, RequestTarget, UserInfo, WriteOptions
 from standalone.fields.managed_fields import MAX_MANAGERS, count_managers, track_update
 from standalone.resource import JsonObject

@@ -24,14 +24,7 @@ from standalone.apiserver.selector import (
 )
 from standalone.resource import JsonObject, Resource
 from standalone.schema.errors import forbidden, not_supported
-from standalone.status import (
-    ApiError,
-    bad_request,
-    invalid_options,
-    list_expired,
-    not_found,
-    version_too_large,
-)
+from standalone.status import ApiError, bad_request, invalid_options, list_expired, not_found, version_too_large
 from standalone.store.errors import VersionTooOldError
 from standalone.store.field_index import FieldIndex
 from standalone.store.record import Key, Record

@@ -19,15 +19,7 @@ from standalone.apiserver.request import OWNER, UserInfo
 from standalone.status import ApiError
 from standalone.store.record import Event, Key
 from standalone.store.store import Store
-from standalone.tokens import (
-    GROUP_PREFIX,
-    PERSON_HEADER,
-    Token,
-    name_of_token,
-    parse_secret,
-    secret_key,
-    token_user,
-)
+from standalone.tokens import GROUP_PREFIX, PERSON_HEADER, Token, name_of_token, parse_secret, secret_key, token_user
 
 MAX_REQUESTS_PER_USER: Final = 128
 """Watches are never evicted, so one user could otherwise occupy all connections."""

@@ -21,14 +21,7 @@ from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
 from standalone.apiserver.roles import check_change, check_stored
 from standalone.resource import JsonObject
 from standalone.schema.equality import json_equal
-from standalone.status import (
-    already_exists,
-    attach_warnings,
-    conflict,
-    not_found,
-    version_conflict,
-    version_missing,
-)
+from standalone.status import already_exists, attach_warnings, conflict, not_found, version_conflict, version_missing
 from standalone.store.record import Record
 
 

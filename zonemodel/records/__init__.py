@@ -16,25 +16,13 @@ import dns.rdatatype
 import pydantic
 
 from zonemodel import rdtype
-from zonemodel.field import (
-    Field,
-    FieldError,
-    FieldErrorType,
-)
+from zonemodel.field import Field, FieldError, FieldErrorType
 from zonemodel.model import CompactModel, Model
-from zonemodel.name import (
-    APEX,
-    validate_owner_name,
-)
+from zonemodel.name import APEX, validate_owner_name
 from zonemodel.records.address import AAAABody, AAAAModel, ABody, AModel
 from zonemodel.records.caa import CAABody, CAAModel
 from zonemodel.records.cname import CNAMEBody, CNAMEModel
-from zonemodel.records.model import (
-    ATOMIC_LIST,
-    RecordModel,
-    ToggleLookup,
-    ToggleState,
-)
+from zonemodel.records.model import ATOMIC_LIST, RecordModel, ToggleLookup, ToggleState
 from zonemodel.records.mx import MXBody, MXModel
 from zonemodel.records.ns import NSBody, NSModel
 from zonemodel.records.rdata import RdataModel, canonical_rdata, format_rdata, parse_rdata, parse_rdatas, validate_rdata

@@ -8,11 +8,7 @@ from typing import Annotated, Any
 
 import pydantic
 
-from zonemodel.field import (
-    Field,
-    FieldError,
-    validate_unique,
-)
+from zonemodel.field import Field, FieldError, validate_unique
 from zonemodel.model import CompactModel
 from zonemodel.records.model import (
     ATOMIC_LIST,

@@ -8,14 +8,7 @@ from typing import Annotated, Any, Final
 
 import pydantic
 
-from zonemodel.field import (
-    Field,
-    FieldError,
-    FieldErrorType,
-    require_integer,
-    require_string,
-    validate_unique,
-)
+from zonemodel.field import Field, FieldError, FieldErrorType, require_integer, require_string, validate_unique
 from zonemodel.model import Model
 from zonemodel.records.model import (
     ATOMIC_LIST,

@@ -7,22 +7,10 @@ from typing import Annotated
 
 import pydantic
 
-from zonemodel.field import (
-    Field,
-    FieldError,
-    FieldErrorType,
-)
+from zonemodel.field import Field, FieldError, FieldErrorType
 from zonemodel.model import CompactModel
-from zonemodel.name import (
-    APEX,
-)
-from zonemodel.records.model import (
-    CoreValidation,
-    NameModel,
-    ToggleLookup,
-    ToggleState,
-    require_host,
-)
+from zonemodel.name import APEX
+from zonemodel.records.model import CoreValidation, NameModel, ToggleLookup, ToggleState, require_host
 
 
 class CNAMEBody(CompactModel):

@@ -11,20 +11,9 @@ from typing import Any, Final, Generic, TypeVar
 
 import pydantic
 
-from zonemodel.field import (
-    Field,
-    FieldError,
-    require_list,
-    require_string,
-)
+from zonemodel.field import Field, FieldError, require_list, require_string
 from zonemodel.model import Model
-from zonemodel.name import (
-    WireName,
-    label_text,
-    to_wire,
-    validate_domain_name,
-    wire_labels,
-)
+from zonemodel.name import WireName, label_text, to_wire, validate_domain_name, wire_labels
 
 MAX_STRING_OCTETS: Final = 255
 MAX_RECORDS: Final = 4096

@@ -7,16 +7,9 @@ from typing import Annotated, Any
 
 import pydantic
 
-from zonemodel.field import (
-    Field,
-    FieldError,
-    require_integer,
-    validate_unique,
-)
+from zonemodel.field import Field, FieldError, require_integer, validate_unique
 from zonemodel.model import Model
-from zonemodel.name import (
-    to_wire,
-)
+from zonemodel.name import to_wire
 from zonemodel.records.model import (
     ATOMIC_LIST,
     RecordModel,

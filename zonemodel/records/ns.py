@@ -7,21 +7,9 @@ from typing import Annotated
 
 import pydantic
 
-from zonemodel.field import (
-    Field,
-    FieldError,
-    FieldErrorType,
-    validate_unique,
-)
+from zonemodel.field import Field, FieldError, FieldErrorType, validate_unique
 from zonemodel.model import Model
-from zonemodel.records.model import (
-    ATOMIC_LIST,
-    NameModel,
-    ToggleLookup,
-    ToggleState,
-    require_host,
-    validate_list,
-)
+from zonemodel.records.model import ATOMIC_LIST, NameModel, ToggleLookup, ToggleState, require_host, validate_list
 
 
 class NSBody(Model):

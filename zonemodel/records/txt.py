@@ -9,13 +9,7 @@ from typing import Annotated, Any, Final
 import pydantic
 
 from zonemodel import rdtype
-from zonemodel.field import (
-    Field,
-    FieldError,
-    FieldErrorType,
-    require_string,
-    validate_unique,
-)
+from zonemodel.field import Field, FieldError, FieldErrorType, require_string, validate_unique
 from zonemodel.model import CompactModel
 from zonemodel.records.model import (
     ATOMIC_LIST,

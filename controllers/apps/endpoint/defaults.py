@@ -6,13 +6,7 @@ from typing import Any, TypeVar
 
 from controllers.api.endpoint import EndpointOptions, EndpointTarget, HostnameSpec, RoutingSet, TargetType
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import (
-    ALL_SOURCES,
-    NO_DEFAULTS,
-    AddressFamily,
-    SourceDefaults,
-    is_private_address,
-)
+from controllers.api.zone_sources import ALL_SOURCES, NO_DEFAULTS, AddressFamily, SourceDefaults, is_private_address
 from controllers.apps.endpoint.routing import has_own_options
 from zonemodel.records.model import is_address
 

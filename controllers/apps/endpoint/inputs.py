@@ -31,13 +31,7 @@ from controllers.api.ttl import default_ttl_s
 from controllers.api.zone import Zone, find_zone_rejection
 from controllers.api.zone_sources import SourceSettings
 from controllers.api.zone_tree import Servers
-from controllers.apps.endpoint.selection import (
-    Placement,
-    Placer,
-    deciding_zones,
-    domain_suffixes,
-    leave_to_child,
-)
+from controllers.apps.endpoint.selection import Placement, Placer, deciding_zones, domain_suffixes, leave_to_child
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, read_skipped_hostnames
 from kube.informer import Informer

@@ -29,13 +29,7 @@ from controllers.api.endpoint import (
 from controllers.api.endpoint_group import ENDPOINT_GROUP
 from controllers.api.traits import SettingScope
 from controllers.apps.shared.hostnames import SkippedHostname, split_list
-from controllers.apps.source.plan import (
-    KEEP,
-    MAX_QUOTED_CHARS,
-    DesiredEndpoint,
-    Published,
-    SourceWarning,
-)
+from controllers.apps.source.plan import KEEP, MAX_QUOTED_CHARS, DesiredEndpoint, Published, SourceWarning
 from controllers.apps.source.routing import OWN_ANNOTATIONS, ROUTING_FIELDS, ROUTING_SCOPES, take_routing
 from kube.objects import ObjectReference
 from zonemodel.records import MAX_TTL_S

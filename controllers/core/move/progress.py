@@ -5,14 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from controllers.api.condition import (
-    Cause,
-    Condition,
-    ConditionType,
-    Reason,
-    find_provider_conflict,
-    is_condition_true,
-)
+from controllers.api.condition import Cause, Condition, ConditionType, Reason, find_provider_conflict, is_condition_true
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
 from controllers.core.state.parts import MergedZoneUnit

@@ -7,10 +7,7 @@ from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.ownership import OwnershipStatus
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import (
-    UnitZone,
-    ZoneUnitSpec,
-)
+from controllers.api.zone_unit import UnitZone, ZoneUnitSpec
 from controllers.core.providercontract.conversion import Converted
 from controllers.core.state.inputs import ZoneInputs, class_key_of, contracts_of
 

@@ -9,26 +9,17 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from controllers.api.condition import (
-    ConditionResult,
-    Reason,
-    condition_unknown,
-)
+from controllers.api.condition import ConditionResult, Reason, condition_unknown
 from controllers.api.group import KEEP_RECORDS, UNDELETE
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import is_torn_down
 from controllers.core.declaration.payload_rule import resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result
-from controllers.core.declaration.zone_rule import (
-    check_zone_unit_binding,
-    validate_references,
-)
+from controllers.core.declaration.zone_rule import check_zone_unit_binding, validate_references
 from controllers.core.providercontract.conversion import Converted
 from controllers.core.state.empty_part import build_empty_part
 from controllers.core.state.inputs import ZoneInputs, contracts_of
-from controllers.core.state.parts import (
-    MergedZoneUnit,
-)
+from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.conversion import migrate_storage_version
 from controllers.core.zoneunit.deletion import can_undelete, zone_deleting

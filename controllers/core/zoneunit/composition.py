@@ -5,31 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from controllers.api.condition import (
-    ACCEPTED,
-    ConditionResult,
-    ConditionStatus,
-)
+from controllers.api.condition import ACCEPTED, ConditionResult, ConditionStatus
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import BlockCause, BlockedChange
 from controllers.api.zone_unit import ZoneUnitSpec
-from controllers.core.state.parts import (
-    MergedZoneUnit,
-)
-from controllers.core.withdrawal.inventory import (
-    EMPTY_INVENTORY,
-    WithdrawalInventory,
-)
+from controllers.core.state.parts import MergedZoneUnit
+from controllers.core.withdrawal.inventory import EMPTY_INVENTORY, WithdrawalInventory
 from controllers.core.zoneunit.draft import Draft
-from controllers.core.zoneunit.guard import (
-    BLOCKED_BY_GUARD,
-    BLOCKED_BY_PROTECTION,
-    GuardedChangeSet,
-)
+from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD, BLOCKED_BY_PROTECTION, GuardedChangeSet
 from controllers.core.zoneunit.hold import ZONE, Hold
-from controllers.core.zoneunit.rules.replacement import (
-    AWAITING_DISPLACED,
-)
+from controllers.core.zoneunit.rules.replacement import AWAITING_DISPLACED
 from kube.objects import ObjectKey
 
 

@@ -9,29 +9,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from controllers.api.condition import (
-    ACCEPTED,
-    ConditionResult,
-    Reason,
-    condition_false,
-    condition_unknown,
-)
+from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.derived import has_source_beside_it, is_for_source
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.zone_unit import ZoneUnitSpec, is_torn_down
-from controllers.core.declaration.zone_rule import (
-    describe_finalizers,
-    has_only_foreign_finalizers,
-)
+from controllers.core.declaration.zone_rule import describe_finalizers, has_only_foreign_finalizers
 from controllers.core.state.inputs import ZoneInputs
-from controllers.core.state.parts import (
-    item_matches_claim,
-)
+from controllers.core.state.parts import item_matches_claim
 from controllers.core.zoneunit.draft import Draft, ZoneState
-from controllers.core.zoneunit.rules.rename import (
-    is_ready_for_parent,
-    is_ready_to_switch,
-)
+from controllers.core.zoneunit.rules.rename import is_ready_for_parent, is_ready_to_switch
 from kube.objects import ObjectKey
 
 

@@ -31,10 +31,7 @@ from controllers.providers.cloudflare.ownership_backend import CloudflareBackend
 from controllers.providers.cloudflare.records import CloudflareRecords
 from controllers.providers.cloudflare.session import Account, AccountRegistry
 from controllers.providers.cloudflare.state import CloudflareFormat
-from controllers.providers.shared.lifecycle.abilities import (
-    BackendAbilities,
-    PartialListing,
-)
+from controllers.providers.shared.lifecycle.abilities import BackendAbilities, PartialListing
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection, Scope
 from controllers.providers.shared.lifecycle.events import ZoneEvents
 from controllers.providers.shared.lifecycle.model import (

@@ -57,10 +57,7 @@ from controllers.providers.shared.ownership import (
     OwnershipParameter,
     OwnershipTracking,
 )
-from controllers.providers.shared.record_style import (
-    AliasRequest,
-    RecordStyle,
-)
+from controllers.providers.shared.record_style import AliasRequest, RecordStyle
 from controllers.providers.shared.rules import RECORD_DELETION_RULE
 from zonemodel.model import Model
 from zonemodel.name import APEX

@@ -21,15 +21,9 @@ from controllers.providers.cloudflare.codec import (
     normalize_tag,
     value_to_member,
 )
-from controllers.providers.cloudflare.contract import (
-    Options,
-    parse_adopted_ids,
-    validate_options,
-)
+from controllers.providers.cloudflare.contract import Options, parse_adopted_ids, validate_options
 from controllers.providers.shared.api import parse_adoption, parse_payload
-from controllers.providers.shared.lifecycle.abilities import (
-    CodecAbilities,
-)
+from controllers.providers.shared.lifecycle.abilities import CodecAbilities
 from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item, Listing
 from controllers.providers.shared.lifecycle.protocol import Codec
 from ownership.member import Member

@@ -41,10 +41,7 @@ from controllers.providers.hosted.parameters import Parameters
 from controllers.providers.hosted.secondary.status import SecondaryStatus
 from controllers.providers.shared.api import Payload
 from controllers.providers.shared.health.contract import with_routing
-from controllers.providers.shared.record_style import (
-    AliasRequest,
-    RecordStyle,
-)
+from controllers.providers.shared.record_style import AliasRequest, RecordStyle
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus
 from zonemodel.name import APEX, NAME_PATTERN

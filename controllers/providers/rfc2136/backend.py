@@ -14,9 +14,7 @@ from controllers.providers.rfc2136.config import NAME
 from controllers.providers.rfc2136.contract import Parameters, evaluate_parameters
 from controllers.providers.rfc2136.name_servers import apex_cds, apex_glue, apex_name_servers, find_unserved
 from controllers.providers.rfc2136.ownership_backend import TransferBackend
-from controllers.providers.shared.lifecycle.abilities import (
-    BackendAbilities,
-)
+from controllers.providers.shared.lifecycle.abilities import BackendAbilities
 from controllers.providers.shared.lifecycle.model import (
     BatchLimits,
     BatchSize,

@@ -37,10 +37,7 @@ from controllers.providers.route53.records import Route53Records
 from controllers.providers.route53.routing import Route53Routing
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from controllers.providers.route53.state import OPERATIONS, Route53Format
-from controllers.providers.shared.lifecycle.abilities import (
-    BackendAbilities,
-    PartialListing,
-)
+from controllers.providers.shared.lifecycle.abilities import BackendAbilities, PartialListing
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, CreationTokenUsedError
 from controllers.providers.shared.lifecycle.events import ZoneEvents
 from controllers.providers.shared.lifecycle.model import BatchLimits, Change, Listing, Receipt, RemoteZone, ZoneSearch

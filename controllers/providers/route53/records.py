@@ -35,10 +35,7 @@ from controllers.providers.route53.record_group import (
 )
 from controllers.providers.route53.routing import Route53Routing
 from controllers.providers.shared.api import parse_adoption
-from controllers.providers.shared.lifecycle.abilities import (
-    CodecAbilities,
-    RoutingPeers,
-)
+from controllers.providers.shared.lifecycle.abilities import CodecAbilities, RoutingPeers
 from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item, Listing
 from controllers.providers.shared.lifecycle.protocol import Codec
 from ownership.member import Member, MemberType

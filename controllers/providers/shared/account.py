@@ -11,9 +11,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from controllers.providers.shared.lifecycle.abilities import (
-    unadjusted,
-)
+from controllers.providers.shared.lifecycle.abilities import unadjusted
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteZone
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend

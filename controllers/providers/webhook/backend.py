@@ -11,9 +11,7 @@ from typing import Final
 import aiohttp
 
 from controllers.api.zone_unit import UnitZone
-from controllers.providers.shared.lifecycle.abilities import (
-    BackendAbilities,
-)
+from controllers.providers.shared.lifecycle.abilities import BackendAbilities
 from controllers.providers.shared.lifecycle.events import ZoneEvents
 from controllers.providers.shared.lifecycle.model import (
     BatchLimits,

@@ -9,10 +9,7 @@ from enum import StrEnum
 from typing import Final
 
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
-from controllers.providers.shared.lifecycle.peers import (
-    set_identifier_of,
-    split_by_set_identifier,
-)
+from controllers.providers.shared.lifecycle.peers import set_identifier_of, split_by_set_identifier
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.registry import SHARED_OWNER_ID, read_entries
 from kube.objects import Manifest

@@ -10,10 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from controllers.api.condition import (
-    Reason,
-    condition_unknown,
-)
+from controllers.api.condition import Reason, condition_unknown
 from controllers.api.delegation import DELEGATION_FINALIZER
 from controllers.api.zone import BlockCause, BlockedChange, Removal
 from controllers.core.zoneunit.draft import Draft

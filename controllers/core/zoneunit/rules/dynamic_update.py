@@ -10,10 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from controllers.api.condition import (
-    Reason,
-    condition_unknown,
-)
+from controllers.api.condition import Reason, condition_unknown
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.core.state.grant import evaluate_record_set_grant
 from controllers.core.zoneunit.draft import Draft

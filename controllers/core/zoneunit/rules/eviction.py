@@ -10,13 +10,9 @@ from collections.abc import Iterable, Iterator
 
 from controllers.api.zone import Zone
 from controllers.core.declaration.eviction import evict_items, is_claim_evicted
-from controllers.core.declaration.zone_rule import (
-    check_zone_unit_binding,
-)
+from controllers.core.declaration.zone_rule import check_zone_unit_binding
 from controllers.core.state.inputs import ZoneInputs
-from controllers.core.state.parts import (
-    MergedZoneUnit,
-)
+from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.draft import Draft
 from controllers.core.zoneunit.hold import Hold
 from kube.objects import ObjectKey

@@ -12,13 +12,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from controllers.api.condition import (
-    ConditionStatus,
-    ConditionType,
-    Reason,
-    condition_unknown,
-    find_condition,
-)
+from controllers.api.condition import ConditionStatus, ConditionType, Reason, condition_unknown, find_condition
 from controllers.api.derived import INCLUDED, derivation_of, gives_way, included_from
 from controllers.api.include import may_displace_copy, overrides
 from controllers.api.record_set import RecordSet, accepted_reason, is_active

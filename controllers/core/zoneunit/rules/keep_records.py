@@ -9,10 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from controllers.api.condition import (
-    Reason,
-    condition_false,
-)
+from controllers.api.condition import Reason, condition_false
 from controllers.api.group import KEEP_RECORDS
 from controllers.core.zoneunit.deletion import is_kept_by_source, zone_deleting
 from controllers.core.zoneunit.draft import Draft, ZoneState

@@ -10,11 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from controllers.api.condition import (
-    ConditionResult,
-    Reason,
-    condition_unknown,
-)
+from controllers.api.condition import ConditionResult, Reason, condition_unknown
 from controllers.api.zone import Removal
 from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.state.places import find_failure

@@ -9,9 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from controllers.api.condition import (
-    ConditionStatus,
-)
+from controllers.api.condition import ConditionStatus
 from controllers.api.zone_unit import is_torn_down
 from controllers.core.zoneunit.draft import Draft
 from controllers.core.zoneunit.hold import Hold

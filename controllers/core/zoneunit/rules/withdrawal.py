@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from controllers.core.withdrawal.inventory import (
-    compose_withdrawals,
-    with_withdrawals,
-)
+from controllers.core.withdrawal.inventory import compose_withdrawals, with_withdrawals
 from controllers.core.zoneunit.draft import Draft
 from controllers.core.zoneunit.hold import ZONE, Hold
 

@@ -7,10 +7,7 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
-from controllers.api.condition import (
-    ConditionStatus,
-    ConditionType,
-)
+from controllers.api.condition import ConditionStatus, ConditionType
 from controllers.api.crd import ACCEPTED, STATUS_COLUMNS, KindDefinition, PrinterColumn, condition_column
 from controllers.api.meta import ApiObject, make_parser
 from controllers.providers.cloudflare.config import GROUP

@@ -42,13 +42,7 @@ from controllers.providers.hosted.dnssec.inputs import (
 )
 from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
 from controllers.providers.hosted.dnssec.parent import ParentCheck, ParentMonitor, ParentRequest
-from controllers.providers.hosted.dnssec.rollover import (
-    add_keys,
-    advance,
-    end_of_life_s,
-    restart_waits,
-    set_state,
-)
+from controllers.providers.hosted.dnssec.rollover import add_keys, advance, end_of_life_s, restart_waits, set_state
 from controllers.providers.hosted.dnssec.secret import (
     ABANDON_ANNOTATION,
     NO_DS_ANNOTATION,

@@ -19,11 +19,7 @@ from controllers.probe.answer import Question
 from controllers.probe.client import BoundedDnsClient, DnsClient
 from controllers.probe.delegation import DelegationResolver, system_resolvers
 from controllers.probe.round import Server
-from controllers.providers.hosted.dnssec.managed_parent import (
-    ManagedParent,
-    changed_delegations,
-    find_managed_parent,
-)
+from controllers.providers.hosted.dnssec.managed_parent import ManagedParent, changed_delegations, find_managed_parent
 from controllers.providers.hosted.dnssec.rollover import ParentDS
 from controllers.providers.shared.context import DOMAIN_INDEX, ControllerContext
 from controllers.runtime.controller import Channel, Controller, Requeue

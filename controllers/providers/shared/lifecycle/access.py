@@ -33,13 +33,7 @@ from controllers.api.condition import (
 )
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
-from controllers.providers.shared.api import (
-    READY,
-    RECORD_DELETION_ERROR,
-    DeletionPolicy,
-    ProviderBinding,
-    is_ready,
-)
+from controllers.providers.shared.api import READY, RECORD_DELETION_ERROR, DeletionPolicy, ProviderBinding, is_ready
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Identities, Identity, Parameters
 from controllers.providers.shared.view import IDENTITY_REASONS, PROPAGATED_REASONS, ZoneUnitView, evaluate_unit_class
 from controllers.providers.shared.zoneclass_errors import forbid_identity_ref

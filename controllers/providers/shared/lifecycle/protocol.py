@@ -14,18 +14,9 @@ from controllers.api.meta import ApiObject
 from controllers.api.routing import Routing
 from controllers.api.zone_unit import UnitRecordSet, UnitZone
 from controllers.providers.shared.api import CreationPolicy, DeletionPolicy
-from controllers.providers.shared.lifecycle.abilities import (
-    BackendAbilities,
-    CodecAbilities,
-)
+from controllers.providers.shared.lifecycle.abilities import BackendAbilities, CodecAbilities
 from controllers.providers.shared.lifecycle.events import ZoneEvents
-from controllers.providers.shared.lifecycle.model import (
-    Change,
-    Item,
-    Listing,
-    Receipt,
-    RemoteZone,
-)
+from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone
 from controllers.providers.shared.lifecycle.state import DefaultFormat, StateFormat
 from controllers.providers.shared.ownership import ImportRegistry, OwnershipParameter
 from kube.objects import ObjectKey

@@ -10,10 +10,7 @@ from typing import Any, Final
 
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.api import parse_adoption
-from controllers.providers.shared.lifecycle.abilities import (
-    Alterations,
-    CodecAbilities,
-)
+from controllers.providers.shared.lifecycle.abilities import Alterations, CodecAbilities
 from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item, Receipt
 from controllers.providers.shared.lifecycle.protocol import Codec
 from ownership.member import Member

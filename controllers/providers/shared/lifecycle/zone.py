@@ -14,14 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Final
 
-from controllers.api.condition import (
-    ACCEPTED,
-    PROGRAMMED,
-    ConditionResult,
-    Reason,
-    condition_false,
-    condition_unknown,
-)
+from controllers.api.condition import ACCEPTED, PROGRAMMED, ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.zone_unit import UnitZone
 from controllers.providers.shared.api import CreationPolicy
 from controllers.providers.shared.lifecycle.abilities import ZoneAdministration
