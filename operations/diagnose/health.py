@@ -201,6 +201,8 @@ def _explain(
     for record in records:
         if barrier := result.hidden.get(record.key):
             fault = explain_barrier(record, barrier, zones[record.zone_key], directory)
+        elif hidden := _report_hidden_by_status(record):
+            fault = hidden
         elif found := result.broken.get(record.key):
             fault = report_broken(found)
         elif unproxied := _report_unproxied_tunnel(record, zones):
@@ -210,6 +212,22 @@ def _explain(
         if record.status is ObjectStatus.LIVE:  # Any other status already says that the record does not work, and why.
             faults.setdefault(record.zone_key, {})[record.key] = fault
     return faults
+
+
+def _report_hidden_by_status(record: Record) -> Finding | None:
+    """Report a record that the core controller knows to be below a delegation that the listed records do not show.
+
+    The NS RecordSet can be in a namespace that the user cannot read. That RecordSet can also be rejected, for example
+    after its grant was revoked, while the zone still publishes the earlier NS records.
+    """
+    warning = record.conditions.find_current(AdvisoryType.WARNING)
+    if warning is None or warning.reason != Reason.HIDDEN_BY_DELEGATION:
+        return None
+    message = f"{record} is below a delegation, so queries get a referral"
+    command = f"dns-api describe recordset {record.key.name} -n {record.key.namespace}"
+    fix = f"create it in the child zone, which `{command}` names"
+    owner = f"RecordSet {record.key}"
+    return Finding(Status.PROBLEM, message, owner, fix, check="audit", subject=str(record), cause=HIDDEN)
 
 
 def _report_unproxied_tunnel(record: Record, zones: Mapping[ObjectKey, StoredZone]) -> Finding | None:
