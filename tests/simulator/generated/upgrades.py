@@ -255,8 +255,9 @@ class Release:
             assert self._backend is not None
             return {text for each in _ADDRESS_TYPES for _, text in self._backend.lookup(CHILD, hostname, each)}
         if server != _PROVIDER:
-            replies = (self.cluster.query(server, hostname, each) for each in _ADDRESS_TYPES)
-            return {str(rdata) for reply in replies for rrset in reply.answer for rdata in rrset}
+            answers = (rrset for each in _ADDRESS_TYPES for rrset in self.cluster.query(server, hostname, each).answer)
+            # The answers of a signed zone also have signatures.
+            return {str(rdata) for rrset in answers if rrset.rdtype.name != "RRSIG" for rdata in rrset}
         assert self._backend is not None
         is_delegated = hostname.endswith(f".{CHILD}") and self._backend.lookup(DOMAIN, CHILD, "NS")
         zone = CHILD if is_delegated else DOMAIN

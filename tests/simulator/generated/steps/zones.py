@@ -32,7 +32,7 @@ from tests.simulator.generated.steps import edits
 from tests.simulator.generated.steps.operations import restore
 from tests.simulator.generated.steps.tenants import attack_zone, withdraw_attacks
 from tests.simulator.paths import SecondaryPath
-from tests.simulator.site import FOREIGN, FOREIGN_ADDRESS, PLATFORM, TTL, Site, active_class_name
+from tests.simulator.site import FOREIGN, FOREIGN_ADDRESS, HOSTED, PLATFORM, TTL, Site, active_class_name
 
 _REACHABLE_FROM: Final = {INTERNET: "internet", PRIVATE_NETWORK: "private-network", None: "default"}
 """The argument of `--reachable-from` for each value of the field."""
@@ -298,7 +298,11 @@ def switch_include(run: Run, dice: Dice) -> None:
     assert view.included is not None
     is_wanted = not view.is_including.target
     view.is_including.turn(is_wanted)
-    _change_setting(run, dice, view, "zone include", view.included.name if is_wanted else "none", "--force")
+    arguments = [view.included.name if is_wanted else "none", "--force"]
+    # A view that has moved to a provider may be public. The command then asks before it includes a Zone that is not.
+    if is_wanted and view.place.provider != HOSTED and view.included.reachability != INTERNET:
+        arguments.append("--yes")
+    _change_setting(run, dice, view, "zone include", *arguments)
 
 
 def _has_tenants_child(run: Run, zone: Zone) -> bool:
