@@ -202,10 +202,11 @@ class _Drawing:
         if dice.chance("wildcard", 0.4):
             view.features.add("wildcard")
             wildcard = view.add(Record(view, "*.wild", PLATFORM, "manifest", is_pinned=True))
-            view.add(Record(view, WILDCARD_NAME, PLATFORM, "wildcard", follows=wildcard))
+            masked = view.add(Record(view, WILDCARD_NAME, PLATFORM, "wildcard", follows=wildcard))
             below = view.add(Record(view, f"any.{WILDCARD_NAME}", PLATFORM, "wildcard", follows=wildcard))
             below.is_admitted = Switch(True, is_changing=True, can_flicker=True)
-            public.add(Record(public, f"_acme-challenge.{WILDCARD_NAME}", PLATFORM, "manifest", "TXT"))
+            challenge = public.add(Record(public, f"_acme-challenge.{WILDCARD_NAME}", PLATFORM, "manifest", "TXT"))
+            masked.masked_by = below.masked_by = challenge
         if dice.chance("later", 0.15):
             self._later.append(view)
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from ipaddress import ip_address
+from itertools import pairwise
 from typing import Final
 
 from tests.simulator.generated.reachability import CLOUDS, INTERNET, PRIVATE_NETWORK, PROMISE, find_reachability
@@ -77,6 +78,11 @@ class History:
         """Whether the latest version is known to be the last word."""
         return self.versions[-1].is_acknowledged
 
+    @property
+    def has_new_record(self) -> bool:
+        """Whether the record has been created since all servers last agreed on it."""
+        return any(old.answer == ABSENT and new.answer != ABSENT for old, new in pairwise(self.versions))
+
     def propose(self, answer: Answer) -> Version:
         self.versions.append(Version(answer))
         return self.versions[-1]
@@ -101,6 +107,7 @@ class Record:
         is_admitted: Off while it is evicted.
         has_pointer: Off while its author wants no PTR record for it.
         follows: The record whose answers it has, as an alias or through a wildcard.
+        masked_by: The included record below a wildcard for which dns-api repeats the wildcard's records at this name.
     """
 
     zone: Zone
@@ -115,6 +122,7 @@ class Record:
     is_admitted: Switch = field(default_factory=lambda: Switch(True))
     has_pointer: Switch = field(default_factory=lambda: Switch(True))
     follows: Record | None = None
+    masked_by: Record | None = None
 
     def __str__(self) -> str:
         return f"{self.label} {self.type} in {self.zone}"
@@ -226,11 +234,13 @@ class Layer:
     """One origin of an answer. It has none while one of its switches is off.
 
     With `pointer`, which is an address and a name, the layer has that name while the history has that address.
+    With `may_go_back`, a server can return to an earlier version of the history until the history has settled.
     """
 
     history: History
     switches: tuple[Switch, ...]
     pointer: tuple[str, str] | None = None
+    may_go_back: bool = False
 
     def possible(self, oldest: int) -> set[Answer]:
         """Return what a server may answer that has already served the version with the index `oldest`."""
@@ -242,7 +252,7 @@ class Layer:
             return {ABSENT, *self._answers()}
         found = set()
         for index, version in enumerate(self.history.versions):
-            if index >= oldest or not version.is_acknowledged:
+            if index >= oldest or not version.is_acknowledged or self.may_go_back:
                 found.add(self._answer_of(version))
         return found
 
@@ -488,4 +498,7 @@ def _layer_of(record: Record, *more: Switch) -> Layer:
     history = (record.follows or record).history
     if record.writer == "foreign":  # It is there whether or not a Zone manages the rest.
         return Layer(history, (record.is_admitted,))
-    return Layer(history, (record.zone.exists, record.is_admitted, *more))
+    # A new repetition of a wildcard is a RecordSet of its own. If the wildcard is edited while that RecordSet is being
+    # created, the name first gets the new value from the wildcard, and then the old value from the repetition.
+    is_being_repeated = record.masked_by is not None and record.masked_by.history.has_new_record
+    return Layer(history, (record.zone.exists, record.is_admitted, *more), may_go_back=is_being_repeated)
