@@ -458,7 +458,9 @@ def _allowed_pointees(names: list[Pointee], previous: Pointee | None) -> list[Po
     for author in sorted(authors):
         usable = [each for each in names if each.author == author and each.choice != "never"]
         best = [each for each in usable if each.choice == "prefer"] or usable
-        kept = [each for each in best if previous is not None and each.name == previous.name]
+        # A name that passes to another tenant is deleted first, so the name has no claim to the PTR record afterwards.
+        is_same_tenant = previous is not None and previous.author == author
+        kept = [each for each in best if previous is not None and is_same_tenant and each.name == previous.name]
         allowed += kept or best or [None]
     if allowed == [None] and authors != {OWNER}:  # A tenant that wants no record need not keep the address.
         allowed += [each for each in names if each.choice != "never"]
