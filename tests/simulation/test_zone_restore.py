@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
-from itertools import count
 from pathlib import Path
 
 import pytest
 
+from cli import restore as cli_restore
 from controllers.api.group import LEASES, RECORD_SETS, RESTORE_HOLDER, ZONE_UNITS
 from kube.client import Client
 from kube.objects import ObjectKey
@@ -432,14 +432,13 @@ def test_restore_that_is_refused_after_the_pause_resumes_the_controllers(
         (lease,) = (each for each in cluster.list(LEASES) if each["metadata"]["name"] == backup_restore.LEASE_NAME)
         if was_paused:
             cluster.patch(lease, {"spec": backup_restore.PAUSED})
-        check_restore, checks = backup_restore.check_restore, count(1)
 
-        async def refuse_after_the_pause(client: Client, request: backup_restore.RestoreRequest) -> object:
-            if next(checks) > 1:  # The command checks once before it pauses the controllers.
-                raise CommandError("cannot restore: a ZoneUnit has started to terminate")
-            return await check_restore(client, request)
+        async def refuse(_client: Client, _request: backup_restore.RestoreRequest) -> object:
+            raise CommandError("cannot restore: a ZoneUnit has started to terminate")
 
-        monkeypatch.setattr(backup_restore, "check_restore", refuse_after_the_pause)
+        # The command's own check comes before the pause, and passes. Only the check after the pause refuses.
+        monkeypatch.setattr(cli_restore, "check_restore", backup_restore.check_restore)
+        monkeypatch.setattr(backup_restore, "check_restore", refuse)
         output = cluster.cli.fails(*arguments)
 
         assert "started to terminate" in output
