@@ -234,7 +234,10 @@ class Model:
                 zone.has_held_records = True
             else:
                 zone.tenancy.remove(claim)
-        claims += [Claim(*key, spec, writer="source") for key, spec in wanted.items()]
+        for (author, name, rdtype), spec in wanted.items():
+            # One edit of the Zone can select the sources of two namespaces. Either RecordSet can then be created first.
+            is_contested = any(other != author and other_name == name for other, other_name, _ in wanted)
+            claims.append(Claim(author, name, rdtype, spec, writer="source", may_have_lost_turn=is_contested))
 
     def _add_entries(self, wanted: dict[tuple[str, str, str], Spec]) -> set[tuple[str, str]]:
         """Add the granted entries to `wanted`, and return each author and name whose records are frozen.

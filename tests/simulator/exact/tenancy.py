@@ -61,6 +61,7 @@ class Claim:
         is_refused: Whether unmanaged records keep it from being published.
         may_have_lost_turn: Whether they ever have, whether it has been created again in another zone, or whether its
             eviction may have been lifted before its records were gone.
+            It is also set if the same change has created another namespace's RecordSet at the name.
     """
 
     author: str
