@@ -275,8 +275,13 @@ class Release:
 
     def _refers_to_home(self, server: str, hostname: str) -> bool:
         """Return whether a server refers a name to a child in the default server group."""
+        referral = self._find_referral(server, hostname)
         # Only that child has a name server inside its own domain. An edit can misspell the first label.
-        return any(each.endswith(CHILD) for each in self._find_referral(server, hostname))
+        if any(each.endswith(CHILD) for each in referral):
+            return True
+        # An edit can also add the child to the parent's entry. The child then has the parent's name servers.
+        leads_to_hosted_zone = bool(referral) and not self._refers_to_cloud(server, hostname)
+        return leads_to_hosted_zone and DEFAULT_SERVER_GROUP in self._find_groups_of_child()
 
     def _refers_to_cloud(self, server: str, hostname: str) -> bool:
         """Return whether a server refers a name to a child at Route 53 or Cloudflare."""
@@ -310,10 +315,15 @@ class Release:
         """
         if NAME_SERVERS.get(server) != INTERNAL_GROUP or not self._find_referral(server, hostname):
             return False
+        return INTERNAL_GROUP in self._find_groups_of_child()
+
+    def _find_groups_of_child(self) -> set[str]:
+        """Return the server groups that have a hosted Zone for the child's domain."""
         classes = {each["metadata"]["name"]: each["spec"] for each in self.cluster.list(ZONE_CLASSES)}
         children = (each["spec"] for each in self.cluster.list(ZONES) if each["spec"]["domainName"] == CHILD)
-        parameters = (classes.get(each["zoneClassRef"]["name"], {}).get("parameters", {}) for each in children)
-        return any(each.get("serverGroup") == INTERNAL_GROUP for each in parameters)
+        hosted = (each for each in children if each["provider"]["name"].startswith(HOSTED))
+        parameters = (classes.get(each["zoneClassRef"]["name"], {}).get("parameters", {}) for each in hosted)
+        return {each.get("serverGroup", DEFAULT_SERVER_GROUP) for each in parameters}
 
     def find_behind(self, generation: int) -> Iterator[Source]:
         """Yield the sources whose addresses are not served in the view that the first values give them."""
