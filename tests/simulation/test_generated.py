@@ -106,6 +106,21 @@ def test_name_that_first_resolves_after_its_rollback_may_go() -> None:
 
 
 @pytest.mark.slow
+def test_model_follows_an_internal_referral_to_a_child_on_the_public_name_servers() -> None:
+    """The first upgrade adds an internal view, and the second adds a delegated child to the public entry."""
+
+    def edit(zones: list[dict[str, Any]], _dice: object) -> list[dict[str, Any]]:
+        public, *internal = zones
+        if not internal:
+            return [public, values.lan_entry("lan", {"ingressClasses": [values.PUBLIC_CLASS]})]
+        domains = [{"name": values.DOMAIN}, {"name": values.CHILD, "delegate": True}]
+        return [public | {"domains": domains}, *internal]
+
+    with patch.object(values, "edit", edit):
+        assert run_seed(1080026, [405]).findings == []
+
+
+@pytest.mark.slow
 def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ZoneOwnership, "is_own", lambda _view, _entry: True)
     outcomes = (run_seed(vary_seed(number), IN_USE_STEPS).outcome for number in range(10))
