@@ -121,6 +121,12 @@ def test_model_follows_an_internal_referral_to_a_child_on_the_public_name_server
 
 
 @pytest.mark.slow
+def test_model_keeps_a_waiting_manifest_after_an_update_deletes_its_name() -> None:
+    """A delegation blocks the manifest of step 111. Step 114 deletes its name, and step 151 evicts the delegation."""
+    assert run_seed(1090015, range(101, 152)).findings == []
+
+
+@pytest.mark.slow
 def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ZoneOwnership, "is_own", lambda _view, _entry: True)
     outcomes = (run_seed(vary_seed(number), IN_USE_STEPS).outcome for number in range(10))

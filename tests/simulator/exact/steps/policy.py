@@ -185,6 +185,9 @@ def send_update(run: Run, dice: Dice) -> None:
     is_done = (path.remove if is_removal else path.publish)(site, change)
     run.note(f"  {'remove' if is_removal else 'send'} {change} by {path.name} in the scope {scope} {types}: {is_done}")
     spec = Spec(frozenset({value}), TTL)
+    # A manifest that waits for its name has no records in the zone, so an update finds nothing to adopt or to delete.
+    if own is not None and own.writer == "manifest" and own.published is None and not own.is_refused:
+        own = None
     if not is_done or not fnmatchcase(name, scope) or rdtype not in types:
         pass  # Nothing may have changed.
     elif own is not None and is_removal:
