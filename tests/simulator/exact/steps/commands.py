@@ -68,7 +68,10 @@ def _without(tenancy: Tenancy, claims: list[Claim]) -> Tenancy:
 def _has_successor(tenancy: Tenancy, claims: list[Claim]) -> bool:
     """Return whether a waiting RecordSet could be published once these are deleted."""
     rest = _without(tenancy, claims)
-    return any(each.published is None and rest.verdict(each) is not False for each in rest.claims)
+    # A replacement in one step creates no name, so a wildcard that blocks a new name does not block the replacement.
+    during_removal = replace(rest, leaving=[each for each in claims if each.published is not None])
+    waiting = [each for each in rest.claims if each.published is None]
+    return any(state.verdict(each) is not False for state in (during_removal, rest) for each in waiting)
 
 
 def _lines(run: Run, claims: list[Claim]) -> set[Line]:
