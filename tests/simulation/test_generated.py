@@ -127,6 +127,12 @@ def test_model_keeps_a_waiting_manifest_after_an_update_deletes_its_name() -> No
 
 
 @pytest.mark.slow
+def test_snapshot_that_needs_a_further_page_catches_up_after_the_quota() -> None:
+    """Step 216 restores a record. Step 219 fills the zone before the snapshot lists that record."""
+    assert run_seed(1100013, range(201, 220)).findings == []
+
+
+@pytest.mark.slow
 def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ZoneOwnership, "is_own", lambda _view, _entry: True)
     outcomes = (run_seed(vary_seed(number), IN_USE_STEPS).outcome for number in range(10))

@@ -270,10 +270,31 @@ def reach_quota(run: Run, dice: Dice) -> None:
     run.cluster.delete(excess)
     run.seen.ignored.remove(key)
     run.check()
-    _await_snapshot(run)
+    is_snapshot_refused = _await_snapshot_or_refusal(run)
+    pages_at_quota = _count_pages(run)
     for name in fillers:
         _set_by_hand(run, name, None)
     run.check()
+    if is_snapshot_refused:
+        _request_drift_check(run, run.cluster)
+        _await_snapshot(run)
+        if _count_pages(run) <= pages_at_quota:
+            raise BrokenPromiseError("snapshot_follows_the_zone: the quota has stopped a revision that adds no page")
+
+
+def _await_snapshot_or_refusal(run: Run) -> bool:
+    """Wait for the snapshot of a full zone. Return True if it stays behind, and the Zone reports `WriteRefused`."""
+    try:
+        _await_snapshot(run)
+    except BrokenPromiseError:
+        if _tracking_status(run, run.cluster).get("problem", {}).get("reason") != "WriteRefused":
+            raise
+        return True
+    return False
+
+
+def _count_pages(run: Run) -> int:
+    return len(read_snapshots(run.cluster, run.main).pages_of(_owner_id(run)))
 
 
 # The second owner
