@@ -133,6 +133,12 @@ def test_snapshot_that_needs_a_further_page_catches_up_after_the_quota() -> None
 
 
 @pytest.mark.slow
+def test_model_lets_an_alias_keep_the_addresses_of_an_overtaken_edit() -> None:
+    """Step 169 points an alias at a CNAME. In step 177, that CNAME leads to an address for a moment."""
+    assert run_seed(1110016, range(101, 178)).findings == []
+
+
+@pytest.mark.slow
 def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ZoneOwnership, "is_own", lambda _view, _entry: True)
     outcomes = (run_seed(vary_seed(number), IN_USE_STEPS).outcome for number in range(10))

@@ -27,6 +27,7 @@ class Zone:
     Attributes:
         at_provider: What the provider has in spite of the RecordSets, such as foreign records. None stands for no records.
         alias_addresses: The last addresses that each alias has found.
+        passing_addresses: The addresses that each alias may have found between the edits of the current change.
         has_held_records: Whether a source's former records stay, because their replacement is refused.
         owner_id: The ID under which its records are tracked, if they are.
         child: A zone that can be split off. That must change no answer, so this zone's model keeps its names.
@@ -43,6 +44,7 @@ class Zone:
     source_ttl_s: int | None = None
     at_provider: dict[Key, RRset | None] = field(default_factory=dict)
     alias_addresses: dict[Key, frozenset[str]] = field(default_factory=dict)
+    passing_addresses: dict[Key, set[frozenset[str]]] = field(default_factory=dict)
     content: Content = field(default_factory=dict)
     has_held_records: bool = False
     owner_id: str | None = None
@@ -303,10 +305,12 @@ class Model:
                 # addresses that the target had between the deletion and the admission.
                 remaining = {each: records for each, records in self.main.content.items() if each in old_keys}
                 between = self.resolve(spec.alias, main_content=remaining)
-                if between and between == observer.addresses_of(zone, key[0]):
-                    zone.alias_addresses[key] = between
+                candidates = {between, *zone.passing_addresses.get(key, ())} - {frozenset()}
+                if candidates and (served := observer.addresses_of(zone, key[0])) in candidates:
+                    zone.alias_addresses[key] = served
             if key in zone.alias_addresses:
                 zone.content[key] = RRset(spec.ttl_s, zone.alias_addresses[key])
+        zone.passing_addresses.clear()
 
     def resolve(self, name: str, main_content: Content | None = None) -> frozenset[str]:
         """Return the IPv4 addresses to which the public hosted zones lead, or would lead with `main_content`."""

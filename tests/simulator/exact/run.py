@@ -234,6 +234,12 @@ class Run:
                 raise BrokenPromiseError(f"{promise}: {problem}")
             self.world.sleep(2.0)
 
+    def note_passing_state(self) -> None:
+        """Tell the model that aliases may follow the current declarations, although another edit comes before a check."""
+        for zone, predicted in zip(self.model.others, self._predict().others, strict=True):
+            for key, addresses in predicted.alias_addresses.items():
+                zone.passing_addresses.setdefault(key, set()).add(addresses)
+
     def _awaits_retry(self) -> bool:
         """Return whether a RecordSet that the provider has refused is now due, which it learns only at its next attempt."""
         refused = {str(each) for each in self.main.tenancy.claims if each.is_refused}

@@ -117,6 +117,7 @@ def edit_in_a_hurry(run: Run, dice: Dice) -> None:
     first = claim.spec
     for number in range(3):
         run.write(run.main, claim, draw_spec(dice.about(number), claim.type))
+        run.note_passing_state()
         run.world.sleep(dice.pick(f"pause {number}", (0.0, 0.02, 0.1, 0.6)))
     if dice.chance("back", 0.5):
         run.write(run.main, claim, first)
