@@ -16,6 +16,7 @@ import dns.update
 import pytest
 from dns.flags import AA
 from dns.rcode import Rcode
+from dns.rdataclass import RdataClass
 from dns.rdatatype import RdataType
 
 from controllers.api.record_set import RecordSet, RecordSetStatus
@@ -25,7 +26,7 @@ from controllers.api.zone_unit import UnitRecordSetStatus
 from controllers.apps.update.controller import Update, UpdateReconciler
 from controllers.apps.update.keys import MAX_API_REQUESTS, Credentials
 from controllers.apps.update.message import RateLimitedError, Record, RejectedError, Request
-from controllers.apps.update.plan import Content
+from controllers.apps.update.plan import Changes, Content
 from controllers.apps.update.publication import Progress, find_progress
 from controllers.apps.update.replay import Signature
 from controllers.apps.update.view import Scope, dynamic_scopes
@@ -285,6 +286,20 @@ async def test_only_a_live_record_set_of_the_namespace_is_adoptable(
     view = gateway.view(namespace)
     assert view.node("static")[RdataType.A].adoptable == is_adoptable
     assert view.find_adopted({("static", RdataType.A): Content(), WWW: Content()}) == [cached] * is_adoptable
+
+
+@pytest.mark.parametrize(("namespace", "name", "is_refused"), [("team", "free", False), ("tenant", "static", True)])
+async def test_deletion_leaves_a_record_set_that_waits_for_its_name(
+    gateway: Gateway, namespace: str, name: str, is_refused: bool
+) -> None:
+    """A waiting RecordSet has no item in the ZoneUnit. The namespace `team` holds the name `static`."""
+    put(gateway.context.record_sets, build.record_set("waiting", name, namespace=namespace))
+    gateway.use_key(namespace, adopt=True)
+    deletion = Update(gateway.update_key, [], [Record(name, RdataType.A, RdataClass.ANY, 0, b"")])
+    changes: Changes = {}
+    error = gateway.reconciler()._stage(gateway.view(namespace), deletion, changes)
+    assert changes == {}
+    assert "not managed by dynamic updates" in str(error) if is_refused else error is None
 
 
 async def test_concurrent_updates_share_one_status_write_and_one_confirmation(gateway: Gateway) -> None:
