@@ -110,6 +110,14 @@ def draw_installation(dice: Dice, turn: int) -> Installation:
     )
 
 
+def _list_home_name_servers(obj: Object) -> set[str]:
+    """Return the name servers that a rendered ZoneClass gives to the default server group. Other kinds have none."""
+    parameters = obj["spec"].get("parameters") or {}
+    if parameters.get("serverGroup", DEFAULT_SERVER_GROUP) != DEFAULT_SERVER_GROUP:
+        return set()
+    return {each["name"].lower().removesuffix(".") for each in parameters.get("nameServers", ()) if "name" in each}
+
+
 class Release:
     """A release of the chart, and the names that have resolved at each of its servers."""
 
@@ -120,6 +128,8 @@ class Release:
         self.transcript: list[str] = []
         self._backend = cluster.backends.get(installation.provider)
         self._resolved: set[tuple[str, str]] = set()
+        self._home_name_servers: set[str] = set()
+        """The names that any upgrade has given to the default server group. A referral can lag behind a rename."""
         self.confirmed: set[str] = set()
         """The hostnames whose removal a user has seen and confirmed."""
         self.is_taking_effect = False
@@ -191,6 +201,7 @@ class Release:
                 loses_delegation = self._removes_delegation(each) or self._makes_delegated_zone_private(each)
                 if domain == CHILD and loses_delegation:  # No other domain has a parent that leads to sources' names.
                     self.confirmed.update(source.hostname for source in SOURCES if source.hostname.endswith(CHILD))
+            self._home_name_servers |= _list_home_name_servers(each)
             try:
                 self._apply(each)
             except (Invalid, Forbidden) as error:
@@ -280,8 +291,8 @@ class Release:
         if any(each.endswith(CHILD) for each in referral):
             return True
         # An edit can also add the child to the parent's entry. The child then has the parent's name servers.
-        leads_to_hosted_zone = bool(referral) and not self._refers_to_cloud(server, hostname)
-        return leads_to_hosted_zone and DEFAULT_SERVER_GROUP in self._find_groups_of_child()
+        names_only_home_servers = bool(referral) and self._home_name_servers.issuperset(referral)
+        return names_only_home_servers and DEFAULT_SERVER_GROUP in self._find_groups_of_child()
 
     def _refers_to_cloud(self, server: str, hostname: str) -> bool:
         """Return whether a server refers a name to a child at Route 53 or Cloudflare."""
