@@ -11,11 +11,15 @@ from unittest.mock import MagicMock, PropertyMock, patch
 import pytest
 
 from controllers.api.zone_tree import Servers
+from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotSyncer
 from ownership.view import ZoneOwnership
 from tests.effort import SEED, effort, vary_seed
 from tests.rules.source import ROOT
 from tests.simulator.exact.run import STEPS as EXACT_STEPS
-from tests.simulator.generated import coverage, handovers, previews, reachability, values
+from tests.simulator.exact.run import Run
+from tests.simulator.exact.steps import commands as command_steps
+from tests.simulator.exact.steps import ownership as ownership_steps
+from tests.simulator.generated import coverage, handovers, previews, reachability, upgrades, values
 from tests.simulator.generated.generator import (
     CONTESTED_STEPS,
     HANDOVER_STEPS,
@@ -43,6 +47,9 @@ RECORD_STEP, REVERSE_STEP, CHILD_STEP = 1, 9, 39
 """In PREVIEW_SEED, these steps compare the previews of `record add`, `zone set --reverse-from` and `zone create`."""
 HANDOVER_SEED = 550002
 """Its fifth part has a view, and both safe and unsafe handovers."""
+FULL_ZONE_SEED, FULL_ZONE_STEPS = 1100013, range(201, 220)
+"""The last of these steps fills a zone whose snapshot needs a further page."""
+STEPS_HAVE_CHANGED = "The seed no longer draws the situation of this test. If the steps have changed, choose another."
 
 
 def simulate(seed: int, *options: str) -> list[str]:
@@ -118,24 +125,55 @@ def test_model_follows_an_internal_referral_to_a_child_on_the_public_name_server
 
     with patch.object(values, "edit", edit):
         assert run_seed(1080026, [405]).findings == []
+        # The same referral must lead nowhere if the values have given its name servers to no server group.
+        with patch.object(upgrades, "_list_home_name_servers", return_value={"ns.elsewhere.test"}):
+            assert run_seed(1080026, [405]).outcome == "edit_keeps_names", STEPS_HAVE_CHANGED
 
 
 @pytest.mark.slow
 def test_model_keeps_a_waiting_manifest_after_an_update_deletes_its_name() -> None:
     """A delegation blocks the manifest of step 111. Step 114 deletes its name, and step 151 evicts the delegation."""
-    assert run_seed(1090015, range(101, 152)).findings == []
+    report = run_seed(1090015, range(101, 152))
+    assert report.findings == []
+    transcript = "\n".join(report.transcript)
+    assert "set api.shop TXT of platform step-111-1" in transcript, STEPS_HAVE_CHANGED
+    assert "remove Change(author='platform', label='api.shop', value='second', type='TXT')" in transcript
 
 
 @pytest.mark.slow
 def test_snapshot_that_needs_a_further_page_catches_up_after_the_quota() -> None:
     """Step 216 restores a record. Step 219 fills the zone before the snapshot lists that record."""
-    assert run_seed(1100013, range(201, 220)).findings == []
+    assert run_seed(FULL_ZONE_SEED, FULL_ZONE_STEPS).findings == []
+
+
+@pytest.mark.slow
+def test_runs_catch_a_snapshot_that_lags_at_a_quota_without_a_report() -> None:
+    with patch.object(SnapshotSyncer, "_explain_failure", return_value=None):
+        report = run_seed(FULL_ZONE_SEED, FULL_ZONE_STEPS)
+    assert (report.outcome, report.steps[-1]) == ("snapshot_follows_the_zone", FULL_ZONE_STEPS[-1]), STEPS_HAVE_CHANGED
+
+
+@pytest.mark.slow
+def test_runs_catch_a_snapshot_that_waits_at_a_quota_and_then_adds_no_page() -> None:
+    with patch.object(ownership_steps, "_count_pages", return_value=1):
+        findings = run_seed(FULL_ZONE_SEED, FULL_ZONE_STEPS).findings
+    assert any("a revision that adds no page" in each for each in findings), STEPS_HAVE_CHANGED
+
+
+@pytest.mark.slow
+def test_generator_rolls_back_no_wildcard_that_another_tenant_waits_for() -> None:
+    """Step 118 must not delete `*.shop`, because a waiting RecordSet would replace that wildcard before the rollback."""
+    assert run_seed(1100014, range(101, 119)).findings == []
+    with patch.object(command_steps, "_has_successor", return_value=False):
+        assert run_seed(1100014, range(101, 119)).outcome == "command_shows_its_change", STEPS_HAVE_CHANGED
 
 
 @pytest.mark.slow
 def test_model_lets_an_alias_keep_the_addresses_of_an_overtaken_edit() -> None:
     """Step 169 points an alias at a CNAME. In step 177, that CNAME leads to an address for a moment."""
     assert run_seed(1110016, range(101, 178)).findings == []
+    with patch.object(Run, "note_passing_state"):
+        assert run_seed(1110016, range(101, 178)).outcome == "change_has_its_exact_result", STEPS_HAVE_CHANGED
 
 
 @pytest.mark.slow
