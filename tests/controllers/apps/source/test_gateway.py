@@ -54,6 +54,9 @@ async def test_route_hostnames_are_intersected_with_listener(harness: Harness) -
     await harness.gateway("edge", "192.0.2.1", hostname="*.example.test")
     await harness.route("one", "edge", "a.example.test", "a.elsewhere.test")
     await harness.until_records(A)
+    # No provider runs, so the status of the accepted route shows only progress, and the controller delays that status.
+    await asyncio.sleep(ORDINARY_CHANGE_S)
+    await harness.until_reason(ONE, "a.example.test", "True/Resolved")
     await harness.until_reason(ONE, "a.elsewhere.test", "False/NoMatchingListener")
     reported = (await harness.hostname(ONE, "a.elsewhere.test"))["conditions"][0]["message"]
     assert reported == "No listener of Gateway default/edge both allows HTTPRoute default/one and matches the hostname."
