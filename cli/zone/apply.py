@@ -22,13 +22,14 @@ from operations.diagnose.comparison import Comparison
 from operations.diagnose.verify import VerifyRequest
 from operations.imports.apply import ImportOptions, ProposedImport, propose_import, verify_import
 from operations.imports.importer import ZoneImport, format_problems, format_summary
+from operations.imports.pruning import PruningRefusedError
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.output.notices import Notice, listen, omit_repeats, warn
 from operations.output.progress import ProgressCallback
 from operations.read.apex import is_hosted
 from operations.read.providers import record_style
-from operations.read.reader import CachingReader
+from operations.read.reader import CachingReader, Reader
 from operations.read.warning_headers import defer_warnings, report_warnings
 from operations.zones.lifecycle import ZoneRequest
 from zonemodel.name import owner_fqdn
@@ -89,6 +90,7 @@ class ApplyOptions(ImportOptions):
     strict: bool
     dry_run: bool
     yes: bool
+    max_prune_percent: int | None
     timeout_s: float
     verify: VerifyRequest
 
@@ -106,12 +108,12 @@ async def apply_import(
     Raises CommandError, KubeError or ZoneImportError.
     """
     reader = CachingReader(client, request.namespace)
-    imported = await propose_import(reader, source, request, options)
-    result = imported.result
-    report.problems += format_problems(result)
-    if options.strict and not result.is_exact:
+    imported = await propose_exactly(reader, source, request, options, report)
+    if imported is None:
         typer.echo("nothing was changed because of --strict", err=True)
         return EXIT_SKIPPED
+    result = imported.result
+    report.problems += format_problems(result)
     if save:
         zone_manifests = tuple(imported.proposal.manifests) or result.zone_manifests
         save(replace(result, zone_manifests=zone_manifests), imported.zone.spec.zone_class_ref)
@@ -125,12 +127,20 @@ async def apply_import(
         report.problems += (f"warning: {escape_line(each)}" for each in plan.warnings if each not in plan.exposures)
         plan.require_acceptable()
         _suggest_zone_dir(imported)
+        pruning_error = find_excessive_pruning(imported, options)
+        if pruning_error and (options.dry_run or options.yes):
+            raise pruning_error
         if options.dry_run:
             typer.echo("nothing was changed because of --dry-run", err=True)
             return exit_code
         confirmed = None
-        if not options.yes and (question := ask_if_exposed(plan)):
-            _confirm(question)
+        if pruning_error:
+            _confirm(f"This deletes {imported.pruned}. Continue?", pruning_error)
+        if question := "" if options.yes else ask_if_exposed(plan):
+            _confirm(
+                question, CommandError("nothing was changed in this zone", "use --yes to continue without a prompt")
+            )
+        if pruning_error or question:
             confirmed = plan.token
             with listen(lambda _: None):  # The first review has shown its notices.
                 reader = CachingReader(client, request.namespace)
@@ -152,13 +162,39 @@ async def apply_import(
     return _report_comparison(comparison, imported) or exit_code
 
 
-def _confirm(question: str) -> None:
-    """Raise CommandError unless the user agrees. The import of the source's other zones then goes on."""
+async def propose_exactly(
+    reader: Reader, source: SourceZone, request: ZoneRequest, options: ApplyOptions, report: ImportReport
+) -> ProposedImport | None:
+    """Propose an import. If --strict forbids it, report the reasons and return None."""
+    try:
+        imported = await propose_import(reader, source, request, options)
+    except PruningRefusedError as error:
+        report.problems += format_problems(error.result)
+        if options.strict and not error.result.is_exact:
+            return None
+        raise
+    if options.strict and not imported.result.is_exact:
+        report.problems += format_problems(imported.result)
+        return None
+    return imported
+
+
+def find_excessive_pruning(imported: ProposedImport, options: ApplyOptions) -> CommandError | None:
+    """Return the error for an import that deletes more than it may without a confirmation."""
+    share = imported.pruned
+    if not share.exceeds(options.max_prune_percent):
+        return None
+    problem = f"nothing was changed in {imported.result.domain}, because --prune would delete {share}"
+    return CommandError(problem, f"if the source is complete, repeat the command with --max-prune {share.percent}")
+
+
+def _confirm(question: str, refusal: CommandError) -> None:
+    """Raise `refusal` unless the user agrees. The import of the source's other zones then goes on."""
     # The event loop's own handler would let the prompt continue after Ctrl-C.
     handler = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         if not is_confirmed(question):
-            raise CommandError("nothing was changed in this zone", "use --yes to continue without a prompt")
+            raise refusal
     finally:
         signal.signal(signal.SIGINT, handler)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -22,7 +23,7 @@ from cli.connection import (
 from cli.flags import as_usage_error, parse_duration
 from cli.remote import RemoteFlags
 from cli.server_options import parse_server_option
-from cli.zone.apply import EXIT_SKIPPED, ApplyOptions, ImportReport, apply_import
+from cli.zone.apply import EXIT_SKIPPED, ApplyOptions, ImportReport, apply_import, propose_exactly
 from cli.zone.arguments import parse_object_name, parse_provider_ref
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.providers.hosted.config import BINDING
@@ -33,8 +34,7 @@ from kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid
 from kube.text import pluralize
 from operations.change.builder import ImportTarget, ZoneImportError, zone_object_name
 from operations.diagnose.verify import VerifyRequest
-from operations.imports.apply import propose_import
-from operations.imports.formats.master_file import read_master_text, read_pasted_text
+from operations.imports.formats.master_file import read_master_text
 from operations.imports.fragment import format_merge_warning
 from operations.imports.importer import (
     ZoneImport,
@@ -46,7 +46,7 @@ from operations.imports.importer import (
     import_zone,
     zone_domain,
 )
-from operations.imports.sources import FoundZones, read_zones
+from operations.imports.sources import STANDARD_INPUT, FoundZones, read_piped_zones, read_zones
 from operations.output.errors import CommandError, format_api_error
 from operations.output.notices import listen
 from operations.read.connection import RFC2136
@@ -62,13 +62,13 @@ from operations.zones.tsig import parse_primary_key
 from ownership.errors import BackendError
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import validate_domain_name
-from zonemodel.zonefile.reader import ZoneFileError, decode_file
+from zonemodel.zonefile.reader import ZoneFileError
 
 DEFAULT_PROVIDER: Final = BINDING.provider
 QUERY_TIMEOUT_S: Final = 5
 TRANSFER_TIMEOUT_S: Final = 30
 EXIT_ERROR: Final = 1
-STDIN: Final = Path("-")
+STDIN: Final = tuple(map(Path, ("-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0")))
 
 IMPORT_HELP: Final = (
     "Convert zones from files or a live server to Zone and RecordSet manifests.\n\n"
@@ -76,7 +76,7 @@ IMPORT_HELP: Final = (
     "`aws route53 list-resource-record-sets`, `gcloud dns record-sets export` and `dnscontrol print-ir`, "
     "and directories of such files.\n\n"
     "Without --apply, only print the manifests. With --apply, show a plan and write the source's records. "
-    "Other record sets are kept, unless you add --prune. "
+    "Other record sets are kept, unless you add --prune, which needs a whole zone without unreadable lines. "
     "You can repeat this whenever the source changes. "
     "A few lines without an SOA record go into the existing zone --origin.\n\n"
     "With --route53 or --cloudflare, the zone stays at its provider. If no ZoneClass fits, --apply creates one for "
@@ -94,7 +94,7 @@ class SourceFlags:
     file: Annotated[
         Path | None,
         typer.Argument(
-            help="File or directory, or - for a zone file on standard input. The format is recognized from the content.",
+            help="File or directory, or - for standard input. The format is recognized from the content.",
             metavar="FILE",
         ),
     ] = None
@@ -117,8 +117,8 @@ class SourceFlags:
 
     @property
     def label(self) -> str:
-        if self.file == STDIN:
-            return "standard input"
+        if self.file in STDIN:
+            return STANDARD_INPUT
         return self.file.name if self.file else self.axfr or self.remote.zones[0].zone_id
 
     def read(self) -> FoundZones:
@@ -126,12 +126,11 @@ class SourceFlags:
             raise typer.BadParameter(f"specify exactly one of {', '.join(('FILE', '--axfr', *REMOTE_FLAGS))}")
         if (self.tsig_keys and not self.axfr) or (self.tsig_key and not self.tsig_keys):
             raise typer.BadParameter("a signed transfer requires --axfr and --tsig-keys")
-        if self.file and self.file != STDIN:
+        if self.file in STDIN:
+            return read_piped_zones(sys.stdin.buffer.read(), self.origin, self.default_ttl, self.allow_read or ())
+        if self.file:
             return read_zones(self.file, self.origin, self.default_ttl, self.allow_read or ())
         try:
-            if self.file:
-                text = decode_file(sys.stdin.buffer.read(), self.label)
-                return FoundZones([read_pasted_text(text, self.origin, self.label, self.default_ttl)])
             return FoundZones([self._transfer(self.axfr) if self.axfr else self._read_remote()])
         except (ZoneFileError, TransferError, BackendError, UnicodeDecodeError) as error:
             return FoundZones(errors=[str(error)])
@@ -153,7 +152,7 @@ class SourceFlags:
     def _read_remote(self) -> SourceZone:
         if self.origin:
             raise typer.BadParameter("cannot be combined with a zone at a DNS service", param_hint="--origin")
-        return system.run(self.remote.zones[0].read())
+        return replace(system.run(self.remote.zones[0].read()), gap="")  # A listing that breaks off raises an error.
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,6 +164,14 @@ class ApplyFlags:
     prune: Annotated[
         bool, typer.Option("--prune", help="With --apply, delete the namespace's records that the source lacks.")
     ] = False
+    max_prune: Annotated[
+        str | None,
+        typer.Option(
+            metavar="PERCENT",
+            help="Share of the record sets that --prune may delete without asking. "
+            "Default: 30 if there are at least ten, and never all. --yes does not raise it.",
+        ),
+    ] = None
     dry_run: Annotated[bool, typer.Option("--dry-run", help="With --apply, only print and check the plan.")] = False
     yes: Annotated[
         bool, typer.Option("--yes", "-y", help="With --apply, do not ask before private addresses become public.")
@@ -181,6 +188,15 @@ class ApplyFlags:
         for flag, is_set in (("--prune", self.prune), ("--dry-run", self.dry_run), ("--yes", self.yes)):
             if is_set and not self.apply:
                 raise typer.BadParameter("requires --apply", param_hint=flag)
+        if self.max_prune is not None and not self.prune:
+            raise typer.BadParameter("requires --prune", param_hint="--max-prune")
+
+    def parse_max_prune(self) -> int | None:
+        if self.max_prune is None:
+            return None
+        if not (match := re.fullmatch(r"(100|[0-9]{1,2})%?", self.max_prune)):
+            raise typer.BadParameter("must be a percentage from 0 to 100", param_hint="--max-prune")
+        return int(match[1])
 
 
 @dataclass(frozen=True, slots=True)
@@ -338,6 +354,7 @@ class _ManifestWriter:
 def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, output: OutputFlags) -> None:
     if output.limit and flags.prune:
         raise typer.BadParameter("cannot be combined with --limit", param_hint="--prune")
+    max_prune_percent = flags.parse_max_prune()
     target.check_server_group(applies=flags.apply)
     target = target.with_adopted_id()
     with listen(print_notice):
@@ -369,6 +386,7 @@ def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, 
             strict=output.strict,
             dry_run=flags.dry_run,
             yes=flags.yes,
+            max_prune_percent=max_prune_percent,
             timeout_s=timeout_s,
             verify=verify,
         )
@@ -429,14 +447,14 @@ async def _are_exact(
     """Plan every zone, so that --strict can stop before the first one is written."""
     are_exact = True
     for zone in zones:
-        try:
-            request = target.build_request(zone, options.verify.namespace)
-            imported = await propose_import(Reader(client, request.namespace), zone, request, options)
-        except ZoneImportError as error:
-            raise CommandError(str(error)) from error
-        if not imported.result.is_exact:
-            report.problems += (f"Zone {zone.label}:", *format_problems(imported.result))
-            are_exact = False
+        with report.for_zone(zone.label, is_one_of_several=True):
+            try:
+                request = target.build_request(zone, options.verify.namespace)
+                with listen(lambda _: None):  # The import itself repeats the notices.
+                    imported = await propose_exactly(Reader(client, request.namespace), zone, request, options, report)
+            except ZoneImportError as error:
+                raise CommandError(str(error)) from error
+        are_exact &= imported is not None
     return are_exact
 
 

@@ -36,6 +36,7 @@ from operations.imports.convergence import Convergence, format_glue, format_head
 from operations.imports.fragment import merge_fragment
 from operations.imports.importer import ZoneImport, import_zone
 from operations.imports.proxy import merge_proxy_settings
+from operations.imports.pruning import PrunedShare
 from operations.output.errors import CommandError
 from operations.output.notices import inform, warn
 from operations.output.progress import ProgressCallback
@@ -187,6 +188,7 @@ class ProposedImport:
     zone: StoredZone
     result: ZoneImport
     deferred: int
+    pruned: PrunedShare
 
 
 async def propose_import(
@@ -196,6 +198,7 @@ async def propose_import(
 
     Raises:
         CommandError: The Zone exists, and the request contradicts its settings.
+        PruningRefusedError: The source is not known to be the whole zone.
         ZoneImportError: The source cannot be expressed as a zone.
         KubeError: A request failed.
     """
@@ -260,7 +263,7 @@ async def propose_import(
         steps.insert(0, destination.creation)
         title = f"Import into the new {destination.creation}"
     notes = list(_explain(destination, header, kept=len(planned.extra), deferred=len(deferred)))
-    return ProposedImport(Proposal(steps, title, notes, is_linted=True), zone, result, len(deferred))
+    return ProposedImport(Proposal(steps, title, notes, is_linted=True), zone, result, len(deferred), planned.pruned)
 
 
 def _cloud_zone_id(source: SourceZone, request: ZoneRequest, options: ImportOptions) -> str | None:

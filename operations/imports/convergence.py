@@ -8,11 +8,19 @@ from dataclasses import dataclass, field
 from controllers.api.derived import EXPORT_MARK
 from controllers.api.include import overrides
 from controllers.providers.hosted.parameters import ZoneHeader
-from controllers.providers.shared.source_zone import UNKNOWN_NAME, SkippedRecordSet, SkipReason
+from controllers.providers.shared.source_zone import SkippedRecordSet, SkipReason
 from kube.objects import ObjectKey
 from operations.change.records import Change, ZoneEditor, options_for_numeric_ttl, options_without_alias
 from operations.imports.importer import ZoneImport
-from operations.output.errors import CommandError
+from operations.imports.pruning import (
+    PrunedShare,
+    PruningRefusedError,
+    find_extra,
+    find_pruning_obstacle,
+    list_prunable,
+    list_unplaced,
+    without_counterparts,
+)
 from operations.read.glue import Glue
 from operations.read.routing import members_of, routing_of
 from operations.read.store import Record
@@ -29,19 +37,25 @@ class Convergence:
         unchanged: The importing namespace's RecordSets that already are equal to the source.
         skipped: The source's record sets that cannot be written.
         extra: The RecordSets that are not in the source, and that pruning would delete.
+        pruned: How much of the namespace's records the changes delete.
     """
 
     changes: list[Change] = field(default_factory=list)
     unchanged: list[Record] = field(default_factory=list)
     skipped: list[SkippedRecordSet] = field(default_factory=list)
     extra: list[Record] = field(default_factory=list)
+    pruned: PrunedShare = field(default_factory=PrunedShare)
 
 
 def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> Convergence:
-    """Plan an import. It changes only the RecordSets of the editor's namespace that nothing else manages."""
-    if prune:
-        _require_whole_zone(source)
-    extra = [] if source.is_fragment else _find_extra(source, editor)
+    """Plan an import. It changes only the RecordSets of the editor's namespace that nothing else manages.
+
+    Raises PruningRefusedError.
+    """
+    doubt, unplaced = find_pruning_obstacle(source), list_unplaced(source)
+    if prune and doubt:
+        raise PruningRefusedError(doubt, source)
+    extra = [] if doubt else find_extra(source, editor)
     pruned = {each.key: each for each in extra} if prune else {}
 
     plan = Convergence(extra=[] if prune else extra)
@@ -54,12 +68,14 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> Conv
                 plan.unchanged.append(old)
             else:
                 plan.changes.append(Change(old, old.with_comment(comment)))
-        elif obstacle := _find_obstacle(editor, new, pruned):
+        elif obstacle := _find_obstacle(editor, new, pruned) or (old and _find_unread_value(old, new, unplaced)):
             plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
         else:
             fields = _merge_fields(editor.find(new.name, new.type) or old, new)
             plan.changes.append(editor.put(new.name, new.type, fields).with_comment(comment))
-    plan.changes += map(editor.remove, pruned.values())
+    deleted = without_counterparts(list(pruned.values()), ((each.name, each.type) for each in plan.skipped))
+    plan.changes += map(editor.remove, deleted)
+    plan.pruned = PrunedShare(len(deleted), len(list_prunable(editor)))
     return plan
 
 
@@ -71,13 +87,6 @@ def _imported_comment(record: Record) -> str | None:
 def _is_derived_here(record: Record, editor: ZoneEditor) -> bool:
     """Return whether an export has marked a record as derived, and the importing zone derives it too."""
     return record.comment.startswith(EXPORT_MARK) and editor.derives(record)
-
-
-def _require_whole_zone(source: ZoneImport) -> None:
-    if any(each.name == UNKNOWN_NAME for each in source.skipped):
-        raise CommandError("cannot prune, because some names in the source are unreadable; fix them, or omit --prune")
-    if source.is_fragment:
-        raise CommandError("cannot prune, because a source without an SOA record is not a whole zone; omit --prune")
 
 
 def _pair_with_served(source: ZoneImport, editor: ZoneEditor) -> Iterator[tuple[Record, Record | None]]:
@@ -99,25 +108,26 @@ def _pair_with_served(source: ZoneImport, editor: ZoneEditor) -> Iterator[tuple[
             yield new, old
 
 
-def _find_extra(source: ZoneImport, editor: ZoneEditor) -> list[Record]:
-    wanted = {(each["spec"]["name"], each["spec"]["type"]) for each in source.record_sets}
-    # What the source has but the import cannot express is still wanted, so it is never pruned.
-    wanted |= {(each.name, each.type) for each in source.skipped} | source.signer_sets
-    # An unreadable line may not even give its type.
-    unreadable = {each.name for each in source.skipped if each.reason is SkipReason.UNREADABLE}
-    # A disabled record is not served, so the zone already agrees with a source that lacks it.
-    own = (each for each in editor.records if editor.is_own(each) and not each.disabled)
-    return [each for each in own if (each.name, each.type) not in wanted and each.name not in unreadable]
+def _find_unread_value(old: Record, new: Record, unplaced: Sequence[SkippedRecordSet]) -> tuple[SkipReason, str] | None:
+    """Return an obstacle if a value that `new` lacks may be on one of the `unplaced` lines.
+
+    That is likely if such a line has the same name, or if the record set only loses values.
+    """
+    before, after = _values(old), _values(new)
+    for line in unplaced if before - after else ():
+        if line.name == new.name or after < before:
+            return SkipReason.UNREADABLE, f"a value that it lacks may be in the unreadable {line.name} {line.type}"
+    return None
+
+
+def _values(record: Record) -> set[bytes]:
+    return {canonical_rdata(record.type.code, each) for each in record.rdatas}
 
 
 def _is_equal(old: Record, new: Record) -> bool:
     """Compare the records without regard to order and case, and the provider options that the source sets."""
-
-    def rdatas(record: Record) -> set[bytes]:
-        return {canonical_rdata(record.type.code, each) for each in record.rdatas}
-
     has_options = _comparable_options(new).items() <= _comparable_options(old).items()
-    return has_options and (old.ttl, _alias(old), rdatas(old)) == (new.ttl, _alias(new), rdatas(new))
+    return has_options and (old.ttl, _alias(old), _values(old)) == (new.ttl, _alias(new), _values(new))
 
 
 def _comparable_options(record: Record) -> dict[str, object]:

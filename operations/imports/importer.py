@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -16,7 +15,7 @@ from controllers.api.derived import EXPORT_MARK
 from controllers.api.group import DESCRIPTION
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.provider import parse_provider
-from controllers.audit.records import read_manifest, record_set_warnings
+from controllers.audit.records import record_set_warnings
 from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.webhook.claims import validate_record_set
 from controllers.providers.external.registration import EXTERNAL
@@ -45,6 +44,7 @@ from operations.change.builder import (
 )
 from operations.change.checks import find_joined_text
 from operations.change.occlusion import OcclusionIndex
+from operations.imports.lost_dots import find_lost_dots, find_meant_sets
 from operations.output.escaping import escape_line
 from operations.read.objects import at_active_place
 from operations.read.providers import find_registration
@@ -65,9 +65,6 @@ _APEX_SIGNER_TYPES: Final = frozenset(
     {rdtype.DNSKEY, rdtype.CDS, rdtype.CDNSKEY, dns.rdatatype.ZONEMD, _BIND_SIGNING_STATE}
 )
 """The types that belong to the signer in a signed zone, and are ordinary data otherwise."""
-_COMMON_TLDS: Final = frozenset({"com", "net", "org", "edu", "gov", "info", "biz", "app", "arpa", "example", "test"})
-_COUNTRY_CODE: Final = re.compile(r"(?!aa|q[m-z]|x|zz)[a-z]{2}")
-"""Two letters, except the codes that ISO 3166 never assigns."""
 _PLACEHOLDER_SERVER: Final = "localhost"
 
 
@@ -84,9 +81,10 @@ class ChangedRecordSet:
 class ZoneImport:
     """The result of an import. `over_limit` counts valid record sets that were omitted because of the limit.
 
-    `signer_sets` are the names and types that were left out because signing generates them. For `assumptions`, see
-    `SourceZone`. `left_alone` has the record sets of other writers and of ownership tracking. Leaving those out loses
-    nothing, so they do not count as skipped.
+    `signer_sets` are the names and types that were left out because signing generates them. For `assumptions` and
+    `gap`, see `SourceZone`. `left_alone` has the record sets of other writers and of ownership tracking. Leaving those
+    out loses nothing, so they do not count as skipped. `meant_sets` are the names and types that the source would have
+    if its owner names had not lost their trailing dot.
     """
 
     domain: Fqdn
@@ -97,10 +95,12 @@ class ZoneImport:
     changed: tuple[ChangedRecordSet, ...]
     warnings: tuple[str, ...]
     over_limit: int
+    gap: str
     assumptions: tuple[str, ...] = ()
     signer_sets: frozenset[tuple[str, str]] = frozenset()
     is_fragment: bool = False
     left_alone: Mapping[SetName, Writer] = field(default_factory=dict)
+    meant_sets: frozenset[tuple[str, str]] = frozenset()
 
     @property
     def manifests(self) -> tuple[Manifest, ...]:
@@ -220,6 +220,9 @@ class _Importer:
         converted = [*map(self._convert_rrset, rrsets), *map(self._convert_alias, source.aliases)]
         converted += map(self._convert_routed, source.routed)
         importable = self._drop_conflicts([each for each in converted if each], self._zone_manifests[-1])
+        # The readable values of a record set with an unreadable line would replace all of the values that are served.
+        skipped = {(each.name, each.type) for each in self._skipped}
+        importable = [each for each in importable if (each["spec"]["name"], each["spec"]["type"]) not in skipped]
         imported = importable[:limit]
         for each in imported:
             subject = Record(each, self._domain)  # Admission uses the same words, so its repetition can be left out.
@@ -235,28 +238,13 @@ class _Importer:
             tuple(each for each in dict.fromkeys(self._changed) if (each.name, each.type) in keys),
             tuple(dict.fromkeys(self._warnings)),
             len(importable) - len(imported),
-            (*dict.fromkeys(self._assumptions), *self._find_missing_dots(importable)),
+            source.gap,
+            tuple(dict.fromkeys([*self._assumptions, *find_lost_dots(source)])),
             frozenset((source.relative(each.owner), type_name(each.rdtype)) for each in signatures),
             source.is_fragment,
             self._left_alone,
+            find_meant_sets(source),
         )
-
-    def _find_missing_dots(self, manifests: Sequence[Manifest]) -> Iterator[str]:
-        """Report targets such as mail.example.net.ZONE: they end like a full name, and the zone has nothing there."""
-        specs = [each["spec"] for each in manifests]
-        names = {spec["name"] for spec in specs}
-        # A dotted target whose last label the zone uses, such as db.eu, is relative on purpose.
-        branches = {name.rpartition(".")[2] for name in names} - _COMMON_TLDS
-        for manifest, spec in zip(manifests, specs, strict=True):
-            for target in read_manifest(manifest, self._domain).targets:
-                relative = relative_to(Fqdn(target), self._domain) or ""
-                parent, _, last = relative.rpartition(".")
-                is_known = relative in names or last in branches
-                is_tld = last in _COMMON_TLDS or _COUNTRY_CODE.fullmatch(last) or (last.isalpha() and "." in parent)
-                repeats_domain = f".{relative}".endswith(f".{self._domain}")  # Admission's warning covers that.
-                if parent and is_tld and not is_known and not repeats_domain:
-                    problem = f"the target {target} is not in the zone, as if a trailing dot was missing"
-                    yield f'{spec["name"]} {spec["type"]}: {problem}; did you mean "{relative}."?'
 
     def _skip(self, owner: str, kind: str, reason: SkipReason, detail: str) -> None:
         self._skipped.append(SkippedRecordSet(owner, kind, reason, detail))

@@ -13,18 +13,21 @@ from typing import Any, Final
 from controllers.providers.shared.source_zone import SourceZone
 from operations.change.builder import ZoneImportError
 from operations.imports.formats import clouds, dnscontrol, octodns
-from operations.imports.formats.documents import load_json, load_yaml
+from operations.imports.formats.documents import load_json, load_yaml, parse_yaml
 from operations.imports.formats.master_file import is_fragment, read_master_text, read_pasted_text
 from operations.imports.formats.octodns_config import Configuration, is_configuration
 from operations.output.errors import CommandError
 from operations.read.values import parse_name
 from zonemodel.name import validate_domain_name
 from zonemodel.records.model import name_text
-from zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError, read_file
-from zonemodel.zonefile.scope import ReadScope
+from zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError, decode_file, read_bytes, read_file
+from zonemodel.zonefile.scope import ReadScope, resolve_links
 
+STANDARD_INPUT: Final = "standard input"
 _YAML_SUFFIXES: Final = (".yaml", ".yml")
 _YAML_START: Final = re.compile(r"^(---|kind: dns#resourceRecordSet|ResourceRecordSets:)\s*$", re.MULTILINE)
+_YAML_FIRST_LINE: Final = re.compile(r"(?:\s*+#.*+)*+\s*+(?:[-?]\s|[^\s;]*:(?:\s|$))")
+"""A list item or a key, after any comments. No record of a zone file starts like that."""
 _JSON_START: Final = re.compile(r"^(\[\s*\{|\{)", re.MULTILINE)
 _INCLUDE: Final = re.compile(r'^\$INCLUDE\s+"?([^\s";]+)', re.MULTILINE | re.IGNORECASE)
 _NOT_A_ZONE: Final = re.compile(
@@ -59,16 +62,29 @@ def read_zones(
             reader.read_directory(path)
         else:
             reader.read_file(path, origin, allows_fragment=True)
-    found = reader.found
+    return _finish(reader.found, origin, str(path))
+
+
+def read_piped_zones(
+    data: bytes, origin: str | None = None, default_ttl_s: int | None = None, allowed: Sequence[Path] = ()
+) -> FoundZones:
+    """Read the content of standard input like `read_zones`. It can name only the files that `allowed` has."""
+    reader = _Reader(default_ttl_s, origin, ReadScope(tuple(map(resolve_links, allowed))))
+    with reader.report_errors(STANDARD_INPUT):
+        reader.read_piped(data, origin)
+    return _finish(reader.found, origin, STANDARD_INPUT)
+
+
+def _finish(found: FoundZones, origin: str | None, name: str) -> FoundZones:
     if origin:
-        _select(found, origin, path)
+        _select(found, origin, name)
     _drop_ambiguous(found)
     if not found.zones and not found.errors:
-        found.errors.append(f"{path} contains no zones")
+        found.errors.append(f"{name} contains no zones")
     return found
 
 
-def _select(found: FoundZones, origin: str, path: Path) -> None:
+def _select(found: FoundZones, origin: str, name: str) -> None:
     domain, has_view, view = origin.partition("!")
     selected = [each for each in found.zones if name_text(each.origin) == parse_name(domain)]
     if has_view:
@@ -76,7 +92,7 @@ def _select(found: FoundZones, origin: str, path: Path) -> None:
     if selected:
         found.errors = []  # They concern other zones.
     elif found.zones:
-        found.errors.append(f"{path} has no zone {origin}; it has {', '.join(each.label for each in found.zones)}")
+        found.errors.append(f"{name} has no zone {origin}; it has {', '.join(each.label for each in found.zones)}")
     found.zones = selected
 
 
@@ -110,21 +126,37 @@ class _Reader:
 
     def read_file(self, path: Path, origin: str | None, *, allows_fragment: bool = False) -> None:
         """Read one file. Only one that the user names can be a fragment: in a directory, it is more likely damaged."""
-        text = read_file(path, str(path), self._scope)
-        if path.suffix in _YAML_SUFFIXES or _YAML_START.search(text):
-            self._read_documents(path, load_yaml(path, self._scope), origin, is_yaml=True)
-        elif start := _JSON_START.search(text):  # DNSControl prints its warnings first.
-            self._read_documents(path, load_json(text[start.start() :], str(path)), origin, is_yaml=False)
-        elif allows_fragment and is_fragment(text):
+        data = read_bytes(path, str(path), self._scope)  # A pipe can be read only once.
+        text = decode_file(data, str(path))
+        if self._read_as_documents(path, data, text, origin):
+            return
+        if allows_fragment and is_fragment(text):
             self.found.zones.append(read_pasted_text(text, origin, str(path), self._octodns.default_ttl_s))
         else:
             self.found.zones.append(read_master_text(text, origin, str(path), path.parent, self._scope))
 
+    def read_piped(self, data: bytes, origin: str | None) -> None:
+        text = decode_file(data, STANDARD_INPUT)
+        # As a path, this name makes the working directory the base for the files that the documents name.
+        if not self._read_as_documents(Path(STANDARD_INPUT), data, text, origin):
+            self.found.zones.append(read_pasted_text(text, origin, STANDARD_INPUT, self._octodns.default_ttl_s))
+
+    def _read_as_documents(self, path: Path, data: bytes, text: str, origin: str | None) -> bool:
+        """Read YAML or JSON, and return False for any other text."""
+        is_yaml = path.suffix in _YAML_SUFFIXES or _YAML_START.search(text)
+        if not is_yaml and (start := _JSON_START.search(text)):  # DNSControl prints its warnings first.
+            self._read_documents(path, load_json(text[start.start() :], str(path)), origin, is_yaml=False)
+        elif is_yaml or (_YAML_FIRST_LINE.match(text) and is_fragment(text)):
+            self._read_documents(path, parse_yaml(data, str(path), path.parent, self._scope), origin, is_yaml=True)
+        else:
+            return False
+        return True
+
     def _read_documents(self, path: Path, documents: Sequence[Any], origin: str | None, *, is_yaml: bool) -> None:
         first = documents[0] if documents else {}
-        items = first if isinstance(first, list) else documents
-        if isinstance(first, dict) and "ResourceRecordSets" in first:
-            self.found.zones.append(clouds.read_route53(documents, origin))
+        items = [item for each in documents for item in (each if isinstance(each, list) else [each])]
+        if _has_field(items[:1], "ResourceRecordSets"):
+            self.found.zones.append(clouds.read_route53(items, origin))
         elif _has_field(items, "ResourceRecords"):  # The result of `--query ResourceRecordSets`.
             self.found.zones.append(clouds.read_route53([{"ResourceRecordSets": items}], origin))
         elif _is_google_list(items):
@@ -132,26 +164,31 @@ class _Reader:
         elif is_configuration(first):
             self._read_configuration(Configuration(path, first, self._scope))
         elif is_yaml:
-            self._read_octodns_file(path, origin)
-        elif "domains" in first:
-            for domain in first["domains"] or ():
+            self._read_octodns_file(path, documents, origin)
+        elif isinstance(first, dict) and "domains" in first:
+            for domain in (domain for each in documents for domain in each["domains"] or ()):
                 with self.report_errors(f"{path}: {domain['name']}"):
                     self.found.zones.append(dnscontrol.read_domain(domain))
         else:
-            raise ZoneImportError("expected the JSON output of the AWS CLI, gcloud or `dnscontrol print-ir`")
+            raise ZoneImportError(
+                "the format is unknown; expected the JSON output of the AWS CLI, gcloud or `dnscontrol print-ir`"
+            )
 
-    def _read_octodns_file(self, path: Path, origin: str | None) -> None:
-        """Read a file that has a whole octoDNS zone. Without an `origin`, the file name determines the domain."""
-        entries = list(octodns.read_entries(path, self._octodns, self._scope))
-        if origin is None:
-            if _is_split_zone(path.absolute().parent):
-                raise ZoneImportError("the file is one part of a split octoDNS zone; import its directory")
-            if entries and not any("type" in each.data for each in entries):
-                self.found.notes.append(f"{path} is not read, because it has no DNS records")
-                return
-            if "." not in path.stem:
-                raise ZoneImportError("the file is not named after a domain; import its directory, or set --origin")
-        self.found.zones.append(octodns.build_zone(origin or path.stem, entries))
+    def _read_octodns_file(self, path: Path, documents: Sequence[Any], origin: str | None) -> None:
+        """Read a file of an octoDNS zone. Without an `origin`, the file name determines the domain."""
+        entries = list(octodns.list_entries(documents, str(path), self._octodns))
+        is_part = str(path) != STANDARD_INPUT and _is_split_zone(path.absolute().parent)
+        if is_part and origin is None:
+            raise ZoneImportError("the file is one part of a split octoDNS zone; import its directory")
+        if entries and not any("type" in each.data for each in entries):
+            self.found.notes.append(f"{path} is not read, because it has no DNS records")
+            return
+        if origin is None and "." not in path.stem:
+            raise ZoneImportError("the file is not named after a domain; import its directory, or set --origin")
+        zone = octodns.build_zone(origin or path.stem, entries)
+        if is_part:
+            zone.gap = f"{path} is only one part of a split octoDNS zone"
+        self.found.zones.append(zone)
 
     def _read_configuration(self, configuration: Configuration) -> None:
         if self._octodns.default_ttl_s is not None:
@@ -217,8 +254,9 @@ def _has_field(items: Sequence[Any], name: str) -> bool:
 
 
 def _is_google_list(items: Sequence[Any]) -> bool:
-    # In an octoDNS zone, a key named `type` would hold records instead of text.
-    return any(isinstance(each, dict) and "name" in each and isinstance(each.get("type"), str) for each in items)
+    # In an octoDNS zone, a key named `type` would hold records instead of text. Other hosts' lists have a type too.
+    typed = [each for each in items if isinstance(each, dict) and isinstance(each.get("type"), str)]
+    return _has_field(typed, "rrdatas") or _has_field(typed, "routingPolicy")
 
 
 def _is_split_zone(path: Path) -> bool:
@@ -227,7 +265,7 @@ def _is_split_zone(path: Path) -> bool:
 
 
 def _is_configuration_file(path: Path, scope: ReadScope) -> bool:
-    if path.suffix not in _YAML_SUFFIXES:
+    if path.suffix not in _YAML_SUFFIXES or not path.is_file():
         return False
     try:
         return any(map(is_configuration, load_yaml(path, scope)))

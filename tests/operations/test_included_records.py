@@ -19,6 +19,7 @@ from kube.objects import ObjectKey, ObjectMeta
 from operations.change.diff import compare_changes
 from operations.change.records import ZoneEditor
 from operations.imports.convergence import Convergence, plan_records
+from operations.imports.importer import ZoneImport
 from operations.read.objects import StoredZone
 from operations.read.store import Record, find_owner
 from operations.zones.deletion import Deletion, propose_deletion
@@ -50,7 +51,7 @@ def editor(*existing: dict[str, Any]) -> ZoneEditor:
 
 
 def plan_import(existing: ZoneEditor, *record_sets: dict[str, Any]) -> Convergence:
-    source = Mock(domain=DOMAIN, record_sets=record_sets, skipped=(), signer_sets=set(), is_fragment=False)
+    source = ZoneImport(DOMAIN, (), tuple(record_sets), Mock(), (), (), (), over_limit=0, gap="")
     return plan_records(source, existing, prune=True)
 
 

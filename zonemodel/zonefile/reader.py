@@ -198,12 +198,16 @@ def read_file(path: Path, name: str, scope: ReadScope, location: Location | None
 
     Raises ZoneFileError, attributed to the $INCLUDE at `location`, if the file cannot be opened or is outside `scope`.
     """
+    return decode_file(read_bytes(path, name, scope, location), name)
+
+
+def read_bytes(path: Path, name: str, scope: ReadScope, location: Location | None = None) -> bytes:
+    """Read a file like `read_file`, but do not decode it."""
     where = location or Location(name, 1)
     try:
-        data = scope.read_bytes(path)
+        return scope.read_bytes(path)
     except OSError as error:
         raise where.error(f"cannot read {name}: {error.strerror or error}") from error
-    return decode_file(data, name)
 
 
 def decode_file(data: bytes, name: str) -> str:

@@ -108,6 +108,8 @@ class SourceZone:
         view: The name of the view, if the input has several zones with the same origin.
         routed_texts: The owner and text of each TXT value with a routing policy. Such values cannot be imported.
         is_fragment: Whether these are only some records to add to an existing zone, and not a whole zone.
+        gap: Why the zone may have records that this source lacks. Only a reader that knows that it has the whole zone
+            sets this to empty text, which allows pruning.
         default_ttl_sets: The names and types in a fragment that have the default TTL, because their lines state no TTL.
         unproxied_sets: The names and types for which the source states that Cloudflare does not proxy them.
     """
@@ -126,6 +128,7 @@ class SourceZone:
     routed: list[RoutedSet] = field(default_factory=list)
     routed_texts: list[tuple[WireName, str]] = field(default_factory=list)
     is_fragment: bool = False
+    gap: str = "the source is not known to be the whole zone"
     default_ttl_sets: frozenset[tuple[str, str]] = frozenset()
     unproxied_sets: set[tuple[str, str]] = field(default_factory=set)
 

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from typing import Any, Final
 
 import dns.name
 
 from controllers.providers.route53.importer import convert_record_sets
 from controllers.providers.shared.source_zone import SkipError, SkipReason, SourceZone, type_code
 from operations.change.builder import ZoneImportError
+from operations.imports.formats.documents import is_true
 from zonemodel.records.rdata import parse_rdata
 
 Document = Mapping[str, Any]
+
+_NO_SOA: Final = "a list without the SOA record is not a whole zone"
 
 
 def read_route53(pages: Sequence[Document], origin: str | None) -> SourceZone:
@@ -21,19 +24,22 @@ def read_route53(pages: Sequence[Document], origin: str | None) -> SourceZone:
     if _is_truncated(pages[-1]):
         raise ZoneImportError("the list of record sets is incomplete; repeat the AWS command without --max-items")
     record_sets = _require_mappings(each for page in pages for each in page["ResourceRecordSets"])
-    domain = _find_origin([each.get("Name") for each in record_sets if each.get("Type") == "SOA"], origin)
-    return convert_record_sets(domain, record_sets, None)
+    soa_owners = [each.get("Name") for each in record_sets if each.get("Type") == "SOA"]
+    source = convert_record_sets(_find_origin(soa_owners, origin), record_sets, None)
+    source.gap = "" if soa_owners else _NO_SOA
+    return source
 
 
 def _is_truncated(page: Document) -> bool:
-    return bool(page.get("NextToken") or page.get("NextRecordName"))
+    return bool(page.get("NextToken") or page.get("NextRecordName") or is_true(page.get("IsTruncated")))
 
 
 def read_google(documents: Iterable[object], origin: str | None) -> SourceZone:
     """Read ResourceRecordSets of the Cloud DNS API. Raises ZoneImportError or ZoneFileError."""
     record_sets = _require_mappings(documents)
-    domain = _find_origin([each.get("name") for each in record_sets if each.get("type") == "SOA"], origin)
-    source = SourceZone.for_domain(domain)
+    soa_owners = [each.get("name") for each in record_sets if each.get("type") == "SOA"]
+    source = SourceZone.for_domain(_find_origin(soa_owners, origin))
+    source.gap = "" if soa_owners else _NO_SOA
     for each in record_sets:
         with source.skip_on_error(str(each.get("name")), str(each.get("type"))):
             _add_google_record_set(source, each)

@@ -14,7 +14,7 @@ from typing import Any, Final
 import dns.name
 
 from controllers.providers.cloudflare import importer as cloudflare
-from controllers.providers.shared.source_zone import SkipError, SkipReason, SourceZone, type_code
+from controllers.providers.shared.source_zone import UNKNOWN_NAME, SkipError, SkipReason, SourceZone, type_code
 from operations.read.values import parse_name
 from zonemodel import rdtype
 from zonemodel.name import WireName
@@ -51,6 +51,7 @@ _LOC_FIELDS: Final = (
 )
 _TEXT_FIELDS: Final = ("comparablev3", "zonefilepartial", "zonfefilepartial")  # One release has the misspelling.
 _ROUTING_KEYS: Final = ("r53_weight", "r53_set_identifier", "r53_health_check_id")
+_IGNORE_FIELDS: Final = ("keepunknown", "unmanaged", "ignore_external_dns", "ignored_names", "ignored_targets")
 _PROXIED: Final = {"on": True, "full": True, "off": False}
 
 
@@ -66,15 +67,19 @@ def read_domain(domain: Document) -> SourceZone:
     apex_ns = [{"name": "@", "type": "NS", "ttl": ns_ttl_s, "target": each} for each in servers]
     groups: dict[tuple[str, str], list[Document]] = defaultdict(list)
     for record in (*apex_ns, *(domain.get("records") or ())):
-        groups[str(record.get("name")).lower(), str(record.get("type"))].append(record)
+        with source.skip_on_error(str(record.get("name", UNKNOWN_NAME)), str(record.get("type"))):
+            groups[record["name"].lower(), record["type"].upper()].append(record)
     for (owner, kind), records in groups.items():
         with source.skip_on_error(owner, kind):
             _add_group(source, source.parse_owner(owner), kind, records, meta)
 
+    source.gap = "" if domain.get("records") else "the domain has no records"
     if domain.get("rawrecords"):
+        source.gap = "some records are not converted yet"
         source.assumptions.append("some records are not converted yet; repeat `dnscontrol print-ir` without --raw")
-    if domain.get("keepunknown") or domain.get("unmanaged") or domain.get("ignore_external_dns"):
-        source.assumptions.append("NO_PURGE or IGNORE is set, so the live zone may have records that this file lacks")
+    if any(map(domain.get, _IGNORE_FIELDS)):
+        source.gap = "NO_PURGE or IGNORE is set, so the live zone may have records that this file lacks"
+        source.assumptions.append(source.gap)
     if domain.get("auto_dnssec") == "on":
         source.warnings.append("AUTODNSSEC_ON is not imported; see `dns-api dnssec enable`")
     return source

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 from pathlib import Path
 from typing import Any, Final
@@ -32,21 +33,41 @@ def is_null(value: object) -> bool:
 
 
 def load_yaml(path: Path, scope: ReadScope) -> list[Any]:
-    """Return the documents that are not empty, with octoDNS's `!include` resolved. Raises ZoneImportError."""
+    """Read a file and parse it as `parse_yaml` does. Raises ZoneImportError."""
     try:
-        documents = [_StringLoader("").construct_document(each) for each in _compose(path, scope, 0)]
+        data = scope.read_bytes(path)
+    except OSError as error:
+        raise ZoneImportError(f"cannot read {path}: {error}") from error
+    return parse_yaml(data, str(path), path.parent, scope)
+
+
+def parse_yaml(data: bytes, name: str, directory: Path, scope: ReadScope) -> list[Any]:
+    """Return the documents that are not blank, with octoDNS's `!include` resolved. Raises ZoneImportError."""
+    try:
+        documents = [_StringLoader("").construct_document(each) for each in _compose(data, name, directory, scope, 0)]
     except (OSError, RecursionError, yaml.YAMLError) as error:
-        raise ZoneImportError(f"cannot read {path}: {' '.join(str(error).split())}") from error
-    return [each for each in documents if each]
+        raise ZoneImportError(f"cannot read {name}: {' '.join(str(error).split())}") from error
+    return [each for each in documents if each != ""]
 
 
-def _compose(path: Path, scope: ReadScope, depth: int) -> list[yaml.Node]:
+def _compose(data: bytes, name: str, directory: Path, scope: ReadScope, depth: int) -> list[yaml.Node]:
     if depth > MAX_INCLUDE_DEPTH:
         raise yaml.YAMLError(f"!include is nested more than {MAX_INCLUDE_DEPTH} levels deep")
-    scope.require(path)
-    with path.open("rb") as file:
-        nodes = list(yaml.compose_all(file, _StringLoader))
-    return [_resolve_includes(each, path.parent, scope, depth, set()) for each in nodes]
+    stream = io.BytesIO(data)
+    stream.name = name  # The parser quotes this in its errors.
+    nodes = list(yaml.compose_all(stream, _StringLoader))
+    return [_resolve_includes(each, directory, scope, depth, set()) for each in nodes]
+
+
+def _require_unique_keys(node: yaml.MappingNode) -> None:
+    """Refuse a repeated key. The parser would keep only its last value, and so drop records without a trace."""
+    seen = set()
+    for key, _ in node.value:
+        if isinstance(key, yaml.ScalarNode) and key.value != "<<":
+            if key.value in seen:
+                place = f"{key.start_mark.name}:{key.start_mark.line + 1}"
+                raise yaml.YAMLError(f"the key {key.value!r} is repeated at {place}; combine the two entries")
+            seen.add(key.value)
 
 
 def _resolve_includes(
@@ -54,7 +75,8 @@ def _resolve_includes(
 ) -> yaml.Node:
     """Replace nodes rather than values, because an included file can be the subject of a merge key."""
     if node.tag == "!include":
-        included = _compose(directory / str(node.value), scope, depth + 1)
+        path = directory / str(node.value)
+        included = _compose(scope.read_bytes(path), str(path), path.parent, scope, depth + 1)
         if len(included) != 1:
             raise yaml.YAMLError(f"the included file {node.value} must contain one document")
         return included[0]
@@ -64,6 +86,7 @@ def _resolve_includes(
     if isinstance(node, yaml.SequenceNode):
         node.value = [_resolve_includes(each, directory, scope, depth, seen) for each in node.value]
     elif isinstance(node, yaml.MappingNode):
+        _require_unique_keys(node)
         node.value = [(key, _resolve_includes(value, directory, scope, depth, seen)) for key, value in node.value]
     return node
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -104,9 +104,16 @@ class Entry:
 
 def read_entries(path: Path, settings: YamlSettings, scope: ReadScope) -> Iterator[Entry]:
     """Yield the record sets in one file. Raises ZoneImportError."""
-    for document in load_yaml(path, scope):
+    return list_entries(load_yaml(path, scope), str(path), settings)
+
+
+def list_entries(documents: Sequence[object], file: str, settings: YamlSettings) -> Iterator[Entry]:
+    """Yield the record sets in the documents of one file. Raises ZoneImportError."""
+    if not documents:  # A command that failed to write the file leaves it like this.
+        raise ZoneImportError(f"{file} is empty; if it is meant to have no records, write {{}} in it")
+    for document in documents:
         if not isinstance(document, dict):
-            raise ZoneImportError(f"{path}: an octoDNS zone must be a mapping from names to records")
+            raise ZoneImportError(f"{file}: an octoDNS zone must be a mapping from names to records")
         for name, records in document.items():
             for each in records if isinstance(records, list) else [records]:
                 yield Entry(str(name), each if isinstance(each, dict) else {}, settings)
@@ -120,7 +127,7 @@ def build_zone(domain: str, entries: Iterable[Entry], targets: Collection[str] |
         key = entry.name.lower(), entry.type
         with source.skip_on_error(entry.name or "@", entry.type):
             if key in chosen and not entry.settings.replaces:
-                raise SkipError(SkipReason.CONFLICT, "it is defined twice, and the first definition is kept")
+                raise SkipError(SkipReason.CONFLICT, "it is defined twice")
             chosen[key] = entry
     for entry in chosen.values():
         # An alias is reported under the types that it would have, which protects them from pruning.
@@ -129,6 +136,9 @@ def build_zone(domain: str, entries: Iterable[Entry], targets: Collection[str] |
                 if _is_published(source, entry, targets):
                     _add_entry(source, entry, kind)
 
+    source.gap = "" if source.rrsets or source.aliases or source.routed else "the source has no records"
+    if ignored := next((each for each in source.skipped if each.reason is SkipReason.UNMANAGED), None):
+        source.gap = f"octoDNS ignores {ignored.name} {ignored.type}, so the source is not the whole zone"
     if guessed := sum(each.is_ttl_guessed for each in chosen.values()):
         source.assumptions.append(
             f"assuming a default_ttl of {DEFAULT_TTL_S} for {pluralize(guessed, 'record set')}; "
@@ -167,7 +177,7 @@ def _is_published(source: SourceZone, entry: Entry, targets: Collection[str] | N
 
 def _add_entry(source: SourceZone, entry: Entry, kind: str) -> None:
     owner = source.parse_owner(entry.name)
-    if entry.type == ROUTE53_ALIAS:
+    if entry.data["type"] == ROUTE53_ALIAS:
         (value,) = [each for each in entry.values if each["type"] == kind]
         _add_route53_alias(source, owner, entry.ttl_s, value)
         return

@@ -95,11 +95,14 @@ class Configuration:
         manager = self._document.get("manager") or {}
         listed = (manager.get("processors"), config.get("processors"), manager.get("post_processors"))
         if processors := [name for names in listed for name in names or ()]:
-            zone.assumptions.append(f"processors are not run, so the live zone may differ: {', '.join(processors)}")
+            zone.gap = f"processors are not run, so the live zone may differ: {', '.join(processors)}"
+            zone.assumptions.append(zone.gap)
         if self._has_auto_arpa:
             lacks_records = domain.endswith(".arpa") and _AUTO_ARPA in config["sources"]
             messages = zone.assumptions if lacks_records else zone.warnings
             messages.append("auto_arpa is not imported; no PTR records are generated")
+            if lacks_records:
+                zone.gap = "the source lacks the PTR records of auto_arpa"
         if is_true(manager.get("include_meta")):
             zone.warnings.append("the octodns-meta record is not imported")
         return zone

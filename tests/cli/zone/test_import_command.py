@@ -198,7 +198,9 @@ def test_alias_is_mapped_to_the_provider(tmp_path: Path, provider: str, expected
     assert (SkipReason.ZONE_ID in report) == (not expected)
 
 
-@pytest.mark.parametrize("line", ["a A x", "a MX 10", "a", "a CH TXT x", "a URL ( x\n y )", "a ALIAS", "a ALIAS b..c"])
+@pytest.mark.parametrize(
+    "line", ["a AAAA x", "a MX 10", "a", "a CH TXT x", "a URL ( x\n y )", "a ALIAS", "a ALIAS b..c"]
+)
 def test_unreadable_record_does_not_affect_the_next(tmp_path: Path, line: str) -> None:
     found, report = import_text(tmp_path / "z", f"{HEAD}{line}\n  A 192.0.2.1\n", "hosted")
     assert list(found) == ["a A"]
@@ -221,7 +223,6 @@ def test_unreadable_record_does_not_affect_the_next(tmp_path: Path, line: str) -
         "x 9z ALIAS lb",
         "x A 192.0.2.1 )",
         "x LOC 1 N 1 E -200000m",
-        "a CNAME second",
         "@ SOA a b 1 2 3 4 5",
         "x SOA a b 1 2 3 4 5",
     ],

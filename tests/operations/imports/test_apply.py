@@ -123,7 +123,7 @@ def file(tmp_path: Path) -> Path:
             ["+ www.z.test 60 AAAA ::1"],
             "",
         ),
-        (record_set("www"), "www 60 BOGUS x\n", True, [], "www"),
+        (record_set("www"), "www 60 BOGUS x\n", False, [], "www"),
     ],
 )
 async def test_only_own_records_are_changed(

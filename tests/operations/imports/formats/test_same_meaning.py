@@ -107,6 +107,7 @@ READERS: dict[str, Reader] = {
 }
 WITHOUT_SETTINGS = {
     "operations.imports.formats.clouds": "Route 53 and Cloud DNS have none of Cloudflare's settings.",
+    "operations.imports.formats.dig": "It is a part of the master file reader.",
     "operations.imports.formats.documents": "It loads YAML and JSON for the readers.",
     "operations.imports.formats.octodns_config": "It finds the files for the octoDNS and master file readers.",
     "operations.imports.formats.octodns_routing": "It is a part of the octoDNS reader.",
