@@ -293,7 +293,7 @@ def import_earlier_export(run: Run, dice: Dice) -> None:
     text = copies.export(run, dice)
     before = _lines(run, chosen)
     mistakes = _make_mistakes(run, dice, chosen)
-    _check_shown(copies.import_text(run, text, "--prune"), _lines(run, mistakes), before)
+    _check_shown(copies.import_text(run, text, "--prune", "--max-prune=100"), _lines(run, mistakes), before)
     _undo_in_model(run, chosen, mistakes, keeps_annotations=False)
     _check_served_at_once(run, [each.key for each in chosen])
 
