@@ -102,7 +102,7 @@ def test_job_fails_until_a_blocked_deletion_is_confirmed(shell: Shell) -> None:
     shell.ok("dns-api zone set example.com --change-guard 30% --yes")
 
     commit(shell)
-    result = shell.run(IMPORT)
+    result = shell.run(f"{IMPORT} --max-prune 100")
     assert result.returncode == 1, result.stdout
     assert "change guard" in result.stdout
 
