@@ -4,15 +4,19 @@ from __future__ import annotations
 
 from contextlib import suppress
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Final
 
 import typer
 
 from cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
 from kube.client import Client
 from kube.errors import Forbidden
+from kube.text import format_list
 from operations.backup.archive import Backup, collect_backup, encode_backup, write_private
+from operations.backup.tokens import collect_tokens
 from operations.read.name_servers import list_joined_servers
+
+_MAX_LISTED_TOKENS: Final = 10
 
 
 def backup_command(
@@ -37,5 +41,11 @@ async def _backup(client: Client, file: Path) -> None:
     with suppress(Forbidden):  # The names only serve a warning of `restore`.
         servers = await list_joined_servers(client, "")
         joined = [{"name": each.name, "group": each.group, "address": each.address} for each in servers]
-    write_private(file, encode_backup(Backup(objects, joined)))
+    tokens = await collect_tokens(client)
+    write_private(file, encode_backup(Backup(objects, joined, tokens=tokens)))
     typer.echo(f"saved {sum(map(len, objects.values())):,} objects to {file}")
+    if tokens:
+        names = format_list([each.name for each in tokens], _MAX_LISTED_TOKENS)
+        typer.echo(
+            f"note: tokens are not saved ({names}); a restore prints the commands that issue them again", err=True
+        )

@@ -5,6 +5,7 @@ The command holds the manager's Lease while it writes, so that no controller dec
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
@@ -14,9 +15,11 @@ import typer
 
 from cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
 from kube.client import Client
+from kube.objects import ObjectKey
 from operations.backup.archive import SOURCES, load_backup
 from operations.backup.restore import RestoreRequest, check_restore, preview_restore, restore_backup
 from operations.backup.restore_scope import find_saved_zone
+from operations.backup.tokens import describe_lost_tokens
 from operations.output.errors import CommandError
 from operations.read.name_servers import describe_locked_out
 
@@ -45,7 +48,7 @@ def restore_command(
     """Restore a backup.
 
     The target is a cluster with dns-api installed, or a running `dns-api up`. Name servers keep answering.
-    Controllers are paused until the restore succeeds, so run the command again if it is interrupted.
+    The controllers are paused while it writes. If it is interrupted then, run it again, or see `dns-api doctor`.
 
     Exit codes: 0 success; 1 the restore was refused or is incomplete; 2 usage error.
     """
@@ -59,20 +62,25 @@ def restore_command(
         if sources is False:
             backup = replace(backup, objects=backup.objects | {ref: {} for ref in SOURCES})
         selected = find_saved_zone(backup.objects, zone, destructive=prune) if zone else backup.zone
-        request = RestoreRequest(backup, selected, prune, sources)
+        request = RestoreRequest(backup, selected, prune, sources, _format_command(file, selected, prune, sources))
         scope = await check_restore(client, request)
         locked_out = await describe_locked_out(client, backup.joined_servers)
+        locked_out += await describe_lost_tokens(client, backup, scope.backup, is_whole=selected is None)
+        preview = await preview_restore(client, scope)
         _print_warnings(scope.warnings)
         if dry_run or selected:  # The plan for a whole installation is printed only on request.
-            typer.echo("\n".join(await preview_restore(client, scope)))
+            typer.echo("\n".join(preview.lines))
         if dry_run:
             _print_warnings([*scope.failures, *locked_out])
             typer.echo("nothing was changed because of --dry-run", err=True)
             return
-        result = await restore_backup(client, request)
+        result = await restore_backup(client, request, scope, preview)
         for key in result.pruned:
             typer.echo(f"RecordSet {key} pruned")
-        typer.echo(f"restored {result.objects:,} objects; the controllers publish their records in a few seconds")
+        if result.objects:
+            typer.echo(f"restored {result.objects:,} objects; the controllers publish their records in a few seconds")
+        elif not result.failures:
+            typer.echo("nothing to restore; the objects are already as in the backup")
         _print_warnings(locked_out)
         if result.failures:
             raise CommandError(
@@ -80,6 +88,20 @@ def restore_command(
             )
 
     run_with_client(connect(kubeconfig, context), run)
+
+
+def _format_command(file: Path, zone: ObjectKey | None, prune: bool, sources: bool | None) -> str:
+    """Return the command that repeats a restore from any directory, or empty text if the backup came through a pipe."""
+    if not file.is_file():
+        return ""
+    words = ["dns-api", "restore", str(file.resolve())]
+    if zone:
+        words += ["--zone", str(zone)]
+    if prune:
+        words.append("--prune")
+    if sources is not None:
+        words.append("--sources" if sources else "--no-sources")
+    return shlex.join(words)
 
 
 def _print_warnings(warnings: Iterable[str]) -> None:

@@ -18,6 +18,7 @@ from controllers.api.condition import ConditionStatus
 from controllers.api.derived import is_for_source
 from controllers.api.endpoint import EndpointConversion
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, RESTORE_HOLDER, ZONES
+from controllers.api.pause import LEASE_NAME
 from controllers.api.provider import Provider, parse_provider
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone, parse_zone
@@ -50,6 +51,7 @@ from controllers.providers.shared.context import SharedInformers
 from controllers.providers.shared.health.monitor import HealthConfig, HealthMonitor
 from controllers.providers.shared.source_objects import is_absent
 from controllers.runtime.controller import Controller
+from controllers.runtime.pause import PauseReporter
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
 from kube.errors import KubeError, NotFound, ResourceNotServed
@@ -99,7 +101,6 @@ class CachedReader:
 
 _log = structlog.get_logger(__name__)
 
-LEASE_NAME: Final = "dns-api-manager"
 UPDATE_LEASE_NAME: Final = "dns-api-update-gateway"
 READ_ERROR_POLL_S: Final = 2.0
 
@@ -266,6 +267,7 @@ class Manager:
             lease_duration_s=config.lease_duration_s,
             renew_deadline_s=config.lease_duration_s * 2 / 3,
             renew_period_s=config.lease_duration_s / 3,
+            on_read=PauseReporter().observe,
         )
 
     def _build_webhook_server(self) -> AbstractAsyncContextManager[object]:

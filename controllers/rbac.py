@@ -21,6 +21,7 @@ from controllers.api.group import (
     ZONE_UNITS,
     ZONES,
 )
+from controllers.api.pause import LEASE_NAME
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES
@@ -28,7 +29,7 @@ from controllers.apps.endpoint.conversion_api import AUTH_CONFIG_NAME, AUTH_CONF
 from controllers.apps.registry import SOURCES
 from controllers.apps.shared.context import SourceRegistration
 from controllers.apps.update.future_signatures import REPLAY_LEASE_NAME
-from controllers.manager import LEASE_NAME, UPDATE_LEASE_NAME
+from controllers.manager import UPDATE_LEASE_NAME
 from controllers.providers.registration import ProviderRegistration
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.rbac import OWN_NAMESPACE, READ_VERBS, WATCH_VERBS, WRITE_VERBS, Permission, allow

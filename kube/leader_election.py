@@ -74,7 +74,9 @@ class LeaderElector:
 
     Candidates poll every `retry_period_s`, and the leader renews every `renew_period_s`. The leader cancels its
     work after `renew_deadline_s` without a renewal, and others take over after `lease_duration_s`. The work must
-    stop between those two times. Raises ValueError if the durations are inconsistent.
+    stop between those two times. `on_read` gets the Lease, or None, after each read.
+
+    Raises ValueError if the durations are inconsistent.
     """
 
     def __init__(
@@ -89,6 +91,7 @@ class LeaderElector:
         renew_period_s: float = 0.0,
         retry_period_s: float = 2.0,
         clock: Callable[[], datetime] = utc_now,
+        on_read: Callable[[Mapping[str, Any] | None], None] = lambda _: None,
     ) -> None:
         if not identity:
             raise ValueError("identity must be non-empty and unique to this process")
@@ -107,6 +110,7 @@ class LeaderElector:
         self._renew_period_s = renew_period_s
         self._retry_period_s = retry_period_s
         self._clock = clock
+        self._on_read = on_read
         self._observed: _ObservedLease | None = None
         self.predecessor = ""
         """The last other holder that was observed. It stays set after that holder has released the Lease."""
@@ -214,6 +218,7 @@ class LeaderElector:
         except NotFound:
             lease = None
         self._read_at = system.monotonic()
+        self._on_read(lease)
         if lease is not None and not self._can_acquire(lease, started_at):
             self._valid_until = -math.inf
             return _AcquireResult.HELD_BY_OTHER

@@ -384,8 +384,8 @@ def list_command(
     The table includes the SOA and NS records and the name servers' addresses, which `zone set` changes.
     """
     from cli.record.faults import (
+        warn_about_controllers,
         warn_about_faults,
-        warn_about_providers,
     )  # Slow to import, and an edit does not need them.
     from operations.diagnose.health import Health, read_health
 
@@ -411,7 +411,7 @@ def list_command(
         for each in (zone for zone in zones if not zone.is_readable):
             typer.echo(f"warning: you cannot see other teams' records in {each.domain}", err=True)
         if flags.output is not OutputFormat.TABLE and not objects:
-            warn_about_providers(health)
+            warn_about_controllers(health)
             zones_by_key = {each.key: each for each in zones}
             print_data(
                 [_plain_record(each, zones_by_key, health) for each in _in_dns_order(records, apex)], flags.output

@@ -15,14 +15,17 @@ from operations.read.store import Record
 MAX_EXPLAINED: Final = 5
 
 
-def warn_about_providers(health: Health) -> None:
+def warn_about_controllers(health: Health) -> None:
+    """Print why changes are not published: a restore has paused the controllers, or a provider is off."""
+    if health.pause:
+        typer.echo(f"warning: {health.pause}", err=True)
     for problem in health.disabled_providers.values():
         typer.echo(f"warning: {problem}", err=True)
 
 
 def warn_about_faults(health: Health, records: Iterable[Record]) -> None:
-    """Print which providers are off, and why the first few of `records` that do not work fail, with the fixes."""
-    warn_about_providers(health)
+    """Print which controllers do not run, and why the first few of `records` that do not work fail, with the fixes."""
+    warn_about_controllers(health)
     faults = list(filter(None, map(health.fault_of, records)))
     for each in faults[:MAX_EXPLAINED]:
         subject = "" if each.cause == HIDDEN else f"{each.subject}: "

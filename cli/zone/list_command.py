@@ -10,7 +10,7 @@ import typer
 
 from cli.connection import AllNamespacesOption
 from cli.flags import OutputFormat, print_data
-from cli.record.faults import warn_about_faults, warn_about_providers
+from cli.record.faults import warn_about_controllers, warn_about_faults
 from cli.write_flags import CommonFlags, print_table
 from kube.client import Client
 from operations.diagnose.health import Health, read_health
@@ -57,7 +57,7 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
         counts = Counter(each.zone_key for each in records)
         rows = [_zone_row(each, counts[each.key], health) for each in zones]
         if flags.output is not OutputFormat.TABLE:
-            warn_about_providers(health)
+            warn_about_controllers(health)
             print_data(rows, flags.output)
             return
         table = _zone_table(rows, has_shared=not all(each.is_readable for each in zones))

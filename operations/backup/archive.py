@@ -39,6 +39,7 @@ from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.output.errors import CommandError
 from operations.output.notices import warn
 from operations.read.store import dnssec_status
+from standalone.tokens import Token, parse_secret
 
 Objects = dict[ResourceRef, dict[ObjectKey, Manifest]]
 
@@ -101,12 +102,14 @@ class Backup:
         joined_servers: The name, group and address of each name server with a credential.
         zone: The only zone in the backup, if it was made for the deletion of that zone.
         neighbors: The other Zones at, above or below the domain of that `zone`, which its `objects` do not show.
+        tokens: The tokens of `dns-api up`, without their digests. None if the backup does not list them.
     """
 
     objects: Objects
     joined_servers: Sequence[Mapping[str, str]] = ()
     zone: ObjectKey | None = None
     neighbors: Sequence[HeldDomain] = ()
+    tokens: Sequence[Token] | None = None
 
 
 def referenced_secrets(objects: Objects) -> list[ObjectKey]:
@@ -154,6 +157,7 @@ def encode_backup(backup: Backup) -> bytes:
             "joinedServers": list(backup.joined_servers),
             "zone": backup.zone._asdict() if backup.zone else None,
             "neighbors": [{"zone": each.zone._asdict(), "domain": each.domain} for each in backup.neighbors],
+            "tokens": None if backup.tokens is None else [each.to_secret() for each in backup.tokens],
         }
     )
 
@@ -209,7 +213,8 @@ def _parse_backup(content: Manifest) -> Backup:
     servers = [{name: str(each[name]) for name in ("name", "group", "address")} for each in content["joinedServers"]]
     zone = ObjectKey(**content["zone"]) if content.get("zone") else None
     neighbors = [HeldDomain(ObjectKey(**each["zone"]), each["domain"]) for each in content.get("neighbors", ())]
-    return Backup(objects, servers, zone, neighbors)
+    tokens = None if content.get("tokens") is None else list(filter(None, map(parse_secret, content["tokens"])))
+    return Backup(objects, servers, zone, neighbors, tokens)
 
 
 def _has_dns_annotation(service: Manifest) -> bool:

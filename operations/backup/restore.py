@@ -15,10 +15,8 @@ from controllers.api.group import (
     DNSSEC_LABEL,
     GROUP,
     HOSTED_ZONES,
-    LEASES,
     NAMESPACES,
     RECORD_SETS,
-    RESTORE_HOLDER,
     SECRETS,
     SERVICES,
     ZONE_CLASSES,
@@ -26,6 +24,7 @@ from controllers.api.group import (
     ZONES,
 )
 from controllers.api.move import place_name, zone_name_of
+from controllers.api.pause import find_lasting_pause
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES
@@ -47,19 +46,16 @@ from operations.backup.items import (
     without_items,
     zone_of_unit,
 )
+from operations.backup.pause import pause_controllers
 from operations.backup.places import keep_places
-from operations.backup.restore_scope import Scope, format_preview, select_zone
+from operations.backup.restore_scope import Preview, Scope, build_preview, select_zone
 from operations.output.errors import CommandError
 from operations.output.notices import inform, warn
 from operations.read.manifests import without, zone_ref_key
+from operations.read.pause import list_manager_leases
 from operations.read.store import dnssec_status, has_frozen_names
 from zonemodel.snapshot import next_serial
 
-LEASE_NAME: Final = "dns-api-manager"
-PAUSED: Final = {"holderIdentity": RESTORE_HOLDER, "leaseDurationSeconds": 2**31 - 1}
-RESUMED: Final = {"holderIdentity": "", "leaseDurationSeconds": 1}
-STEP_DOWN_S: Final = 5.0
-"""The leader reads its Lease at least twice in this time."""
 PROGRESS_STEP: Final = 250
 RETRY_DELAYS_S: Final = (0.1, 0.5, 2.0, 5.0)
 REPLACED: Final = (
@@ -84,10 +80,13 @@ _ObjectId = tuple[ResourceRef, ObjectKey]
 
 @dataclass(frozen=True, slots=True)
 class RestoreRequest:
+    """`command` is the command line that repeats the restore, or empty if there is none."""
+
     backup: Backup
     zone: ObjectKey | None
     prune: bool
     sources: bool | None
+    command: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,51 +98,55 @@ class RestoreResult:
     failures: Sequence[str]
 
 
-async def preview_restore(client: Client, scope: Scope) -> list[str]:
-    """Return the lines that describe what a restore would change."""
+async def preview_restore(client: Client, scope: Scope) -> Preview:
+    """Return what a restore would change."""
     secrets = {}
     for key in scope.backup[SECRETS]:  # They are not listed with the other objects.
         with suppress(NotFound):
             secrets[key] = await client.get(SECRETS, **key._asdict())
-    backup = _without_live_ds(scope.backup, scope.live)
-    pruned = _record_sets_to_delete(backup, scope.live)
-    return list(format_preview(Scope(backup, scope.live | {SECRETS: secrets}), REPLACED, pruned))
+    backup, live = _without_live_ds(scope.backup, scope.live), scope.live | {SECRETS: secrets}
+    pruned = _record_sets_to_delete(backup, live)
+    return build_preview(Scope(backup, live), REPLACED, pruned, _find_lost_state(backup, live))
 
 
-async def restore_backup(client: Client, request: RestoreRequest) -> RestoreResult:
-    """Pause the controllers, write the saved objects, and resume them. Raises CommandError or KubeError."""
-    listed = (await client.list(LEASES, field_selector=f"metadata.name={LEASE_NAME}")).items
-    leases = [ObjectKey.parse(each) for each in listed]
-    if not leases:
-        raise CommandError(f"Lease {LEASE_NAME} does not exist; start the manager before restoring")
-    # If the first patch fails, for example for lack of permission, nothing is paused and the warning would be wrong.
-    await _patch_leases(client, leases[:1], PAUSED)
-    # An earlier restore that has failed leaves the controllers paused, because they must not act on half of a backup.
-    has_written = all(each.get("spec", {}).get("holderIdentity") == RESTORE_HOLDER for each in listed)
-    try:
-        await _patch_leases(client, leases[1:], PAUSED)
-        await asyncio.sleep(STEP_DOWN_S)
+def _find_lost_state(backup: Objects, live: Objects) -> Iterator[str]:
+    """Yield a line for each thing that a restore repairs although the objects that users write are as in the backup."""
+    for key, saved in sorted(backup[SECRETS].items()):
+        data = live[SECRETS].get(key, saved).get("data", {})
+        if _is_dnssec(saved) and merge_keys(data, saved.get("data", {})) != data:
+            yield f"reset the DNSSEC keys in Secret {key}"
+    for ref in (ZONE_HISTORIES, HOSTED_ZONES):
+        for key in sorted(backup[ref].keys() - live[ref].keys()):
+            if "page" not in backup[ref][key]["spec"]:  # Later snapshots have other pages.
+                yield f"reset {ref.kind} {key}"
+    live_places = _group_by_place(live[ZONE_UNITS])
+    for place, parts in _group_by_place(dict(_merge_units(backup, live, find_displaced(backup, live)))).items():
+        if place not in live_places or _describe_place(parts) != _describe_place(live_places[place]):
+            yield f"reset ZoneUnit {place}"
+
+
+def _describe_place(parts: Mapping[ObjectKey, Manifest]) -> object:
+    """Return which RecordSet has which records, and what is known about the provider, whichever part has them."""
+    items = {owner_of(item): without(item, "observedGeneration") for part in parts.values() for item in items_of(part)}
+    has_zone_state = any(part.get("status", {}).get("zone") for part in parts.values())
+    return items, set(_provider_states(parts.values())), has_zone_state
+
+
+async def restore_backup(client: Client, request: RestoreRequest, checked: Scope, preview: Preview) -> RestoreResult:
+    """Pause the controllers, write the saved objects, and resume them. Raises CommandError or KubeError.
+
+    If the `preview` of the `checked` scope is empty, nothing is paused or written. The exception is an earlier restore
+    that was interrupted: it may have written an object but not its status, and its pause must end.
+    """
+    leases = await list_manager_leases(client)
+    if preview.is_empty and not any(map(find_lasting_pause, leases)):
+        _warn_about_keys_and_additions(checked.backup, checked.live)
+        return RestoreResult(0, (), checked.failures)
+    async with pause_controllers(client, leases, request.command) as pause:
+        # A zone can start to terminate just before the pause, and only the controllers can finish that deletion.
         scope = await check_restore(client, request)
-        has_written = True
-        result = await _write_all(client, scope)
-        await _patch_leases(client, leases, RESUMED)
-    except BaseException as error:
-        if isinstance(error, CommandError) and not has_written:
-            # A zone can start to terminate just before the pause, and only the controllers can finish that deletion.
-            await _patch_leases(client, leases, RESUMED)
-            raise
-        commands = " and ".join(f"`dns-api delete lease {LEASE_NAME} -n {each.namespace}`" for each in leases)
-        warn(
-            f"the restore is incomplete and the controllers remain paused; run it again, or resume them with {commands}"
-        )
-        raise
-    return result
-
-
-async def _patch_leases(client: Client, leases: Iterable[ObjectKey], spec: Manifest) -> None:
-    for key in leases:
-        with suppress(NotFound):  # A tenant that deletes a Lease of this name must not leave the managers paused.
-            await client.patch_merge(LEASES, {"spec": spec}, namespace=key.namespace, name=key.name)
+        await pause.make_lasting()
+        return await _write_all(client, scope)
 
 
 async def check_restore(client: Client, request: RestoreRequest) -> Scope:

@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
-from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.group import (
+    CHANGED_BY_ANNOTATION,
+    HOSTED_ZONES,
+    NAMESPACES,
+    RECORD_SETS,
+    SECRETS,
+    ZONE_CLASSES,
+    ZONE_UNITS,
+    ZONES,
+)
 from controllers.api.move import zone_name_of
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
@@ -19,7 +28,7 @@ from operations.backup.holders import select_returning
 from operations.backup.items import is_written_by_controller, items_of, owner_of, with_items, zone_of_unit
 from operations.change.diff import compare_lines
 from operations.output.errors import CommandError
-from operations.read.manifests import zone_ref_key
+from operations.read.manifests import without, zone_ref_key
 from operations.read.moves import classes_in_use
 from operations.read.objects import StoredZone, parse_each, select_active_units
 from operations.read.store import Record, choose_zone, dnssec_status
@@ -131,8 +140,23 @@ def zone_of_snapshot(hosted: Manifest) -> ObjectKey:
     return key._replace(name=zone_name_of(hosted["spec"].get("page", {}).get("zone", key.name)))
 
 
-def format_preview(scope: Scope, replaced: Collection[ResourceRef], pruned: Collection[ObjectKey]) -> Iterator[str]:
-    """Yield the objects and records that a restore changes. Objects of the kinds `replaced` are reset to the backup."""
+@dataclass(frozen=True, slots=True)
+class Preview:
+    """The objects and records that a restore changes, and their totals."""
+
+    lines: Sequence[str]
+    is_empty: bool
+
+
+def build_preview(
+    scope: Scope, replaced: Collection[ResourceRef], pruned: Collection[ObjectKey], lost_state: Iterable[str] = ()
+) -> Preview:
+    """Compare a backup with the live objects. Objects of the kinds `replaced` are reset to the backup.
+
+    `lost_state` has lines about the controllers' own objects. They follow from any other change, so they are shown
+    only if there is none.
+    """
+    lines = []
     counts = {"create": 0, "reset": 0}
     before = [scope.live[RECORD_SETS][key] for key in pruned]
     after = []
@@ -147,15 +171,25 @@ def format_preview(scope: Scope, replaced: Collection[ResourceRef], pruned: Coll
                 before += [current] if current else []
                 after.append(saved)
             else:
-                yield f"{verb} {ref.kind} {key}"
+                lines.append(f"{verb} {ref.kind} {key}")
     for row in compare_lines(_record_lines(before, scope), _record_lines(after, scope)):
-        yield from row.format_lines()
-    yield f"Plan: {counts['create']:,} to create, {counts['reset']:,} to reset, {len(pruned):,} to delete"
+        lines += row.format_lines()
+    if not pruned and not any(counts.values()):
+        lines = list(lost_state)
+        counts["reset"] = len(lines)
+    lines.append(f"Plan: {counts['create']:,} to create, {counts['reset']:,} to reset, {len(pruned):,} to delete")
+    return Preview(lines, not pruned and not any(counts.values()))
 
 
 def _differs(current: Manifest, saved: Manifest) -> bool:
-    is_deleted = ["deletionTimestamp" in each["metadata"] for each in (current, saved)]
-    return bool(current["spec"] != saved["spec"]) or is_deleted[0] != is_deleted[1]
+    return _restored_fields(current) != _restored_fields(saved)
+
+
+def _restored_fields(obj: Manifest) -> object:
+    metadata = obj["metadata"]
+    # The API server of `dns-api up` sets this annotation at each write, so a restore cannot reset it.
+    annotations = without(metadata.get("annotations", {}), CHANGED_BY_ANNOTATION)
+    return obj["spec"], metadata.get("labels", {}), annotations, "deletionTimestamp" in metadata
 
 
 def _record_lines(record_sets: list[Manifest], scope: Scope) -> list[str]:

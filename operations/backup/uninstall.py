@@ -18,7 +18,7 @@ from controllers.api.group import (
     ZONE_UNITS,
     ZONES,
 )
-from controllers.manager import LEASE_NAME
+from controllers.api.pause import LEASE_NAME
 from kube import system
 from kube.client import Client
 from kube.errors import Conflict, NotFound, ResourceNotServed

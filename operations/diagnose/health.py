@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from controllers.api.condition import AdvisoryType, Reason
+from controllers.api.pause import LastingPause
 from controllers.api.traits import traits_of
 from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding, format_command
 from controllers.audit.findings import Directory as AuditIndex
@@ -22,6 +23,7 @@ from operations.diagnose.directory import Directory
 from operations.diagnose.finding import Finding, Status
 from operations.diagnose.hidden import HIDDEN, Barrier, explain_barrier, find_barriers
 from operations.read.objects import StoredZone
+from operations.read.pause import read_pause
 from operations.read.reader import Reader
 from operations.read.selection import with_domain
 from operations.read.store import ObjectStatus, Record, list_records, summarize_status
@@ -31,6 +33,7 @@ from zonemodel.name import ancestors, with_ancestors
 BROKEN: Final = "Broken"
 DEGRADED: Final = "Degraded"
 PROVIDER_OFF: Final = "ProviderOff"
+PAUSED: Final = "Paused"
 MAX_ZONE_HOPS: Final = 3
 """How often a chain is followed into zones that are not listed. What lies beyond is unknown."""
 
@@ -73,6 +76,7 @@ class Health:
     inputs: HealthInputs = field(default_factory=HealthInputs)
     disabled_providers: Mapping[str, str] = field(default_factory=dict)
     """The explanation for each provider that is off. No controller updates the conditions of such a provider's Zones."""
+    pause: LastingPause | None = None
 
     def fault_of(self, record: Record) -> Finding | None:
         return self.faults.get(record.zone_key, {}).get(record.key)
@@ -84,7 +88,9 @@ class Health:
         return HIDDEN if fault.cause == HIDDEN else BROKEN
 
     def zone_status(self, zone: StoredZone) -> str:
-        """Return ProviderOff, Degraded for a live Zone with a fault or tracking problem, or what the conditions say."""
+        """Return Paused, ProviderOff, Degraded for a live Zone with a problem, or what the conditions say."""
+        if self.pause:
+            return PAUSED
         if zone.spec.provider.name in self.disabled_providers:
             return PROVIDER_OFF
         status, ownership = summarize_status(zone.manifest), zone.status.ownership
@@ -105,7 +111,8 @@ async def read_health(reader: Reader, listed: Sequence[StoredZone], records: Seq
             break
         result = await survey.check()
     disabled = await find_disabled_providers(reader.client, listed)
-    return Health(_explain(records, result, survey.zones, survey.known), survey.inputs, disabled)
+    faults = _explain(records, result, survey.zones, survey.known)
+    return Health(faults, survey.inputs, disabled, await read_pause(reader.client))
 
 
 class _Survey:

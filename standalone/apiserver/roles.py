@@ -18,12 +18,15 @@ from controllers.api.group import (
     CORE_FINALIZER,
     DESCRIPTION,
     GROUP,
+    LEASES,
     RECONCILE_REQUEST,
     REMOVE_ORPHANS,
     UNDELETE,
 )
+from controllers.api.pause import LEASE_NAME
 from controllers.api.reverse import PTR_ANNOTATION
 from kube.objects import ObjectKey
+from server.service import NAMESPACE
 from standalone.apiserver.request import RequestTarget, UserInfo
 from standalone.resource import JsonObject, Resource
 from standalone.status import ApiError
@@ -188,8 +191,19 @@ def _scope_reaches(binding: Binding, rule: Rule, verb: str, target: RequestTarge
 
 def authorize(user: UserInfo, verb: str, target: RequestTarget) -> None:
     """Raise ApiError 403 unless the user can use a verb on at least some objects of the target."""
-    if user.is_limited and not find_bindings(user, verb, target):
+    if user.is_limited and not find_bindings(user, verb, target) and not _reads_manager_lease(user, verb, target):
         raise _denial(user, verb, target)
+
+
+def _reads_manager_lease(user: UserInfo, verb: str, target: RequestTarget) -> bool:
+    """Every role may get the manager's Lease, because it says whether a restore has paused all zones."""
+    is_lease = target.resource.storage_key == (LEASES.group, LEASES.plural) and not target.subresource
+    return (
+        bool(user.bindings)
+        and verb == "get"
+        and is_lease
+        and (target.namespace, target.name) == (NAMESPACE, LEASE_NAME)
+    )
 
 
 def may_read_path(user: UserInfo, path: str) -> bool:
@@ -205,7 +219,7 @@ def is_filtered(user: UserInfo, target: RequestTarget) -> bool:
 
 def build_filter(store: Store, user: UserInfo, verb: str, target: RequestTarget) -> Callable[[Record], bool] | None:
     """Return a test for the stored objects on which the user can use a verb, or None if that is all of them."""
-    if not user.is_limited:
+    if not user.is_limited or _reads_manager_lease(user, verb, target):
         return None
     resource, bindings = target.resource, find_bindings(user, verb, target)
 
@@ -293,7 +307,7 @@ def _find_restricted_in_zone(binding: Binding, new: JsonObject, old: JsonObject)
         yield "spec.catalog"
     if "secondary" in changed:
         before, after = old.get("secondary") or {}, new.get("secondary") or {}
-        if set(_changed_keys(before, after)) <= {"retransfer"}:
+        if set(_changed_keys(before, after)) <= {"refresh", "retransfer"}:
             changed.remove("secondary")
         elif after.get("tsigSecretRef"):  # It can name any Secret of the namespace, and use it on any primary.
             yield "spec.secondary with a TSIG key"

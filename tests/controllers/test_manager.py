@@ -9,10 +9,10 @@ import orjson
 import pytest
 
 from controllers.api.group import LEASES, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.pause import LEASE_NAME
 from controllers.core.webhook.handler import AdmissionHook, ReviewError
 from controllers.core.webhook.manifests import webhook_manifests
 from controllers.core.webhook.server import ListenError
-from controllers.manager import LEASE_NAME
 from kube.errors import Forbidden, Invalid
 from kube.objects import ResourceRef
 from tests.controllers.admission_corpus import reviews

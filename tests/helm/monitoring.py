@@ -103,6 +103,7 @@ def _affected(fault: InjectedFault, scraped: Vector) -> set[Labels]:
 
 FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     "DnsApiNoLeader": (InjectedFault("dns_api_leader_election_master_status"),),
+    "DnsApiRestoreUnfinished": (InjectedFault("dns_api_restore_paused", value=1),),
     "DnsApiNamespaceDeletionBlocked": (
         InjectedFault("aggregator_unavailable_apiservice", {"name": "v1alpha1.endpoint.route53.dns.appthrust.io"}, 1),
     ),

@@ -20,7 +20,7 @@ from controllers.api.endpoint_group import (
     OWNER_NAMESPACE_LABEL,
 )
 from controllers.api.group import CORE_FINALIZER, LEASES, NAMESPACES, PROVIDER_FINALIZER, RECORD_SETS, ZONE_UNITS, ZONES
-from controllers.manager import LEASE_NAME
+from controllers.api.pause import LEASE_NAME
 from kube.client import Client
 from kube.errors import Forbidden, KubeError
 from operations.backup.uninstall import STOP_TIMEOUT_S

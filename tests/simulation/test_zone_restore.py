@@ -10,6 +10,7 @@ import pytest
 
 from cli import restore as cli_restore
 from controllers.api.group import LEASES, RECORD_SETS, RESTORE_HOLDER, ZONE_UNITS
+from controllers.api.pause import LASTING_PAUSE_S, LEASE_NAME
 from kube.client import Client
 from kube.objects import ObjectKey
 from operations.backup import restore as backup_restore
@@ -429,9 +430,9 @@ def test_restore_that_is_refused_after_the_pause_resumes_the_controllers(
     with run_shared_site() as site:
         cluster = site.cluster
         arguments = delete_zone(site)
-        (lease,) = (each for each in cluster.list(LEASES) if each["metadata"]["name"] == backup_restore.LEASE_NAME)
+        (lease,) = (each for each in cluster.list(LEASES) if each["metadata"]["name"] == LEASE_NAME)
         if was_paused:
-            cluster.patch(lease, {"spec": backup_restore.PAUSED})
+            cluster.patch(lease, {"spec": {"holderIdentity": RESTORE_HOLDER, "leaseDurationSeconds": LASTING_PAUSE_S}})
 
         async def refuse(_client: Client, _request: backup_restore.RestoreRequest) -> object:
             raise CommandError("cannot restore: a ZoneUnit has started to terminate")
@@ -442,5 +443,5 @@ def test_restore_that_is_refused_after_the_pause_resumes_the_controllers(
         output = cluster.cli.fails(*arguments)
 
         assert "started to terminate" in output
-        assert ("remain paused" in output) == was_paused
+        assert ("unfinished restore" in output) == was_paused
         assert ((cluster.get(lease) or {})["spec"]["holderIdentity"] == RESTORE_HOLDER) == was_paused

@@ -25,13 +25,14 @@ import dns.name
 
 from cli.run import update_gateway
 from controllers.api.group import CRDS, DNSSEC_NAMESPACE, ENDPOINT_SLICES
+from controllers.api.pause import LEASE_NAME
 from controllers.apps.registry import AppsConfig
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS
 from controllers.apps.source.gateway_plan import GATEWAYS, LISTENER_SETS, ROUTE_SOURCES
 from controllers.apps.source.istio import ISTIO_GATEWAYS, VIRTUAL_SERVICES
 from controllers.apps.source.traefik import INGRESS_ROUTES
 from controllers.apps.update.dyndns_server import DyndnsConfig
-from controllers.manager import LEASE_NAME, UPDATE_LEASE_NAME, Manager, ManagerConfig
+from controllers.manager import UPDATE_LEASE_NAME, Manager, ManagerConfig
 from controllers.providers.hosted.config import HostedConfig
 from controllers.providers.hosted.registration import enable_hosted
 from controllers.providers.registration import EnabledProvider

@@ -8,9 +8,8 @@ from dataclasses import dataclass, replace
 import dns.rdata
 
 from controllers.api.derived import DELEGATION_PREFIX
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import RECORD_SETS, RESTORE_HOLDER, ZONE_CLASSES, ZONES
 from controllers.runtime.recorder import EVENTS
-from operations.backup.restore import PAUSED
 from operations.read.store import dnssec_status
 from standalone.store.record import Event
 from tests.product.harness import condition, is_programmed
@@ -53,7 +52,7 @@ class Monitors:
         is_exempt = "/leases" in request or "/events" in request
         # A restore takes the Lease before it has expired, and then waits until the leader has noticed.
         leader = self._cluster.leader
-        is_deposed = sender.name in MANAGERS and leader not in (sender.name, PAUSED["holderIdentity"])
+        is_deposed = sender.name in MANAGERS and leader not in (sender.name, RESTORE_HOLDER)
         if is_deposed and not is_exempt:
             self.violations.append(
                 Violation("deposed_leader_writes_nothing", path_of(request), f"{sender.name} sent {request}")

@@ -8,6 +8,17 @@
     annotations:
       summary: No manager is the leader.
       description: Check the dns-api-manager Lease and the manager logs. Changes are not applied, and signatures are not renewed. Providers and running name servers keep the records that they have.
+  - alert: DnsApiRestoreUnfinished
+    expr: max(dns_api_restore_paused) > 0
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: An unfinished restore has paused the controllers, so no zone takes changes.
+      description: >-
+        Unless the restore is still running, run it again. `dns-api doctor` and the manager logs have the exact command.
+        To resume with what it has written so far, run `dns-api delete lease dns-api-manager -n dns-api-system`, with the
+        namespace of your release. Until then, name servers keep answering, but dynamic updates fail and signatures are not renewed.
   - alert: DnsApiMultipleLeaders
     expr: sum(dns_api_leader_election_master_status) > 1
     for: 2m

@@ -9,13 +9,22 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any, Final
 
-from controllers.api.group import API_VERSION, CRDS, ENDPOINT_SLICES, PROVIDERS, SECRETS, ZONE_CLASSES, ZONES
+from controllers.api.group import (
+    API_VERSION,
+    CRDS,
+    ENDPOINT_SLICES,
+    PROVIDERS,
+    RESTORE_HOLDER,
+    SECRETS,
+    ZONE_CLASSES,
+    ZONES,
+)
+from controllers.api.pause import BRIEF_PAUSE_S, LEASE_NAME, find_lasting_pause
 from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
 from controllers.core.webhook.certificate_expiry import read_expiry_times
 from controllers.core.webhook.claims import provider_ref
 from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.core.webhook.manifests import CONFIGURATION_NAME, SECRET_NAME, SERVICE_NAME
-from controllers.manager import LEASE_NAME
 from controllers.manifests import definitions, manifests
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
@@ -285,11 +294,14 @@ async def check_lease(client: Client, namespace: str) -> Finding:
     labels = ("manager", f"{namespace}/{LEASE_NAME}")
     remedy = f"check the manager pods and their logs: dns-api get -n {namespace} pods,leases"
     try:
-        spec = (await client.get(LEASES, namespace=namespace, name=LEASE_NAME)).get("spec") or {}
+        lease = await client.get(LEASES, namespace=namespace, name=LEASE_NAME)
     except NotFound:
         return failed(*labels, "Lease not found; no manager has been elected leader", remedy)
     except Forbidden as error:
         return forbidden(*labels, error)
+    if pause := find_lasting_pause(lease):
+        return failed(*labels, pause.problem, pause.fix)
+    spec = lease.get("spec") or {}
     holder, renewed = spec.get("holderIdentity"), spec.get("renewTime")
     if not holder or not renewed:
         return failed(*labels, "the Lease has no holder", remedy)
@@ -300,6 +312,9 @@ async def check_lease(client: Client, namespace: str) -> Finding:
     if -age > timedelta(seconds=MAX_CLOCK_SKEW_S):
         problem = f"the clock of {holder} is {-age.total_seconds():.0f}s ahead of this machine's"
         return failed(*labels, problem, "correct the wrong clock; DNSSEC signatures depend on the manager's")
+    if holder == RESTORE_HOLDER:
+        fix = f"wait; if the restore was interrupted, the controllers resume within {BRIEF_PAUSE_S} seconds"
+        return warning(*labels, "a restore has paused the controllers, and has written nothing yet", fix)
     return ok(*labels, f"{holder} is the leader")
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from controllers.manager import LEASE_NAME
+from controllers.api.pause import LEASE_NAME
 from kube.config import connect
 from kube.leader_election import LEASES
 from standalone.up.config import SERVER_NAME
