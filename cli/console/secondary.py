@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from cli.console.changes import collect_errors
 from cli.console.cluster import zone_path
-from cli.console.review import WAIT_S, Dialog, review_change
+from cli.console.review import LIFE_CYCLE_WAIT_S, WAIT_S, Dialog, review_change
 from cli.console.server import Page, Redirect, Request
 from cli.console.settings import read_own_zone
 from controllers.api.group import ZONES
 from operations.access.name_server import revoke_credential
-from operations.imports.conversion import propose_conversion
+from operations.imports.conversion import may_be_outdated, propose_conversion
 from operations.read.name_servers import list_name_servers
 from operations.read.waiting import wait_for
 from operations.zones.secondary import is_transferred, request_retransfer, set_primaries
@@ -41,9 +41,10 @@ async def retransfer(request: Request) -> Redirect:
 
 async def convert(request: Request) -> Page | Redirect:
     client, zone = request.cluster.client, await read_own_zone(request)
-    proposal = await propose_conversion(client, zone, force=True)
+    timeout_s = LIFE_CYCLE_WAIT_S if request.is_post else None
+    proposal = await propose_conversion(client, zone, force=True, refresh_timeout_s=timeout_s)
     done = Redirect(zone_path(zone), "Converted the zone. You can now edit its records here.")
-    verb = "Convert anyway" if proposal.skipped else "Convert"
+    verb = "Convert anyway" if proposal.skipped or may_be_outdated(proposal) else "Convert"
     return await review_change(request, proposal, Dialog(done, zone, "Convert to a primary zone", verb))
 
 

@@ -168,6 +168,6 @@ async def undelete(request: Request) -> Page | Redirect:
     zone = await read_own_zone(request)
     if not request.is_post:
         return Redirect(zone_path(zone), "")
-    proposal = propose_cancellation(zone, await request.cluster.records(zone))
+    proposal = await propose_cancellation(request.cluster.client, zone, request.cluster.namespace)
     done = Redirect(zone_path(zone), f"Restored the zone and {pluralize(len(proposal.changes), 'deleted record set')}.")
     return await review_change(request, proposal, Dialog(done, zone, verb="Undelete zone", always_asks=False))

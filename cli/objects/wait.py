@@ -198,7 +198,7 @@ async def wait_until(
     if goal.label.lower() == "programmed":
         watchers.append(asyncio.create_task(_finish_equal_requests(client, tracker)))
     progress = asyncio.create_task(_report_progress(tracker))
-    advice = asyncio.create_task(_warn_about_providers(client, tracker))
+    advice = asyncio.create_task(_warn_about_controllers(client, tracker))
     ended = asyncio.create_task(tracker.done.wait())
     try:
         await asyncio.wait({ended, *watchers}, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
@@ -249,7 +249,7 @@ async def _watch(client: Client, scope: WatchScope, kind: ApiResource, tracker: 
                 first = False
 
 
-async def _warn_about_providers(client: Client, tracker: WaitTracker) -> None:
+async def _warn_about_controllers(client: Client, tracker: WaitTracker) -> None:
     """Name the providers that are off. The wait continues, because the user can turn them on in the meantime."""
     await asyncio.sleep(FIRST_PROGRESS_S)
     from operations.read.switches import explain_disabled_provider  # Slow to import, and most waits end sooner.

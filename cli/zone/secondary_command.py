@@ -17,6 +17,7 @@ from kube.client import Client
 from kube.objects import Manifest
 from kube.text import pluralize
 from operations.change.proposal import Proposal
+from operations.change.review import Plan
 from operations.change.waiting import with_progress
 from operations.output.errors import CommandError
 from operations.read.objects import StoredZone
@@ -131,9 +132,10 @@ def convert_command(
 ) -> None:
     """Turn a secondary zone into a primary zone, without a gap.
 
-    The transferred records become RecordSets. The primary does not have to be reachable.
+    It first transfers any newer zone, and the records then become RecordSets. If the primary cannot be asked, it says
+    how old the copy is, and asks.
     """
-    from operations.imports.conversion import propose_conversion  # The importer is slow to import.
+    from operations.imports.conversion import may_be_outdated, propose_conversion  # Slow to import.
 
     if not flags.wait:
         raise typer.BadParameter("a conversion has steps that wait for each other", param_hint="--no-wait")
@@ -141,13 +143,19 @@ def convert_command(
     async def propose(reader: Reader) -> Proposal:
         zone = await get_zone(reader.client, name, reader.namespace)
         flags.require_namespace(zone.manifest, f"zone {zone.domain}")
-        proposal = await propose_conversion(reader.client, zone, force=force or flags.dry_run)
+        timeout_s = None if flags.dry_run else flags.timeout_s
+        proposal = await propose_conversion(
+            reader.client, zone, force=force or flags.dry_run, refresh_timeout_s=timeout_s
+        )
         if proposal.skipped and not accept_losses and not flags.dry_run:
             summary = "nothing was changed; to convert the zone without these, add --accept-losses"
             raise CommandError("\n  ".join([summary, *map(str, proposal.skipped)]))
         return proposal
 
-    proposal = run_change(flags, propose).proposal
+    def ask(plan: Plan) -> str:
+        return "Convert this copy anyway?" if may_be_outdated(plan.proposal) else ""
+
+    proposal = run_change(flags, propose, ask=ask).proposal
     zone = proposal.effects[0].zone
     verb = "would convert" if flags.dry_run else "converted"
     flags.report(f"{verb} {zone.domain} to a primary zone with {pluralize(len(proposal.manifests), 'record set')}")

@@ -66,6 +66,8 @@ MOVE_TO: Final = f"{GROUP}/move-to"
 
 The named Zone may take over the domain once the annotated Zone is deleted.
 """
+REMOVED_RECORDS_ANNOTATION: Final = f"{GROUP}/removed-records"
+"""On a terminating Zone, a compressed copy of the RecordSets that were deleted with it."""
 UNDELETE: Final = f"{GROUP}/undelete"
 """The annotation that lets a terminating Zone go without deleting its records, so that the Zone can be re-created.
 

@@ -224,6 +224,14 @@ class Secondary(Model):
             max_length=64,
         ),
     ] = None
+    refresh: Annotated[
+        str | None,
+        Field(
+            description="Change this value, for example to the current time, to ask the primary for its serial now, "
+            "and to transfer the zone if that is newer.",
+            max_length=64,
+        ),
+    ] = None
     force_conversion: Annotated[
         bool | None,
         Field(description="Stop transferring and publish the RecordSets, even if that drops transferred records."),

@@ -27,14 +27,12 @@ from operations.read.manifests import without
 from operations.read.objects import StoredZone, select_active_units
 from operations.read.reader import Reader, get_optional, is_partial
 from operations.read.selection import Selection, named, units_of
+from operations.read.zone_backups import backup_directory, backup_prefix
 from operations.zones.connection import TOKEN_KEY, connection_objects
 from operations.zones.deletion import Deletion, Erasure
 from operations.zones.tsig import secret_key_of
 from operations.zones.undelete import without_deletion
-from standalone.up.instances import state_directory
 
-_MAX_NAME_CHARS: Final = 200
-"""A domain can be longer than a file name."""
 _CHOOSE_DIRECTORY: Final = "set XDG_STATE_HOME to a directory that you can write"
 
 
@@ -66,13 +64,13 @@ class SaveBackup(Step):
 
 def backup_name(zone: StoredZone) -> str:
     """Return the file name of a Zone's backup. It differs for each Zone that has had the domain."""
-    return f"{zone.domain.replace('/', '_')[:_MAX_NAME_CHARS]}-{zone.meta.uid[:8]}.json"
+    return f"{backup_prefix(zone.domain)}{zone.meta.uid[:8]}.json"
 
 
 def first_backup_file(zone: StoredZone) -> Path:
     """Return the file that has a zone as it was before its deletion began. Raises CommandError."""
     try:
-        return state_directory() / "backups" / backup_name(zone)
+        return backup_directory() / backup_name(zone)
     except RuntimeError as error:
         raise CommandError("there is no home directory for the backup of the zone", _CHOOSE_DIRECTORY) from error
 

@@ -38,6 +38,7 @@ from operations.read.views import list_other_views
 from operations.read.waiting import wait_for
 from operations.zones.lifecycle import delete_dedicated_class
 from operations.zones.parent import is_delegated_by_hand, removal_wait_s
+from operations.zones.removed_records import remember_records
 from operations.zones.undelete import annotate_zone
 
 RELEASE_TIMEOUT_S: Final = 120.0
@@ -301,6 +302,10 @@ async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = REL
         await release_zone(client, zone, timeout_s)
     else:
         await client.delete(ZONES, **zone.key._asdict(), uid=zone.meta.uid)
+        if not zone.deleting:  # A repeated deletion sees only the records that are left.
+            await remember_records(
+                client, zone, deletion.own_records, are_erased=deletion.erasure is not Erasure.NOTHING
+            )
         if deletion.records:  # The user asked for their deletion, so deletion protection needs no second confirmation.
             await annotate_zone(client, zone, CONFIRM_CHANGE)
         # Watches of different kinds are not ordered. If the manager saw a RecordSet go before it saw the Zone go, it

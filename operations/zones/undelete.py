@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
+from controllers.api.condition import ConditionType, Reason
 from controllers.api.delegation import DELEGATION_EXPIRES_ANNOTATION, DELEGATION_TTL_ANNOTATION
 from controllers.api.group import (
     CONFIRM_CHANGE,
@@ -15,6 +17,7 @@ from controllers.api.group import (
     KEEP_RECORDS,
     MOVE_TO,
     RECORD_SETS,
+    REMOVED_RECORDS_ANNOTATION,
     UNDELETE,
     ZONES,
 )
@@ -23,15 +26,19 @@ from kube.client import Client
 from kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid, KubeError, NotFound, ResourceNotServed
 from kube.objects import Manifest, ObjectKey, ResourceRef
 from kube.ratelimit import map_concurrently
+from kube.text import pluralize
 from operations.change.diff import Section, compare_changes
-from operations.change.proposal import Effect, Proposal, Step, WriteContext
-from operations.change.records import MAX_CONCURRENT_WRITES, Change
+from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
+from operations.change.records import MAX_CONCURRENT_WRITES, Change, is_served, wait_for_changes
+from operations.change.waiting import unless_blocked, wait_error
 from operations.output.errors import CommandError
 from operations.output.notices import warn
-from operations.read.conditions import DeletionGoal
-from operations.read.objects import StoredZone
-from operations.read.store import Record, short_name
+from operations.read.conditions import DeletionGoal, WaitState
+from operations.read.objects import StoredZone, parse_conditions
+from operations.read.reader import fetch_zone
+from operations.read.store import Record, list_records, short_name
 from operations.read.waiting import wait_for
+from operations.zones.removed_records import RemovedRecords, find_removed_records
 
 _DELETION_ANNOTATIONS: Final = frozenset(
     {
@@ -41,9 +48,12 @@ _DELETION_ANNOTATIONS: Final = frozenset(
         DELETED_BY_ANNOTATION,
         KEEP_RECORDS,
         MOVE_TO,
+        REMOVED_RECORDS_ANNOTATION,
         UNDELETE,
     }
 )
+_REFUSALS: Final = (BadRequest, Forbidden, Invalid, NotFound)
+_USE_BACKUP: Final = "`dns-api restore` gets them back from a backup"
 
 
 async def annotate_zone(client: Client, zone: StoredZone, annotation: str) -> None:
@@ -71,18 +81,25 @@ def _as_new(ref: ResourceRef, obj: Manifest) -> Manifest:
 
 @dataclass(frozen=True, slots=True)
 class CancelDeletion(Step):
-    """Replace a terminating Zone and its terminating RecordSets with new objects. The ZoneUnits stay as they are."""
+    """Replace a terminating Zone with a new object, and create its deleted RecordSets again. The ZoneUnits stay.
+
+    Attributes:
+        terminating: The deleted RecordSets that still exist.
+        gone: The deleted RecordSets that no longer exist.
+        unpublished: The keys of those in both groups that published nothing before the deletion.
+        lost: The number of deleted RecordSets whose content is unknown.
+    """
 
     zone: StoredZone
     terminating: Sequence[Record]
-
-    @property
-    def _record_sets(self) -> list[Manifest]:
-        return [_as_new(RECORD_SETS, each.manifest) for each in self.terminating]
+    gone: Sequence[Record] = ()
+    unpublished: frozenset[ObjectKey] = frozenset()
+    lost: int = 0
 
     @property
     def _changes(self) -> list[Change]:
-        return [Change(None, Record(each, self.zone.domain)) for each in self._record_sets]
+        records = (*self.terminating, *self.gone)
+        return [Change(None, Record(_as_new(RECORD_SETS, each.manifest), self.zone.domain)) for each in records]
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, self._changes)]
@@ -91,36 +108,82 @@ class CancelDeletion(Step):
         return [Section(compare_changes(self._changes))]
 
     def manifests(self) -> Sequence[Manifest]:
-        return [_as_new(ZONES, self.zone.manifest), *self._record_sets]
+        return [_as_new(ZONES, self.zone.manifest), *(each.record.manifest for each in self._changes)]
 
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         with suppress(AlreadyExists):
             await client.create(ZONES, _as_new(ZONES, self.zone.manifest), dry_run=True)
-        for manifest in self._record_sets:
+        # The undeletion removes these objects, so it must not begin unless it can create them again.
+        for each in self.terminating:
             with suppress(AlreadyExists):
-                await client.create(RECORD_SETS, manifest, dry_run=True)
+                await client.create(RECORD_SETS, _as_new(RECORD_SETS, each.manifest), dry_run=True)
         return ()
 
-    async def write(self, context: WriteContext) -> None:
-        client = context.client
+    def _published(self, records: Sequence[Record]) -> list[Record]:
+        return [each for each in records if each.key not in self.unpublished]
+
+    async def write(self, context: WriteContext) -> Wait:
+        client, creation = context.client, _Creation(context.client)
         histories = await _read_histories(client, self.zone.key)
+        # These come first, because their only copy disappears with the terminating Zone.
+        await creation.create(self._published(self.gone))
         await _release(client, self.zone, context.timeout_s)
         with suppress(AlreadyExists):  # A GitOps tool may be faster.
             await _create_with_history(client, _as_new(ZONES, self.zone.manifest), histories)
         # A RecordSet that another finalizer keeps would make the creation of its successor look successful.
         previous = [each.manifest for each in self.terminating]
-        failures = await wait_for(client, RECORD_SETS, previous, DeletionGoal().evaluate, context.timeout_s)
-        failures += await _create_each(client, self._record_sets)
-        if failures:
-            raise CommandError("\n  ".join(["the zone is restored, except for these records:", *failures]))
+        creation.failures += await wait_for(client, RECORD_SETS, previous, DeletionGoal().evaluate, context.timeout_s)
+        await creation.create(self._published(self.terminating))
+
+        wait = partial(_wait_until_served, client, await fetch_zone(client, self.zone.key), list(creation.created))
+        if waiting := [each for each in (*self.terminating, *self.gone) if each.key in self.unpublished]:
+            # A RecordSet that waited for a name must not get it before its holder has it back.
+            with suppress(CommandError):
+                await wait(context.timeout_s)
+            await creation.create(waiting)
+        if self.lost:
+            creation.failures.append(f"{pluralize(self.lost, 'record set')} that the history lacks; {_USE_BACKUP}")
+        if creation.failures:
+            summary = "the zone is restored, except for these records:"
+            raise CommandError("\n  ".join([summary, *sorted(creation.failures)]))
+        return wait
 
 
-def propose_cancellation(zone: StoredZone, records: Sequence[Record]) -> Proposal:
-    """Propose to cancel the deletion of a Zone. Raises CommandError if it is not terminating."""
+async def _wait_until_served(client: Client, zone: StoredZone, created: Sequence[Change], timeout_s: float) -> None:
+    async def find_problems() -> list[str]:
+        problems = await wait_for(client, ZONES, [zone.manifest], is_served, timeout_s)
+        manifests = [each.record.manifest for each in created]
+        problems = problems or await wait_for(client, RECORD_SETS, manifests, _has_seen_zone, timeout_s)
+        return problems or await wait_for_changes(client, created, timeout_s)
+
+    if problems := await unless_blocked(client, zone, find_problems(), timeout_s):
+        raise wait_error(problems)
+
+
+def _has_seen_zone(record_set: Manifest | None) -> WaitState:
+    """Check that a RecordSet's status is no longer the rejection that it got while its Zone was terminating."""
+    accepted = parse_conditions(record_set or {}).find(ConditionType.ACCEPTED)
+    return WaitState(accepted is None or accepted.reason != Reason.ZONE_NOT_ACCEPTED, "its Zone is not accepted")
+
+
+async def propose_cancellation(client: Client, zone: StoredZone, namespace: str) -> Proposal:
+    """Propose to cancel the deletion of a Zone. `namespace` is the user's own. Raises CommandError or KubeError."""
     if not zone.deleting:
         raise CommandError(f"Zone {zone.key} is not being deleted")
-    terminating = [each for each in records if each.meta.deleting and CORE_FINALIZER in each.meta.finalizers]
-    return Proposal([CancelDeletion(zone, terminating)])
+    records = await list_records(client, [zone], namespace)
+    removed = await find_removed_records(client, zone)
+    deleted = (each for each in records if each.meta.deleting)
+    terminating = [each for each in deleted if CORE_FINALIZER in each.meta.finalizers or each.key in removed.manifests]
+    existing = {each.key for each in records}
+    gone = [Record(manifest, zone.domain) for key, manifest in removed.manifests.items() if key not in existing]
+    lost = 0 if removed.is_complete else max(0, removed.total - len(records) - len(gone))
+    step = CancelDeletion(zone, terminating, gone, removed.unpublished, lost)
+    return Proposal([step], warnings=_describe_gap(removed))
+
+
+def _describe_gap(removed: RemovedRecords) -> list[str]:
+    problem = "the zone's history does not cover the whole deletion, so records that are already gone may not return"
+    return [] if removed.is_complete else [f"{problem}; {_USE_BACKUP}"]
 
 
 async def _read_histories(client: Client, zone: ObjectKey) -> list[Manifest]:
@@ -165,16 +228,21 @@ async def _create_with_history(client: Client, manifest: Manifest, histories: Se
             await client.patch_merge(ZONE_HISTORIES, patch, **ObjectKey.parse(each)._asdict())
 
 
-async def _create_each(client: Client, record_sets: Sequence[Manifest]) -> list[str]:
-    """Create RecordSets, and return a message for each one that the API server refuses."""
-    failures = []
+class _Creation:
+    """Creates RecordSets, and collects the results and a message for each one that the API server refuses."""
 
-    async def create(manifest: Manifest) -> None:
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self.created: list[Change] = []
+        self.failures: list[str] = []
+
+    async def create(self, records: Sequence[Record]) -> None:
+        await map_concurrently(self._create_one, records, MAX_CONCURRENT_WRITES)
+
+    async def _create_one(self, record: Record) -> None:
         try:
             with suppress(AlreadyExists):
-                await client.create(RECORD_SETS, manifest)
-        except (BadRequest, Forbidden, Invalid, NotFound) as error:
-            failures.append(f"RecordSet {short_name(ObjectKey.parse(manifest))}: {error.message}")
-
-    await map_concurrently(create, record_sets, MAX_CONCURRENT_WRITES)
-    return sorted(failures)
+                stored = await self._client.create(RECORD_SETS, _as_new(RECORD_SETS, record.manifest))
+                self.created.append(Change(None, Record(stored, record.domain)))
+        except _REFUSALS as error:
+            self.failures.append(f"RecordSet {short_name(record.key)}: {error.message}")

@@ -56,6 +56,9 @@ from zonemodel.name import Fqdn
 
 pytestmark = pytest.mark.usefixtures("own_namespace")
 
+DELETE_ZONE = ("DELETE zones/z", "PATCH zones/z")
+"""The patch copies the RecordSets into the Zone, for an undeletion."""
+
 
 @pytest.mark.parametrize(
     ("meta", "others", "is_deleted"),
@@ -72,7 +75,7 @@ async def test_class_is_deleted_only_if_it_was_generated_and_is_unused(
 ) -> None:
     store(api, zone(), zone_class(meta=meta), *others)
     assert "deleted zone z.test" in await run("zone delete own/z")
-    assert requests(api) == ["DELETE zones/z", *["DELETE zoneclasses/c"] * is_deleted]
+    assert requests(api) == [*DELETE_ZONE, *["DELETE zoneclasses/c"] * is_deleted]
 
 
 @pytest.mark.parametrize(("allowed", "is_deleted"), [("Same", True), ("All", False)])
@@ -106,7 +109,7 @@ async def test_records_are_deleted_after_confirmation(api: FakeApi, run: Run) ->
     assert "--yes" in await run("zone delete z", 1, "n\n")
     assert requests(api) == []
     assert "deleting zone" in await run("zone delete z --with-records --no-wait")
-    assert requests(api) == ["DELETE zones/z", "PATCH zones/z", "DELETE recordsets/www"]
+    assert requests(api) == [*DELETE_ZONE, "PATCH zones/z", "DELETE recordsets/www"]
 
 
 @pytest.mark.parametrize(
@@ -135,7 +138,7 @@ async def test_deletion_waits_for_the_manager_if_it_must_see_the_zone_go_first(
     await delete_zone(client, Deletion(StoredZone.parse(deleted), records, has_other_views), 60)
 
     assert loop.time() - start_s == pytest.approx(waited_s, abs=1)
-    assert requests(api) == ["DELETE zones/z", "PATCH zones/z", "DELETE recordsets/www", "DELETE recordsets/other"]
+    assert requests(api) == [*DELETE_ZONE, "PATCH zones/z", "DELETE recordsets/www", "DELETE recordsets/other"]
 
 
 async def test_release_does_not_start_while_the_zone_has_withdrawals(api: FakeApi, run: Run) -> None:

@@ -50,6 +50,8 @@ KEY = 'key "k" { algorithm hmac-sha256; secret "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0
 TRANSFERRED = status(secondary={"primary": "192.0.2.9", "serial": 7, "recordSets": 3})
 COPY = zone(secondary=SECONDARY, state=TRANSFERRED)
 CONVERTED = status(secondary=None)
+REFRESH = ("PATCH zones/z", "PATCH zones/z")
+"""The request for a refresh, and its removal. No manager answers it here."""
 RECORDS = "www 60 A 192.0.2.1\n"
 SIGNATURE = "www 60 RRSIG A 13 3 60 20300101000000 20200101000000 1 z.test. AAAA\n"
 
@@ -131,7 +133,7 @@ async def test_conversion_changes_only_the_zones_own_class(
     store(api, COPY, *objects)
     proposal = await propose_conversion(client, StoredZone.parse(COPY))
     (header,), (records,) = proposal.steps_of(PatchHeader), proposal.steps_of(StageRecords)
-    assert (bool(header.parameters), bool(records.rows), proposal.skipped) == (is_changed, not is_changed, [])
+    assert (bool(header.parameters), len(records.rows) > 1, proposal.skipped) == (is_changed, not is_changed, [])
 
 
 async def test_conversion(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -141,14 +143,17 @@ async def test_conversion(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatc
     assert "--no-wait" in await run("zone convert z --no-wait", 2)
     store(api, zone(secondary=SECONDARY))
     assert (await run("zone convert z --dry-run")).splitlines() == [
+        "+ www.z.test 60 A 192.0.2.1",
         "+ staged.z.test 60 A 192.0.2.1",
+        "~ staged.z.test A is not at the primary, but has a RecordSet here",
         "The zone stops following its primary server, and keeps answering throughout.",
+        "This plan shows the stored copy, whose age is unknown. The conversion first transfers any newer zone.",
         "would convert z.test to a primary zone with 1 record set",
     ]
     assert requests(api) == []
     report(api, "PATCH", "recordsets", status("Programmed", "ProviderChangeDeferred"))
-    assert "to change its name servers" in await run("zone convert z --timeout 30")
-    assert requests(api) == ["PATCH recordsets/www-a.z", "PATCH zoneclasses/c", "PATCH zones/z"]
+    assert "to change its name servers" in await run("zone convert z --timeout 30 --yes")
+    assert requests(api) == [*REFRESH, "PATCH recordsets/www-a.z", "PATCH zoneclasses/c", "PATCH zones/z"]
 
 
 async def test_losses_must_be_accepted(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -158,7 +163,7 @@ async def test_losses_must_be_accepted(api: FakeApi, run: Run, monkeypatch: pyte
     assert "--accept-losses" in await run("zone convert z", 1)
     assert requests(api) == []
     report(api, "PATCH", "zones", CONVERTED)
-    await run("zone convert z --accept-losses")
+    await run("zone convert z --accept-losses --yes")
     steps = [
         each.body["spec"]["secondary"]
         for each in api.requests
@@ -173,8 +178,8 @@ async def test_copy_is_served_until_every_record_is_staged(
     transfer(monkeypatch, SECONDARY_HEAD + RECORDS)
     store(api, COPY, zone_class())
     report(api, "PATCH", "recordsets", REJECTED)
-    await run("zone convert z", 1)
-    assert "PATCH zones/z" not in requests(api)
+    await run("zone convert z --yes", 1)
+    assert requests(api) == [*REFRESH, "PATCH recordsets/www-a.z"]
 
 
 async def test_conversion_ends_if_the_primary_has_added_a_record(api: FakeApi, client: Client) -> None:

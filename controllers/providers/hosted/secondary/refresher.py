@@ -65,6 +65,9 @@ class Source:
     generation: int = 0
     """The generation of the Zone. Any edit causes a refresh."""
     retransfer: str | None = None
+    refresh: str | None = None
+    is_last: bool = False
+    """Whether the zone is becoming a primary zone, so that no further refresh follows."""
 
 
 @dataclass(slots=True)

@@ -23,4 +23,7 @@ class SecondaryStatus(Model):
     retransfer: Annotated[
         str | None, Field(description="The last value of spec.secondary.retransfer that was carried out.")
     ] = None
+    refresh: Annotated[
+        str | None, Field(description="The last value of spec.secondary.refresh for which the primaries were asked.")
+    ] = None
     error: Annotated[str | None, Field(description="Why the latest refresh failed. Absent if it succeeded.")] = None

@@ -56,6 +56,11 @@ class SecondaryZones:
             self._refresher.zones[view.key] = await self._recover(view, main)
         state = self._refresher.zones[view.key]
         if not is_following(spec):
+            # The primary may have changes that no NOTIFY has announced. They would be lost without a last refresh.
+            if spec is None and state.source is not None:
+                self._refresher.track(view.key, replace(state.source, is_last=True), _notifications(view))
+                if state.attempted is None:
+                    return _keep_copy(view, state, decision, REFRESHING)
             self._refresher.track(view.key, None, _notifications(view))
             return _delay_conversion(view, state, decision, is_forced=spec is not None)
         assert spec is not None, "only a secondary zone follows a primary"
@@ -103,7 +108,13 @@ def _build_source(main: ZoneUnit, spec: Secondary, decision: PublishDecision) ->
     zone, ref = main.spec.zone, spec.tsig_secret_ref
     secret = ObjectKey(main.meta.namespace, ref.name) if ref is not None else None
     return Source(
-        zone.domain_name, spec.primaries, decision.allowed_primaries, secret, zone.observed_generation, spec.retransfer
+        zone.domain_name,
+        spec.primaries,
+        decision.allowed_primaries,
+        secret,
+        zone.observed_generation,
+        spec.retransfer,
+        spec.refresh,
     )
 
 
@@ -153,6 +164,7 @@ def build_status(state: RefreshState) -> SecondaryStatus:
         last_refresh_time=format_time(state.refreshed) if state.refreshed is not None else None,
         expire_time=format_time(state.expires) if state.expires is not None else None,
         retransfer=state.retransfer,
+        refresh=state.source.refresh if state.source is not None and state.attempted is not None else None,
         error=state.failure.message if state.failure is not None else None,
     )
 
@@ -176,8 +188,6 @@ def _delay_conversion(
     view: HostedView, state: RefreshState, decision: PublishDecision, *, is_forced: bool
 ) -> Generation | None:
     """Keep serving the last copy of a former secondary zone until its RecordSets can take over without a gap."""
-    assert view.manifest is not None, "a copy is published"
-    assert view.manifest.spec.secondary is not None, "a copy is published"
     if decision.action is not PublishAction.SERVE or decision.header is None:
         obstacle = "The ZoneClass cannot be used."  # A frozen zone would publish none of its RecordSets.
     elif is_forced:
@@ -189,13 +199,21 @@ def _delay_conversion(
         obstacle = find_conversion_obstacle(state.copy, items, decision.header)
     if not obstacle:
         return None
-    zone = _build_zone(state.copy, decision.header, view.manifest.spec.secondary) if state.copy is not None else None
     convert = f"dns-api zone convert {view.parts[0].spec.zone.ref.key} --accept-losses"
     fix = f"To go ahead anyway, run `{convert}` or set spec.secondary.forceConversion."
     message = f"The last transferred copy is still published. {obstacle} {fix}"
+    return _keep_copy(view, state, decision, condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message))
+
+
+def _keep_copy(
+    view: HostedView, state: RefreshState, decision: PublishDecision, problem: ConditionResult
+) -> Generation:
+    assert view.manifest is not None, "a copy is published"
+    assert view.manifest.spec.secondary is not None, "a copy is published"
+    zone = _build_zone(state.copy, decision.header, view.manifest.spec.secondary) if state.copy is not None else None
     item_message = "Not published, because the conversion of the zone is incomplete. See the Zone's conditions."
     data = {"secondary": build_status(state).dump()}
-    return Generation(zone, item_message, condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message), data)
+    return Generation(zone, item_message, problem, data)
 
 
 def find_conversion_obstacle(copy: ZoneCopy, items: Iterable[UnitRecordSet], header: ZoneHeader) -> str:
