@@ -18,6 +18,7 @@ from operations.diagnose.doctor.installation import (
     check_providers,
     check_webhook,
 )
+from operations.diagnose.doctor.missing_zones import check_missing_zones
 from operations.diagnose.doctor.ownership import check_ownership
 from operations.diagnose.doctor.published import check_zones
 from operations.diagnose.doctor.rbac import check_rbac
@@ -35,6 +36,7 @@ from operations.diagnose.doctor.zones import (
 )
 from operations.diagnose.finding import Finding
 from operations.read.identity import has_role
+from operations.read.pause import read_pause
 from operations.read.reader import Reader
 
 Check = Callable[[], AsyncIterator[Finding]]
@@ -58,7 +60,7 @@ async def build_checks(reader: Reader, system: str) -> dict[str, Check]:
     if not await has_role(reader.client):
         return checks
     own = {name: check for name, check in checks.items() if name not in _INSTALLATION_CHECKS}
-    return {"installation": _skip_installation} | own
+    return {"installation": lambda: _skip_installation(reader.client, system)} | own
 
 
 async def _is_api_missing(client: Client) -> bool:
@@ -74,7 +76,9 @@ async def _report_missing_api() -> AsyncIterator[Finding]:
     yield failed("installation", "this cluster", "dns-api is not installed", fix)
 
 
-async def _skip_installation() -> AsyncIterator[Finding]:
+async def _skip_installation(client: Client, system: str) -> AsyncIterator[Finding]:
+    if pause := await read_pause(client, system):
+        yield failed("manager", "dns-api up", pause.problem, f"tell the server's owner: {pause.fix}")
     message = "your role covers only zones and records"
     yield skipped("installation", "dns-api up", message, "ask the server's owner to run `dns-api doctor`")
 
@@ -91,6 +95,7 @@ def _build_all_checks(reader: Reader, system: str) -> dict[str, Check]:
         "manager": lambda: _as_iterator(check_lease(client, system)),
         "features": lambda: check_features(reader, system),
         "objects": lambda: check_objects(reader),
+        "missing zones": lambda: check_missing_zones(reader),
         "moves": lambda: check_moves(reader),
         "privacy": lambda: check_private_zones(reader),
         "ownership": lambda: check_ownership(reader),

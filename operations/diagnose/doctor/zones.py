@@ -12,6 +12,7 @@ from controllers.api.condition import ORDINARY_CHANGE_S, AdvisoryType, Reason, i
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
 from controllers.api.group import NODES, PODS, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.move import MovePhase
+from controllers.api.zone import BlockCause
 from controllers.providers.hosted.servers import live_servers, unready_servers
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
@@ -271,6 +272,15 @@ def _name(obj: ReadOnlyManifest) -> str:
 def _remedy(plural: str, obj: ReadOnlyManifest) -> str:
     metadata = obj["metadata"]
     scope = f"-n {metadata['namespace']} " if metadata.get("namespace") else ""
+    blocked = (obj.get("status") or {}).get("blockedChange") or {}
+    if plural == ZONES.plural and blocked.get("cause") == BlockCause.HIDDEN_NAMES:
+        # That is also the state after a `zone create` that was interrupted before it had copied the parent's records.
+        create = f"dns-api zone create {obj['spec']['domainName']} {scope}--name {metadata['name']}"
+        confirm = f"dns-api zone confirm {metadata['namespace']}/{metadata['name']}"
+        return (
+            f"Move the parent's hand-written records into the zone with `{create}`, and add any others yourself. "
+            f"To take the names offline instead, run `{confirm}`."
+        )
     unmet = (each for each in get_conditions(obj) if each.get("status") != "True")
     actions = (find_action(obj, each.get("reason", "")) for each in unmet)
     action = next((f"{each} " for each in actions if each is not None), "")
