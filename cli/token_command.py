@@ -9,8 +9,9 @@ import typer
 from cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, print_data
 from kube.client import Client
-from operations.access.tokens import TokenRequest, create_token, list_tokens, revoke_token
+from operations.access.tokens import TokenRequest, create_token, revoke_token
 from operations.output.table import TableWriter
+from operations.read.tokens import list_tokens
 from standalone.tokens import Role, Token
 
 NameArgument = Annotated[str, typer.Argument(metavar="NAME", help="Name of the token, which the history shows.")]

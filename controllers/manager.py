@@ -46,12 +46,12 @@ from controllers.core.webhook.handler import AdmissionHandlers, LookupUnavailabl
 from controllers.core.webhook.server import WebhookConfig, WebhookServer
 from controllers.core.zoneunit.controller import CoreReconciler
 from controllers.core.zoneunit.metrics import UnprogrammedMetrics, export_orphans
+from controllers.pause import PauseReporter
 from controllers.providers.registration import EnabledProvider, ProviderContext
 from controllers.providers.shared.context import SharedInformers
 from controllers.providers.shared.health.monitor import HealthConfig, HealthMonitor
 from controllers.providers.shared.source_objects import is_absent
 from controllers.runtime.controller import Controller
-from controllers.runtime.pause import PauseReporter
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
 from kube.errors import KubeError, NotFound, ResourceNotServed

@@ -603,6 +603,10 @@ spec:
                     type: string
                     description: Change this value, for example to the current time, to transfer the whole zone again even
                       if the primary's serial has not increased.
+                  refresh:
+                    type: string
+                    description: Change this value, for example to the current time, to ask the primary for its serial now,
+                      and to transfer the zone if that is newer.
                   forceConversion:
                     type: boolean
                     description: Stop transferring and publish the RecordSets, even if that drops transferred records.

@@ -15,7 +15,7 @@ from typing import Final
 from aiohttp import web
 
 from kube.client import Client
-from operations.access.tokens import list_tokens
+from operations.read.tokens import list_tokens
 from standalone.tokens import GROUP_PREFIX, PERSON_HEADER, PROXY_USER
 
 _USER_HEADERS: Final = ("X-Forwarded-Email", "X-Forwarded-User")

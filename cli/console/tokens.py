@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from cli.console.changes import collect_errors
 from cli.console.server import Page, Redirect, Request
-from operations.access.tokens import TokenRequest, create_token, list_tokens, revoke_token
+from operations.access.tokens import TokenRequest, create_token, revoke_token
+from operations.read.tokens import list_tokens
 from operations.read.values import InputError
 from standalone.tokens import Role
 

@@ -1,4 +1,4 @@
-"""Creating, listing and revoking the named tokens of `dns-api up`, and finding out who the user is."""
+"""Creating and revoking the named tokens of `dns-api up`, and finding out who the user is."""
 
 from __future__ import annotations
 
@@ -17,22 +17,20 @@ from kube.timestamp import format_time, utc_now
 from kube.tls import client_context
 from kube.transport import config_with_token
 from operations.output.errors import CommandError
-from operations.read.installation import is_embedded_api, trusted_authorities
+from operations.read.installation import trusted_authorities
 from operations.read.objects import StoredZone
 from operations.read.store import get_zone
+from operations.read.tokens import list_tokens
 from operations.read.values import InputError
 from server.credential import digest_entry
 from server.registration import reachable_address
-from server.service import NAMESPACE
 from standalone.tokens import (
     NAME_PATTERN,
     RESERVED_NAMESPACES,
-    SECRET_TYPE,
     Binding,
     Role,
     Token,
     generate_token,
-    parse_secret,
     secret_key,
 )
 from standalone.up.kubeconfig import format_kubeconfig
@@ -169,17 +167,6 @@ async def _find_api_url(client: Client, api: str, ca_pem: str, notes: list[str])
         f"for other machines, start dns-api up with --api 0.0.0.0:{own.port}, and create the token again"
     )
     return client.url
-
-
-async def list_tokens(client: Client) -> list[Token]:
-    """Return the tokens and the roles of groups by name, including expired ones. Raises CommandError or KubeError."""
-    if not await is_embedded_api(client):
-        raise CommandError("only `dns-api up` has named tokens", "in a cluster, use ServiceAccounts and RoleBindings")
-    try:
-        listed = await client.list(SECRETS, namespace=NAMESPACE, field_selector=f"type={SECRET_TYPE}")
-    except Forbidden as error:
-        raise Forbidden("only the owner of `dns-api up` can manage tokens", code=error.code) from error
-    return [token for each in listed.items if (token := parse_secret(each))]
 
 
 async def revoke_token(client: Client, name: str) -> None:

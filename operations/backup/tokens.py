@@ -9,9 +9,9 @@ from dataclasses import replace
 from controllers.api.group import NAMESPACES, ZONES
 from kube.client import Client
 from kube.errors import Forbidden
-from operations.access.tokens import list_tokens
 from operations.backup.archive import Backup, Objects
 from operations.read.installation import is_embedded_api
+from operations.read.tokens import list_tokens
 from standalone.tokens import Token
 
 
@@ -26,7 +26,7 @@ async def describe_lost_tokens(client: Client, backup: Backup, restored: Objects
     """Return a warning for each token of a backup that is missing here and concerns the `restored` objects."""
     if backup.tokens is None:
         is_unknown = not backup.zone and await is_embedded_api(client) and not await collect_tokens(client)
-        advice = "if the installation had tokens, issue each again with `dns-api token create NAME --role ROLE`"
+        advice = "if the installation had tokens, issue each again with `dns-api token create`"
         return [f"this backup is from a release that did not list tokens; {advice}"] if is_unknown else []
     needed = [each for each in backup.tokens if not each.is_expired and _concerns(each, restored, is_whole=is_whole)]
     if needed and not await is_embedded_api(client):

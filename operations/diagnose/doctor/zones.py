@@ -275,7 +275,7 @@ def _remedy(plural: str, obj: ReadOnlyManifest) -> str:
     blocked = (obj.get("status") or {}).get("blockedChange") or {}
     if plural == ZONES.plural and blocked.get("cause") == BlockCause.HIDDEN_NAMES:
         # That is also the state after a `zone create` that was interrupted before it had copied the parent's records.
-        create = f"dns-api zone create {obj['spec']['domainName']} {scope}--name {metadata['name']}"
+        create = f"dns-api zone create {obj['spec']['domainName']} -n {metadata['namespace']} --name {metadata['name']}"
         confirm = f"dns-api zone confirm {metadata['namespace']}/{metadata['name']}"
         return (
             f"Move the parent's hand-written records into the zone with `{create}`, and add any others yourself. "
