@@ -134,6 +134,7 @@ class Proposal:
             not repeat them.
         scope: If set, the user's confirmation applies to this text instead of the differences shown. An eviction uses
             this, so that a tenant cannot invalidate the confirmation by editing records.
+        changing_notes: Those of `notes` that change by themselves, such as an age. A confirmation does not cover them.
         delay_s: How long the change is known to need before it takes effect, because records must first expire from
             resolvers' caches.
     """
@@ -145,6 +146,7 @@ class Proposal:
     skipped: Sequence[CommandError] = ()
     is_linted: bool = False
     scope: str = ""
+    changing_notes: Sequence[str] = ()
     delay_s: int = 0
 
     @property

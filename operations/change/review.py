@@ -72,7 +72,8 @@ class Plan:
         """
         proposal = self.proposal
         zones = [(each.zone.key, each.zone.meta.uid, each.fate) for each in proposal.effects]
-        shown = proposal.title, self.sections, proposal.notes, proposal.skipped, sorted(self.warnings)
+        notes = [each for each in proposal.notes if each not in proposal.changing_notes]
+        shown = proposal.title, self.sections, notes, proposal.skipped, sorted(self.warnings)
         return hashlib.sha256(repr((zones, proposal.scope or shown)).encode()).hexdigest()
 
     def require_acceptable(self) -> None:

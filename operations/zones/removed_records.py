@@ -110,9 +110,9 @@ async def find_removed_records(client: Client, zone: StoredZone) -> RemovedRecor
 async def _read_deletions(client: Client, zone: StoredZone, began: datetime) -> tuple[list[RecordChange], bool]:
     """Return the deletions of hand-written RecordSets since `began`, and whether the history has all of them."""
     try:
+        history = await read_history(client, zone.key)
         if await get_optional(client, ZONE_HISTORIES, zone.key) is None:
             return [], False
-        history = await read_history(client, zone.key)
     except (CommandError, Forbidden, ResourceNotServed):
         return [], False
     later = [each for each in history.revisions if (parse_time(each.time) or began) >= began]

@@ -25,7 +25,6 @@ from kube.client import Client
 from kube.errors import Forbidden, KubeError
 from operations.backup.uninstall import STOP_TIMEOUT_S
 from operations.read.store import guard_message
-from standalone.up.config import SYSTEM_NAMESPACE
 from tests.simulation.site_setups import INGRESS, features, run_protected_site
 from tests.simulator.cluster import Cluster, Object, run_cluster
 from tests.simulator.hostile import with_metadata
@@ -301,7 +300,7 @@ def test_leases_of_tenants_do_not_stall_uninstall() -> None:
         cluster.cli.ok("uninstall")
 
 
-def test_restore_that_cannot_pause_a_tenants_lease_says_how_to_resume_the_managers(tmp_path: Path) -> None:
+def test_restore_that_cannot_pause_a_tenants_lease_resumes_the_managers(tmp_path: Path) -> None:
     patch_merge = Client.patch_merge
 
     async def fail_for_the_shop(client: Client, *arguments: Any, **options: Any) -> object:
@@ -313,8 +312,10 @@ def test_restore_that_cannot_pause_a_tenants_lease_says_how_to_resume_the_manage
         cluster, backup = site.cluster, str(tmp_path / "backup")
         cluster.apply(manifest(LEASES.kind, SHOP, LEASE_NAME, {}, LEASES.api_version))
         cluster.cli.ok("backup", backup)
+        cluster.patch(site.public.zone(), {"metadata": {"labels": {"edited": "later"}}})
         with patch.object(Client, "patch_merge", fail_for_the_shop):
-            assert f"`dns-api delete lease {LEASE_NAME} -n {SYSTEM_NAMESPACE}`" in cluster.cli.fails("restore", backup)
+            assert "request is too large" in cluster.cli.fails("restore", backup)
+        publish(site, SHOP, "cart")
 
 
 def test_uninstall_releases_a_stuck_namespace_and_can_be_undone() -> None:

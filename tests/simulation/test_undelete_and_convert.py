@@ -175,7 +175,7 @@ def test_convert_asks_if_the_primary_cannot_confirm_the_copy(behind: Cluster, fa
 
     output = run(behind, f"zone convert {COPY} --accept-losses --timeout 20s", 1)
 
-    assert re.search(r"cannot be asked.*serial 5, which is 60m old", output)
+    assert re.search(r"serial 5 and is 60m old.*\n.*cannot be asked", output)
     assert (secondary_spec(behind), behind.list(RECORD_SETS)) == (before, [])
     if fault == "refusal":
         plan, done = post(behind, COPY, "convert")

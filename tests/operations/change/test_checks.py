@@ -11,6 +11,7 @@ import html
 import json
 import re
 import shlex
+from collections import Counter
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -425,6 +426,12 @@ def cells() -> Iterator[object]:
                 yield pytest.param(OPERATIONS[name], front, each, id=f"{name}-{front}-{each.kind}-{each.expected}")
 
 
+def list_writes(api: FakeApi) -> list[str]:
+    """Return the writes, except those with which a conversion has the primary asked before it makes its plan."""
+    refreshes = [each for each in api.requests if each.method == "PATCH" and "'refresh'" in str(each.body)]
+    return list((Counter(requests(api)) - Counter({"PATCH zones/z": len(refreshes)})).elements())
+
+
 async def arrange_harmless(site: Site, name: str) -> Operation:
     operation = OPERATIONS[name]
     await site.arrange(operation, HARMLESS[operation.kinds.split()[0]])
@@ -487,7 +494,7 @@ async def test_check_speaks_before_anything_is_written(
 ) -> None:
     await site.arrange(operation, situation)
     assert situation.expected in await site.preview(operation, front)
-    assert requests(site.api) == []
+    assert list_writes(site.api) == []
 
 
 @pytest.mark.parametrize(("name", "front"), WAYS)
@@ -497,7 +504,7 @@ async def test_new_check_can_stop_any_operation_while_the_others_are_silent(site
     text = await (site.run(operation) if front == "cli" else site.post(operation))
     assert "Not today" in text
     assert {each.expected for each in SITUATIONS if each.expected in text} == set()
-    assert requests(site.api) == []
+    assert list_writes(site.api) == []
 
 
 @pytest.mark.parametrize("name", [name for name, front in WAYS if front == "console"])
@@ -508,12 +515,12 @@ async def test_console_applies_only_the_plan_that_was_shown(site: Site, name: st
     concerns.append(Concern("Not shown"))
     has_own_scope = name in ("confirm", "orphans", "evict")
     assert "Nothing was saved" in await site.post(operation, confirm="another" if has_own_scope else token)
-    assert requests(site.api) == []
+    assert list_writes(site.api) == []
     if not has_own_scope:
         concerns.pop()
     with suppress(CommandError):  # No manager answers.
         await site.post(operation, confirm=token)
-    assert requests(site.api)
+    assert list_writes(site.api)
 
 
 @pytest.mark.parametrize("name", PROMPTING)

@@ -143,11 +143,11 @@ async def test_conversion(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatc
     assert "--no-wait" in await run("zone convert z --no-wait", 2)
     store(api, zone(secondary=SECONDARY))
     assert (await run("zone convert z --dry-run")).splitlines() == [
-        "+ www.z.test 60 A 192.0.2.1",
+        "~ www.z.test A stays 60 192.0.2.1",
         "+ staged.z.test 60 A 192.0.2.1",
         "~ staged.z.test A is not at the primary, but has a RecordSet here",
         "The zone stops following its primary server, and keeps answering throughout.",
-        "This plan shows the stored copy, whose age is unknown. The conversion first transfers any newer zone.",
+        "The age of the copy is unknown. The conversion first transfers any newer zone.",
         "would convert z.test to a primary zone with 1 record set",
     ]
     assert requests(api) == []

@@ -470,6 +470,6 @@ def convert_secondary(run: Run, dice: Dice) -> None:
         return "secondary" not in (run.stored(zone) or {})["spec"]
 
     interruption = edits.draw_interruption(run, dice, edits.editable(run), 3)
-    if run.insist(zone, "zone convert", "--force", interruption=interruption, is_done=is_primary):
+    if run.insist(zone, "zone convert", "--force", "--yes", interruption=interruption, is_done=is_primary):
         zone.records["www", "A"].writer = "manifest"
         zone.is_open = True
