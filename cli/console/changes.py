@@ -395,11 +395,14 @@ def _read_proxy_switch(form: Mapping[str, str]) -> bool | None:
     """Return the chosen proxy setting, or None to keep the setting of the name.
 
     A browser sends nothing for a switch that is off. That turns the proxy off only if the form was opened with the
-    switch on, so that adding a value to a proxied name does not publish the origin's addresses.
+    switch on, so that adding a value to a proxied name does not publish the origin's addresses. The form
+    for a new record has a second switch that refuses the proxy.
     """
+    if form.get("proxied") and form.get("dns_only"):
+        raise InputError("proxied", "a record cannot be both proxied and DNS only", "turn one of the switches off")
     if form.get("proxied"):
         return True
-    return False if form.get("was_proxied") else None
+    return False if form.get("was_proxied") or form.get("dns_only") else None
 
 
 async def edit_selection(request: Request) -> Page | Redirect:

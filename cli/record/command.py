@@ -15,6 +15,8 @@ from cli.change import ask_always, run_change
 from cli.connection import AllNamespacesOption
 from cli.flags import OutputFormat, print_data, with_option_groups
 from cli.write_flags import CommonFlags, ForceOption, WriteFlags
+from controllers.api.group import RECORD_SETS
+from controllers.api.proxy import leaves_proxy_open
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
 from kube.client import Client
@@ -32,7 +34,7 @@ from operations.read.apex import ApexRecord, list_apex_records
 from operations.read.glue import glue_of, read_zone_class
 from operations.read.objects import StoredZone
 from operations.read.proxy import has_proxy, proxy_setting
-from operations.read.reader import CachingReader, Reader
+from operations.read.reader import CachingReader, Reader, get_optional
 from operations.read.routing import NO_EDIT, RoutingEdit, routing_of
 from operations.read.search import has_value
 from operations.read.selection import with_domain
@@ -66,7 +68,7 @@ TtlOption = Annotated[
 ]
 ProxiedOption = Annotated[
     bool | None,
-    typer.Option("--proxied/--no-proxied", help="Turn Cloudflare's proxy on or off. Default: unchanged, or off."),
+    typer.Option("--proxied/--no-proxied", help="Turn Cloudflare's proxy on or off. Default: as the name has it now."),
 ]
 CommentOption = Annotated[
     str | None, typer.Option(metavar="TEXT", help="Note, also for Cloudflare's dashboard. Empty text removes it.")
@@ -332,6 +334,20 @@ def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
     plan = run_change(flags, propose, attempts=MAX_ATTEMPTS)
     named = plan.proposal.changes[0]
     flags.report(f"{named.record} {_describe_state(named, record, plan, flags)}")
+    if flags.wait and not flags.dry_run and named.old is None and named.new is not None:
+        _report_proxy(named.new, flags)
+
+
+def _report_proxy(created: Record, flags: WriteFlags) -> None:
+    """Say which proxy setting the provider has chosen. The plan cannot, if a hand-made wildcard has decided that."""
+
+    async def run(client: Client, _namespace: str) -> None:
+        stored = await get_optional(client, RECORD_SETS, created.key)
+        if stored is not None and (decision := Record(stored, created.domain).proxy_decision) is not None:
+            flags.report(f"{created} {decision.describe()}")
+
+    if leaves_proxy_open(created.provider_name, created.type, created.options):
+        flags.run(run)
 
 
 async def _read_editor(reader: Reader, zone: StoredZone, flags: WriteFlags, *, force: bool) -> ZoneEditor:
@@ -481,6 +497,8 @@ def _plain_record(
     present: dict[str, object] = {name: each for name, each in optional.items() if each}
     if (proxied := proxy_setting(record, zones[record.zone_key])) is not None:
         present["proxied"] = proxied
+    if isinstance(record, Record) and record.proxy_decision is not None:
+        present["proxyReason"] = record.proxy_decision.reason
     return {**plain, "status": health.record_status(record), "zone": str(record.zone_key), **present}
 
 

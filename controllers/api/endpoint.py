@@ -630,7 +630,9 @@ class Publication(CompactModel):
         ),
     ]
     reason: Annotated[str, Field(description="Machine-readable reason for the state, in CamelCase.")]
-    message: Annotated[str | None, Field(description="Why the hostname is not live.")] = None
+    message: Annotated[
+        str | None, Field(description="Why the hostname is not live, or why a live one is proxied or not.")
+    ] = None
     fix: Annotated[str | None, Field(description="What makes the hostname live.")] = None
     since: Annotated[
         str | None,

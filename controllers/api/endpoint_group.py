@@ -23,6 +23,8 @@ OWNER_NAMESPACE_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-namespace"
 OWNER_NAME_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-name"
 HOSTNAME_ANNOTATION: Final = f"{ENDPOINT_GROUP}/hostname"
 """The annotation of a generated RecordSet with the hostname that the RecordSet was generated for."""
+HTTP_ANNOTATION: Final = f"{ENDPOINT_GROUP}/http"
+"""The annotation of a generated RecordSet whose source serves HTTP, so that a new name inherits a wildcard's proxy."""
 SELECTED_ANNOTATION: Final = f"{ENDPOINT_GROUP}/selected"
 """The annotation of a generated RecordSet that names an EndpointRecordSet whose targets the RecordSet publishes.
 

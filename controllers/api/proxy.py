@@ -1,10 +1,19 @@
-"""Recognize the targets that work only behind Cloudflare's proxy, such as the hostname of a Cloudflare Tunnel."""
+"""What code outside the provider knows about Cloudflare's proxy: which records have it, and which targets need it.
+
+If a RecordSet does not set `options.proxied`, `controllers/providers/cloudflare/proxy.py` decides, and reports a
+`ProxyDecision` in the status. So call `is_proxied` instead of reading that option.
+"""
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Mapping
+from enum import StrEnum
+from typing import Annotated, Any, Final, assert_never
+
+from pydantic import Field, ValidationError
 
 from controllers.api.traits import traits_of
+from zonemodel.model import Model
 from zonemodel.records import RecordType
 
 PROXIABLE_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME})
@@ -13,6 +22,79 @@ _DISCARD_ADDRESS: Final = "100::"  # RFC 6666
 _PLACEHOLDERS: Final = frozenset({"192.0.2.0", "192.0.2.1"})
 """Documentation addresses that Cloudflare suggests, like `100::`, for a Worker or redirect that has no origin server.
 """
+PROXY: Final = "proxy"
+"""The key of the `ProxyDecision` in a RecordSet's `status.provider.data`."""
+
+
+class ProxyReason(StrEnum):
+    """Why records without `options.proxied` are proxied or not."""
+
+    KEPT = "Kept"
+    WILDCARD = "Wildcard"
+    LEAVES_WILDCARD = "LeavesWildcard"
+    PRIVATE_ADDRESS = "PrivateAddress"
+
+
+class ProxyDecision(Model):
+    """The proxy setting that the provider has chosen, because the RecordSet has none."""
+
+    proxied: Annotated[bool, Field(description="Whether the records are proxied. Their TTL is then automatic.")]
+    reason: Annotated[
+        ProxyReason,
+        Field(
+            description="Kept: the name had this setting. Wildcard: the name inherited the proxy. LeavesWildcard: it did "
+            "not. PrivateAddress: the proxy returns with a public address."
+        ),
+    ]
+    wildcard: Annotated[
+        str | None, Field(description="Proxied wildcard that covered the name when it was first published.")
+    ] = None
+
+    def describe(self) -> str:
+        """Return a clause that follows a name, as in `www.example.com stays proxied`."""
+        match self.reason:
+            case ProxyReason.KEPT:
+                return "stays proxied" if self.proxied else "stays unproxied"
+            case ProxyReason.WILDCARD:
+                return f"is proxied, like {self.wildcard}"
+            case ProxyReason.LEAVES_WILDCARD:
+                return f"leaves the proxy of {self.wildcard}, so its target is public"
+            case ProxyReason.PRIVATE_ADDRESS:
+                return "leaves the proxy while its addresses are private, which Cloudflare cannot proxy"
+            case _:
+                assert_never(self.reason)
+
+
+def read_proxy_decision(data: Mapping[str, Any] | None) -> ProxyDecision | None:
+    """Return the decision in a RecordSet's `status.provider.data`, or None if it is missing or malformed."""
+    if not data or PROXY not in data:
+        return None
+    try:
+        return ProxyDecision.model_validate(data[PROXY])
+    except ValidationError:
+        return None
+
+
+def is_proxied(options: Mapping[str, Any] | None, decision: ProxyDecision | None) -> bool:
+    """Return whether the records of a RecordSet are proxied, by its `spec.options` or else by the provider's decision."""
+    declared = (options or {}).get("proxied")
+    if declared is not None:
+        return declared is True
+    return decision is not None and decision.proxied
+
+
+def leaves_proxy_open(provider: str, kind: RecordType, options: Mapping[str, Any] | None) -> bool:
+    """Return whether the provider chooses the proxy setting of a RecordSet with this type and these `spec.options`."""
+    return bool(traits_of(provider).has_proxy) and kind in PROXIABLE_TYPES and (options or {}).get("proxied") is None
+
+
+def has_service_label(name: str) -> bool:
+    """Return whether a name has a label that starts with an underscore, so that no default turns its proxy on.
+
+    A name such as `s1._domainkey` is a CNAME to a record of another type, here a DKIM key. Cloudflare's proxy would
+    answer with its own addresses instead.
+    """
+    return any(label.startswith("_") for label in name.split("."))
 
 
 def has_no_proxy(provider: str) -> bool:

@@ -19,6 +19,7 @@ from controllers.api.condition import (
     find_condition,
 )
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
+from controllers.api.proxy import ProxyDecision, read_proxy_decision
 from controllers.api.zone import ProviderData, Zone
 from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.records import BODY_FIELDS, MAX_TTL_S, RecordBodies, RecordType
@@ -123,6 +124,11 @@ _LENIENT_FIELDS: Final = frozenset({"ttl", *BODY_FIELDS})
 def is_active(claim: RecordSet) -> bool:
     """Return whether a RecordSet's records should be published, because it is neither terminating nor disabled."""
     return not claim.deleting and not claim.spec.disabled
+
+
+def proxy_decision_of(record_set: RecordSet) -> ProxyDecision | None:
+    provider = record_set.status.provider
+    return read_proxy_decision(provider.data) if provider is not None else None
 
 
 def is_programmed(record_set: RecordSet) -> bool:

@@ -30,6 +30,7 @@ from controllers.api.condition import (
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.move import place_name
 from controllers.api.ownership import OwnershipStatus
+from controllers.api.proxy import PROXY, ProxyDecision, read_proxy_decision
 from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
 from controllers.api.routing import HEALTH
@@ -194,7 +195,7 @@ class UnitZone(Model):
 
 
 class Declared(Model):
-    """Facts about a RecordSet that few ZoneUnit items need: its original TTL, and why it is being deleted."""
+    """Facts about a RecordSet that few ZoneUnit items need: its original TTL, why it is being deleted, and its proxy."""
 
     # These values are grouped in one field of `UnitRecordSet` to save memory. That class already has as many fields as
     # a `CompactModel` can store compactly.
@@ -216,6 +217,14 @@ class Declared(Model):
     released: Annotated[
         bool | None,
         Field(description="Whether the source gave up the name, so that any tenant may take over retained records."),
+    ] = None
+    http: Annotated[
+        bool | None,
+        Field(description="Whether the source serves HTTP, so that a new name inherits a wildcard's proxy."),
+    ] = None
+    proxy: Annotated[
+        ProxyDecision | None,
+        Field(description="Proxy setting that the records had before they were disabled, or have at the other place."),
     ] = None
 
 
@@ -269,6 +278,14 @@ class UnitRecordSet(RecordBodies):
     @property
     def released(self) -> bool:
         return self.declared is not None and bool(self.declared.released)
+
+    @property
+    def is_http(self) -> bool:
+        return self.declared is not None and bool(self.declared.http)
+
+    @property
+    def earlier_proxy(self) -> ProxyDecision | None:
+        return self.declared.proxy if self.declared is not None else None
 
     @property
     def tenant(self) -> str:
@@ -410,9 +427,13 @@ class UnitRecordSetStatus(CompactModel):
             return True
         if self.provider is None:
             return False
-        # Ignore health check results and TTL adjustments. A provider can report both for an item that has no records.
-        about_records = (self.provider.data or {}).keys() - {HEALTH, TTL_ADJUSTMENT}
+        # A provider can report health checks, a TTL adjustment and a proxy setting for an item that has no records.
+        about_records = (self.provider.data or {}).keys() - {HEALTH, TTL_ADJUSTMENT, PROXY}
         return bool(self.provider.state or about_records)
+
+    @property
+    def proxy_decision(self) -> ProxyDecision | None:
+        return read_proxy_decision(self.provider.data) if self.provider is not None else None
 
     @property
     def is_refused(self) -> bool:
@@ -452,15 +473,16 @@ def with_disabled(item: UnitRecordSet, *, disabled: bool) -> UnitRecordSet:
     """Return `item` with `declared.disabled` set or cleared. An item that needs no change is not copied."""
     if item.disabled == disabled:
         return item
-    return _with_declared(item, disabled=disabled or None)
+    return with_declared(item, disabled=disabled or None)
 
 
 def with_released(item: UnitRecordSet, *, released: bool) -> UnitRecordSet:
     """Return `item` with `declared.released` set or cleared. An item that needs no change is not copied."""
-    return item if item.released == released else _with_declared(item, released=released or None)
+    return item if item.released == released else with_declared(item, released=released or None)
 
 
-def _with_declared(item: UnitRecordSet, **marks: bool | None) -> UnitRecordSet:
+def with_declared(item: UnitRecordSet, **marks: object) -> UnitRecordSet:
+    """Return a copy of `item` with these fields of `declared`. None clears a field."""
     declared = (item.declared or Declared()).model_copy(update=marks)
     return item.model_copy(update={"declared": declared if declared.dump() else None})
 

@@ -11,7 +11,7 @@ from controllers.api.condition import ConditionType, is_condition_true
 from controllers.api.derived import derivation_of
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.group import GROUP
-from controllers.api.proxy import is_unproxied_tunnel
+from controllers.api.proxy import is_proxied, is_unproxied_tunnel, read_proxy_decision
 from controllers.api.server_group import group_of_zone
 from controllers.api.traits import traits_of
 from controllers.api.transfer_limit import find_transfer_problem
@@ -153,7 +153,7 @@ def record_set_warnings(manifest: Mapping[str, Any], domain: str | None) -> list
         if not domain:  # Its name is relative, so it must not be compared with targets.
             record = replace(record, name=f"{record.name}.")
         warnings = [f"{each.message}; {each.advice}" for each in check_alone(record, domain or "")]
-        return [*warnings, *_transfer_warnings(manifest["spec"]), *_tunnel_warnings(manifest["spec"])]
+        return [*warnings, *_transfer_warnings(manifest["spec"]), *_tunnel_warnings(manifest)]
     except Exception as error:  # noqa: BLE001 - a defect in the audit must not block an edit
         return [describe_failure(error)]
 
@@ -166,12 +166,14 @@ def _transfer_warnings(spec: Mapping[str, Any]) -> Iterator[str]:
             yield f"the record set {problem.clause}; {problem.owner_fix}"
 
 
-def _tunnel_warnings(spec: Mapping[str, Any]) -> Iterator[str]:
+def _tunnel_warnings(manifest: Mapping[str, Any]) -> Iterator[str]:
+    spec = manifest["spec"]
     if spec["type"] != RecordType.CNAME or spec.get("disabled"):
         return
     fields = Field("spec", spec)
     target, provider = fields.at("cname.target").text or "", fields.at("provider.name").text or ""
-    if is_unproxied_tunnel(target, provider, is_proxied=fields.at("options.proxied").value is True):
+    decision = read_proxy_decision(Field("", manifest).at("status.provider.data").value)
+    if is_unproxied_tunnel(target, provider, is_proxied=is_proxied(spec.get("options"), decision)):
         fix = "turn the proxy on" if traits_of(provider).has_proxy else "use the application's address in this zone"
         yield f"the target is a Cloudflare Tunnel, which works only if Cloudflare proxies the record; {fix}"
 

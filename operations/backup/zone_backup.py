@@ -11,6 +11,7 @@ from typing import Final
 
 from controllers.api.condition import ConditionType, is_condition_true
 from controllers.api.group import NAMESPACES, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.proxy import PROXY
 from controllers.api.zone import count_switched
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from controllers.api.zone_unit import ERASED_STATE, UnitRecordSetStatus
@@ -140,8 +141,10 @@ def _forget_provider_records(objects: Objects) -> None:
 
 def _as_erased(result: Manifest) -> Manifest:
     """Reduce an item's provider state to whether it had records. A refused request must not return as a holder."""
-    if "provider" in result and UnitRecordSetStatus.model_validate(result).has_records:
-        return result | {"provider": {"state": ERASED_STATE}}
+    if "provider" in result and (status := UnitRecordSetStatus.model_validate(result)).has_records:
+        # The records are created again, and must then get the proxy setting that they had.
+        data = {"data": {PROXY: status.proxy_decision.dump()}} if status.proxy_decision is not None else {}
+        return result | {"provider": {"state": ERASED_STATE, **data}}
     return without(result, "provider")
 
 

@@ -28,6 +28,7 @@ from operations.change.concern import Concern, Severity
 from operations.change.occlusion import ZoneAfterChanges, find_answered_below, find_wildcard_above
 from operations.change.predict.result import Prediction
 from operations.change.proposal import Effect, Fate
+from operations.change.proxy import find_proxy_warnings
 from operations.change.records import ADDRESSES, Change, split_replacements
 from operations.read.apex import is_hosted, read_copied_records
 from operations.read.classless import is_private_reverse_zone
@@ -383,32 +384,13 @@ def find_joined_text(records: Iterable[Record], provider: str) -> Iterator[str]:
 
 
 async def proxy_changes(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Warn if a name loses Cloudflare's proxy, or if the A and AAAA records of a name get different proxy settings."""
+    """Warn if a name inherits or loses Cloudflare's proxy, or if its A and AAAA records get different settings."""
     for effect in evidence.having(Fate.KEPT):
         changes = [each for each in effect.changes if each.record.type in PROXIABLE_TYPES]
         if not changes or not traits_of(effect.zone.spec.provider.name).has_proxy:
             continue
         for text in find_proxy_warnings(await evidence.read_records(effect.zone), changes):
             yield Concern(text)
-
-
-def find_proxy_warnings(published: Sequence[Record], changes: Sequence[Change]) -> Iterator[str]:
-    """Yield the warnings of `proxy_changes` for a zone that has the records `published` before the changes."""
-    after = {(each.name, each.type): each for each in published if each.type in PROXIABLE_TYPES}
-    for old in (each.old for each in changes if each.old and not each.old.is_unpublished):
-        after.pop((old.name, old.type), None)
-    after |= {(each.new.name, each.new.type): each.new for each in changes if each.new and not each.new.disabled}
-
-    changed_names = {each.record.name for each in changes}
-    proxied_before = {each.name for each in published if each.is_proxied}
-    proxied_after = {each.name: each for each in after.values() if each.is_proxied}
-    for record in after.values():
-        if record.is_proxied or record.name not in changed_names:
-            continue
-        if other := proxied_after.get(record.name):
-            yield f"Cloudflare also proxies {record} while {other} is proxied; give both the same setting"
-        elif record.name in proxied_before:
-            yield f"{record} is no longer proxied, so its origin becomes public"
 
 
 async def broken_records(evidence: Evidence) -> AsyncIterator[Concern]:

@@ -37,6 +37,7 @@ from operations.read.apex import is_hosted
 from operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
 from operations.read.glue import Glue
 from operations.read.objects import StoredZone, at_active_place, parse_conditions, parse_meta
+from operations.read.proxy import has_proxy
 from operations.read.routing import NO_EDIT, RoutingEdit, edit_routing
 from operations.read.store import ObjectStatus, Record, StoredRecordSet, require_writable, summarize_status
 from operations.read.values import InputError, Ttl, parse_value
@@ -271,6 +272,10 @@ class ZoneEditor:
             settings["options"][ROUTING] = edited
         if proxied is None and self.keeps_proxy(name, kind):
             proxied = True
+        elif proxied is None and old and old.is_proxied and isinstance(ttl, int):
+            proxied = True  # The provider keeps the proxy on and would ignore the TTL, so refuse the TTL below.
+        elif proxied is False and (kind not in PROXIABLE_TYPES or not has_proxy(self._zone)):
+            proxied = None
         settings = with_ttl_and_proxy(f"{owner_fqdn(name, self._domain)} {kind}", settings, ttl, proxied=proxied)
         change = self.put(name, kind, {"ttl": settings.get("ttl"), **body, "options": settings.get("options")})
         # When a CNAME replaces addresses or the reverse, keep the comment. A comment usually describes the name, and
@@ -294,15 +299,15 @@ class ZoneEditor:
         return {"ttl": ttl_s, "options": options}
 
     def keeps_proxy(self, name: OwnerName, kind: RecordType) -> bool:
-        """Return whether new values at a name and type are proxied if the user does not choose.
+        """Return whether new values at a name and type get `options.proxied: true` if the user does not choose.
 
-        An existing record set keeps its setting. A new A, AAAA or CNAME record set is proxied if the name is proxied
-        now. Otherwise, replacing a proxied CNAME with an A record would publish the address of the origin server.
+        An existing record set keeps its option. A new A, AAAA or CNAME record set gets the option if the name is proxied
+        now, so that a replacement of a proxied CNAME with an A record is declared as proxied too.
         """
-        if kind not in PROXIABLE_TYPES or not traits_of(self._zone.spec.provider.name).has_proxy:
+        if kind not in PROXIABLE_TYPES or not has_proxy(self._zone):
             return False
         if old := self.find(name, kind):
-            return old.is_proxied
+            return old.options.get("proxied") is True
         published = (self.find_published(name, each) for each in PROXIABLE_TYPES)
         return any(each.is_proxied for each in published if each)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from controllers.api.proxy import leaves_proxy_open
 from controllers.providers.shared.source_zone import SourceZone
 from operations.change.proxy import with_ttl_and_proxy
 from operations.change.records import ZoneEditor
@@ -23,8 +24,11 @@ def merge_proxy_settings(result: ZoneImport, source: SourceZone, editor: ZoneEdi
         key = record.name, record.type
         if key in source.unproxied_sets:
             existing = editor.find_served(*key)
-            if existing and existing.is_proxied:
-                # An import keeps the options that a manifest omits, so this option must be explicit.
+            # Without the option, a proxied name would stay proxied, and a new name could inherit a wildcard's proxy.
+            # Records that are adopted keep their setting.
+            is_new = existing is None and record.adoption is None
+            needs_option = is_new or (existing is not None and existing.is_proxied)
+            if needs_option and leaves_proxy_open(record.provider_name, record.type, None):
                 spec = spec | {"options": {**record.options, "proxied": False}}
         elif editor.keeps_proxy(*key):
             spec = with_ttl_and_proxy(str(record), spec, None, proxied=True)

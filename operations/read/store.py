@@ -16,6 +16,8 @@ from controllers.api.derived import CHILD_DS, DELEGATION, INCLUDED, Derivation, 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABEL, source_endpoint
 from controllers.api.group import DESCRIPTION, HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.managed_by import find_tool
+from controllers.api.meta import as_mapping
+from controllers.api.proxy import ProxyDecision, is_proxied, read_proxy_decision
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone import BlockCause, describe_read_only
@@ -334,11 +336,16 @@ class Record(StoredRecordSet):
     @property
     def ttl_text(self) -> str:
         """The TTL as users see it: seconds, `auto`, or `-` for an alias that has the TTL of its target."""
-        return AUTO_TTL if self.has_automatic_ttl else str(self.ttl or "-")
+        return AUTO_TTL if self.has_automatic_ttl or self.is_proxied else str(self.ttl or "-")
 
     @property
     def is_proxied(self) -> bool:
-        return self.options.get("proxied") is True
+        return is_proxied(self.options, self.proxy_decision)
+
+    @property
+    def proxy_decision(self) -> ProxyDecision | None:
+        """The proxy setting that the provider has chosen, because `spec.options` has none."""
+        return read_proxy_decision(as_mapping(as_mapping(self.manifest.get("status")).get("provider")).get("data"))
 
     @property
     def marks(self) -> str:

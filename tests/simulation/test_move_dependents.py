@@ -92,6 +92,20 @@ def test_a_move_does_not_take_a_source_out_from_behind_its_proxy() -> None:
         assert "in its source" in zone.status["problems"][0]
 
 
+def test_a_move_does_not_take_a_name_out_from_behind_a_proxy_that_it_has_kept() -> None:
+    with run_moving_site("cloudflare") as (site, zone):
+        for options in ({"proxied": True}, {}):
+            add_endpoint(site, "a", **options)
+            generated_forms(site)
+        zone.start(zone.destination(HOSTED))
+        generated_forms(site)
+        assert zone.status["phase"] == "Refused"
+        assert "would publish its origin" in zone.status["problems"][0]
+
+        add_endpoint(site, "a", proxied=False)
+        zone.wait_for("Ready")
+
+
 def add_reverse_zone(site: Site) -> MovingZone:
     view = View(site.cluster, "reverse", "2.0.192.in-addr.arpa")
     site.cluster.apply(view.zone_class(), view.zone(reverse={}))

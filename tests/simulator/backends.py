@@ -138,6 +138,11 @@ class CloudflareBackend(CloudflareDriver):
         """Create a record out of band."""
         self._state.add_record(self._zone_id(domain), type=rdtype, name=name, content=value.removesuffix("."), ttl=TTL)
 
+    def unproxied(self, domain: str) -> list[tuple[str, str, str]]:
+        """Return the name, type and content of each record that clients get as it is."""
+        records = self._state.records[self._zone_id(domain)].values()
+        return [(each["name"], each["type"], each["content"]) for each in records if not each["proxied"]]
+
     def set_quota(self, _domain: str, records: int) -> None:
         self._state.quotas[self._state.plan] = records
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, TypeVar
 
 from controllers.api.endpoint import EndpointOptions, EndpointTarget, HostnameSpec, RoutingSet, TargetType
+from controllers.api.proxy import has_service_label
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import ALL_SOURCES, NO_DEFAULTS, AddressFamily, SourceDefaults, is_private_address
 from controllers.apps.endpoint.routing import has_own_options
@@ -39,8 +40,8 @@ def apply_defaults(spec: HostnameSpec, zone: Zone) -> HostnameSpec:
     options = fill_options(
         spec.options, ttl=defaults.ttl, alias=defaults.alias if takes_alias else None, alias_type=_alias_type(defaults)
     )
-    if defaults.proxied and _can_be_proxied(spec):
-        options = _fill(options, {"proxied": True})
+    if defaults.proxied is False or _can_be_proxied(spec):
+        options = _fill(options, {"proxied": defaults.proxied})
     if options.routing is not None and options.routing.backup:
         backup = tuple(each for each in options.routing.backup if is_of_allowed_family(each, defaults))
         options = options.model_copy(update={"routing": options.routing.model_copy(update={"backup": backup or None})})
@@ -74,9 +75,7 @@ def _alias_type(defaults: SourceDefaults) -> str | None:
 
 def _can_be_proxied(spec: HostnameSpec) -> bool:
     """Return whether a Zone's default `proxied: true` applies to a hostname."""
-    if any(label.startswith("_") for label in spec.hostname.split(".")):
-        # A name such as `s1._domainkey` is a CNAME to a record of another type, here a DKIM key. Cloudflare's proxy
-        # would answer with its own addresses instead.
+    if has_service_label(spec.hostname):
         return False
     # Cloudflare cannot proxy private addresses. If public and private targets are mixed, ask for the proxy anyway. An
     # error from Cloudflare is better than publishing a public address that the proxy was meant to hide.

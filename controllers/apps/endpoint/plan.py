@@ -71,6 +71,7 @@ from controllers.apps.endpoint.inputs import (
     owner_key,
     record_key,
 )
+from controllers.apps.endpoint.proxy import http_annotation, without_idle_refusal
 from controllers.apps.endpoint.selection import MAX_ZONES_PER_DOMAIN, PUBLISHED, Placement, candidate_zones
 from controllers.apps.shared.names import hashed_name
 from kube.objects import ObjectKey, ResourceRef
@@ -543,7 +544,7 @@ def _build_record_set(
         "provider": zone.spec.provider.dump(),
         "adoption": _adoption(zone, fragment, inputs),
     }
-    spec = RecordSetSpec.model_validate(fields)
+    spec = without_idle_refusal(zone, RecordSetSpec.model_validate(fields), inputs)
     if (editable := _find_editable(zone, spec, inputs)) is not None:
         name = editable.meta.name
         spec = restate(spec, editable.spec) or spec
@@ -559,6 +560,7 @@ def _build_record_set(
         },
         annotations={
             HOSTNAME_ANNOTATION: inputs.hostname,
+            **http_annotation(zone, spec, inputs.record_set(name), inputs),
             **_selected_annotation(inputs.placement(zone), owner.key),
             **{each: owner.annotations[each] for each in COPIED_ANNOTATIONS if each in owner.annotations},
         },

@@ -15,8 +15,8 @@ from controllers.api.condition import ConditionType, Reason, current_condition
 from controllers.api.derived import INCLUDED, derivation_of, gives_way, tenant_of
 from controllers.api.include import COPY_PREFIX, FOLLOWS_ANNOTATION, may_displace_copy, overrides
 from controllers.api.meta import NamespacedRef, ProviderRef
-from controllers.api.proxy import has_no_proxy, needs_proxy
-from controllers.api.record_set import RecordSet, RecordSetSpec, accepted_reason, is_active
+from controllers.api.proxy import has_no_proxy, is_proxied, needs_proxy
+from controllers.api.record_set import RecordSet, RecordSetSpec, accepted_reason, is_active, proxy_decision_of
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.routing import ROUTING
 from controllers.api.translation import translate_spec
@@ -115,7 +115,7 @@ def plan_include(target: ZoneState, source: ZoneState, tenancy: Tenancy) -> Deri
         accepted = accepted_spec(original, claim, source.zone)
         if accepted is None or local_records.contest(original.item):
             undecided.add(key)
-        elif has_no_proxy(target.zone.spec.provider.name) and _needs_proxy(accepted):
+        elif has_no_proxy(target.zone.spec.provider.name) and _needs_proxy(accepted, claim):
             problems.append(
                 f"{original.item.title} cannot be included, because {accepted.name} works only behind Cloudflare's proxy. "
                 "Declare the name in this Zone, or let your resolver ask the public DNS for it."
@@ -175,13 +175,13 @@ def accepted_spec(original: Original, claim: RecordSet | None, source: Zone) -> 
     return RecordSetSpec(zone_ref=claim.spec.zone_ref, provider=provider, options=options, **content)
 
 
-def _needs_proxy(spec: RecordSetSpec) -> bool:
+def _needs_proxy(spec: RecordSetSpec, claim: RecordSet | None) -> bool:
     addresses = spec.a or spec.aaaa
     targets = list(addresses.addresses) if addresses else []
     if spec.cname:
         targets.append(spec.cname.target)
-    is_proxied = bool((spec.options or {}).get("proxied"))
-    return any(needs_proxy(each, is_proxied=is_proxied) for each in targets)
+    has_proxy = is_proxied(spec.options, proxy_decision_of(claim) if claim is not None else None)
+    return any(needs_proxy(each, is_proxied=has_proxy) for each in targets)
 
 
 def _find_excluded(spec: RecordSetSpec, zone: Zone) -> list[str]:

@@ -13,6 +13,7 @@ from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
+from controllers.apps.reverse.index import find_hidden_items
 from controllers.apps.reverse.plan import Lookups, ReversePlanner
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.derived import REJECTED_RETRY_S, is_spec_change, report_problems
@@ -146,9 +147,9 @@ class ReverseReconciler:
             yield from list(self._states)
 
     def zones_for_zone_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
-        if not is_spec_change(change):
-            return
         zone = old_and_new(change)[-1].spec.zone
+        if not is_spec_change(change) and not has_changed(change, find_hidden_items):
+            return
         affected = self._touch_zone(zone.ref.key)
         if not is_reverse_domain(zone.domain_name):
             yield from affected

@@ -7,7 +7,9 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import Any, Final, NamedTuple, TypeVar
 
+from controllers.api.proxy import is_proxied, leaves_proxy_open
 from controllers.api.routing import ROUTING
+from controllers.api.traits import traits_of
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, items_of
 from controllers.generated.forward_zones import ForwardZone, ServerAddress
 from kube.objects import ObjectKey
@@ -53,6 +55,7 @@ class AddressIndex:
         self._nodes: dict[tuple[ObjectKey, str], dict[_Slot, UnitRecordSet]] = {}
         self._names_by_item: dict[ObjectKey, dict[_Slot, Collection[str]]] = {}
         self._servers: dict[str, dict[tuple[ObjectKey, ServerAddress], AddressRecord]] = {}
+        self._hidden: dict[ObjectKey, set[ObjectKey]] = {}
         self.changed: set[str] = set()
 
     @property
@@ -72,6 +75,10 @@ class AddressIndex:
             self._zones[zone.key] = zone
             self._set_servers(zone, is_present=True)
         items = self._update_parts(zone.key, units)
+        hidden = {key for unit in units for key in find_hidden_items(unit)}
+        for key in hidden ^ self._hidden.get(zone.key, set()):
+            self.touch(key)
+        self._hidden[zone.key] = hidden
         has_changed_cut = any(item.type in _CUT_TYPES for item in items)
         if has_changed_cut:
             for item in items_of(units):
@@ -84,7 +91,7 @@ class AddressIndex:
         if key in self._zones:
             self._update_parts(key, ())
             self._set_servers(self._zones.pop(key), is_present=False)
-            del self._specs[key]
+            del self._specs[key], self._hidden[key]
 
     def touch(self, record_set: ObjectKey) -> bool:
         """Mark the addresses of a forward RecordSet as changed, and return whether it has any in the reverse zone."""
@@ -94,7 +101,8 @@ class AddressIndex:
 
     def records_at(self, name: str) -> Iterator[AddressRecord]:
         """Yield the served names that have the address of a reverse name."""
-        records = list(self._records.get(name, {}).values())
+        slots = self._records.get(name, {}).items()
+        records = [record for slot, record in slots if slot.item not in self._hidden[slot.zone]]
         for (zone, server), record in self._servers.get(name, {}).items():
             record_type = RecordType.AAAA if ":" in server.address else RecordType.A
             is_replaced = any(item.type is record_type for item in self.items_at(zone, server.name))
@@ -189,6 +197,17 @@ def _store(index: dict[K, dict[S, V]], key: K, slot: S, value: V | None) -> None
         entries[slot] = value
     if not entries:
         del index[key]
+
+
+def find_hidden_items(unit: ZoneUnit) -> set[ObjectKey]:
+    """Return the items that the provider has chosen to proxy, or may still choose to. A PTR would reveal their origin."""
+    provider = unit.spec.provider.name
+    if not traits_of(provider).has_proxy:
+        return set()
+    public = {
+        each.key for each in unit.status.record_sets if each.has_records and not is_proxied(None, each.proxy_decision)
+    }
+    return {each.key for each in unit.spec.record_sets if leaves_proxy_open(provider, each.type, each.options)} - public
 
 
 def _host_addresses(item: UnitRecordSet) -> Sequence[str]:

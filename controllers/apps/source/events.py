@@ -166,7 +166,8 @@ class HostnameEvents:
         # Record the Event only if a hostname went live recently and during this leader's term, or if a problem has
         # ended. Otherwise, each new leader would record an Event for every source object in the cluster.
         is_recent = any(self._age_s(each) < min(ORDINARY_CHANGE_S, self._term_age_s()) for each in live.values())
-        if ends_problem:
+        has_remark = any(each.message for each in live.values())
+        if ends_problem or (is_recent and has_remark):
             self._context.recorder.event(regarding, event.type, event.reason, event.message)
         elif is_recent:
             self._context.recorder.routine_event(regarding, event.reason, event.message)
@@ -210,7 +211,8 @@ def _describe(states: States) -> Iterator[_StateEvent]:
     """
     groups: dict[tuple[HostnameState, str], list[str]] = {}
     for name, each in sorted(states.items(), key=lambda item: (item[1].state is HostnameState.WAITING, item[0])):
-        explanation = "" if each.is_live else f" ({each.reason}): {each.message} Fix: {each.fix}"
+        remark = f". {each.message}" if each.message else ""
+        explanation = remark if each.is_live else f" ({each.reason}): {each.message} Fix: {each.fix}"
         groups.setdefault((each.state, explanation), []).append(name)
     for (state, explanation), names in groups.items():
         subject = f"{format_list(names, MAX_LISTED_HOSTNAMES)} {'is' if len(names) == 1 else 'are'}"

@@ -20,7 +20,6 @@ from controllers.api.condition import ConditionStatus
 from controllers.api.group import API_VERSION, CORE_FINALIZER, RECORD_SETS
 from controllers.api.managed_by import find_adoption_obstacle
 from controllers.api.meta import ProviderRef
-from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.update_key import (
     ADOPTED_ANNOTATION,
@@ -64,10 +63,6 @@ def read_undo_log(claim: RecordSet) -> Changes:
     return {(each.name, each.code): each.to_content() for each in entries}
 
 
-def _is_proxied(claim: RecordSet) -> bool:
-    return bool((claim.spec.options or {}).get("proxied"))
-
-
 class PendingError(RejectedError):
     """The Zone is waiting for a controller, for example just after its ZoneClass was edited or restored."""
 
@@ -89,7 +84,6 @@ class Transaction:
     ) -> None:
         self._context, self._client, self._scope, self._provider = context, context.client, scope, provider
         self._live = {(each.spec.name, each.spec.type.code): each for each in claims if not each.deleting}
-        self._proxied_names = {each.spec.name for each in claims if _is_proxied(each) and not each.spec.disabled}
         stored = {key: read_content(self._live[key]) if key in self._live else EMPTY for key in changes}
         self._changes = {key: content for key, content in changes.items() if content != stored[key]}
         self.before = {key: stored[key] for key in self._changes}
@@ -203,13 +197,11 @@ class Transaction:
         """Return the `ttl` of a RecordSet's spec, or the `options` that replace that field at Cloudflare.
 
         A user can turn on the proxy for a name that a router updates. An update cannot express that setting or the
-        automatic TTL, so both stay. A new type at a proxied name is proxied too, or the origin would become public.
+        automatic TTL, so both stay.
         """
-        (name, code), old = key, self._live.get(key)
+        old = self._live.get(key)
         if old is not None and (old.spec.options or {}).get("ttl") == "Auto":
             return {"options": old.spec.options}
-        if old is None and name in self._proxied_names and RecordType.from_code(code) in PROXIABLE_TYPES:
-            return {"options": {"proxied": True, "ttl": "Auto"}}
         return {"ttl": self._changes[key].ttl}
 
     def _build_manifest(self, key: RRsetKey) -> dict[str, Any]:

@@ -531,7 +531,7 @@ class _Step:
         time_slice = TimeSlice()
         copies: dict[ObjectKey, ClaimResult] = {}
         for item in live_items(active):
-            copies[item.key] = translator.translate(item, units[0].spec.provider, place)
+            copies[item.key] = translator.translate(item, active, place)
             await time_slice.yield_if_spent()
         return copies
 

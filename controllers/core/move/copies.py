@@ -13,6 +13,7 @@ from controllers.api.condition import Cause, ConditionResult, Reason, condition_
 from controllers.api.derived import derivation_of, is_for_source, is_generated_delegation
 from controllers.api.endpoint import CONVERTED_TYPES
 from controllers.api.meta import ApiObject, NamespacedRef, ProviderRef
+from controllers.api.proxy import ProxyDecision, ProxyReason, leaves_proxy_open
 from controllers.api.record_set import RecordSet, RecordSetSpec, RecordSetStatus
 from controllers.api.replacement import can_replace
 from controllers.api.routing import ROUTING
@@ -20,7 +21,7 @@ from controllers.api.traits import Aliases, traits_of
 from controllers.api.translation import depends_on_provider
 from controllers.api.ttl import minimum_ttl_s
 from controllers.api.zone_tree import Servers, find_local_address
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, with_deletion_request, with_disabled
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, with_declared, with_deletion_request, with_disabled
 from controllers.core.declaration.payload_rule import convert_record_set, resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_at_place, in_terms_of
 from controllers.core.declaration.zone_rule import evaluate_and_convert_payload, validate_references
@@ -72,7 +73,7 @@ class Translator:
 
     find_claim: Callable[[ObjectKey], RecordSet | None]
     _revision: tuple[object, ...] = ()
-    _results: dict[ObjectKey, tuple[UnitRecordSet, ClaimResult]] = field(default_factory=dict)
+    _results: dict[ObjectKey, tuple[UnitRecordSet, ProxyDecision | None, ClaimResult]] = field(default_factory=dict)
 
     def prepare(self, place: ZoneInputs, items: Mapping[ObjectKey, UnitRecordSet]) -> None:
         """Forget the results that are outdated. Call this before each pass over the `items`."""
@@ -83,12 +84,14 @@ class Translator:
         for key in self._results.keys() - items.keys():
             del self._results[key]
 
-    def translate(self, item: UnitRecordSet, provider: ProviderRef, place: ZoneInputs) -> ClaimResult:
-        """Return the copy of an item that is in the terms of `provider`. The Zone must be accepted at `place`."""
-        known = self._results.get(item.key)
-        if known is None or known[0] is not item:
-            known = self._results[item.key] = (item, _copy(self._as_claim(item, provider), item, place))
-        return known[1]
+    def translate(self, item: UnitRecordSet, active: MergedZoneUnit, place: ZoneInputs) -> ClaimResult:
+        """Return the copy of an item of `active` for `place`. The Zone must be accepted there."""
+        provider = active.units[0].spec.provider
+        known, proxy = self._results.get(item.key), _find_chosen_proxy(item, active)
+        if known is None or known[0] is not item or known[1] != proxy:
+            copy = _copy_with_proxy(self._as_claim(item, provider), item, proxy, place)
+            known = self._results[item.key] = (item, proxy, copy)
+        return known[2]
 
     def _as_claim(self, item: UnitRecordSet, provider: ProviderRef) -> RecordSet:
         claim = self.find_claim(item.key)
@@ -101,6 +104,29 @@ class Translator:
         spec = RecordSetSpec(zone_ref=NamespacedRef(name=""), provider=provider, ttl=ttl_s, **content)
         meta = claim.meta if claim is not None else ObjectMeta(item.record_set_name, item.record_set_namespace)
         return ApiObject(replace(meta, generation=item.observed_generation), spec, RecordSetStatus())
+
+
+def _find_chosen_proxy(item: UnitRecordSet, active: MergedZoneUnit) -> ProxyDecision | None:
+    """Return the proxy setting of an item's published records, if the item leaves that setting to its provider."""
+    result, provider = active.results.get(item.key), active.units[0].spec.provider
+    if result is None or not result.has_records or not leaves_proxy_open(provider.name, item.type, item.options):
+        return None
+    return result.proxy_decision or ProxyDecision(proxied=False, reason=ProxyReason.KEPT)
+
+
+def _copy_with_proxy(
+    claim: RecordSet, original: UnitRecordSet, proxy: ProxyDecision | None, place: ZoneInputs
+) -> ClaimResult:
+    """Like `_copy`, but keep the proxy setting that the active provider has chosen, or refuse the copy."""
+    assert place.zone is not None, "only a Zone has places"
+    if proxy is not None and traits_of(place.zone.spec.provider.name).has_proxy:
+        copy = _copy(claim, original, place)
+        return copy if isinstance(copy, ConditionResult) else with_declared(copy, proxy=proxy)
+    if proxy is not None and proxy.proxied:
+        problem = f"The name is proxied, and {place.zone.spec.provider.name} would publish its origin."
+        fix = "To allow that, set options.proxied in the RecordSet, or the cloudflare-proxied annotation of its source, to false."
+        return condition_false(Reason.PROVIDER_MISMATCH, f"{problem} {fix}")
+    return _copy(claim, original, place)
 
 
 def _copy(claim: RecordSet, original: UnitRecordSet, place: ZoneInputs) -> ClaimResult:

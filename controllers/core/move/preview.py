@@ -36,8 +36,7 @@ def preview_move(
 
     active, _ = MergedZoneUnit.empty().updated(_with_specs(inputs.units, parts) if parts else inputs.units)
     translator = Translator({claim.key: claim for claim in inputs.record_sets}.get)
-    provider = inputs.units[0].spec.provider
-    copies = {item.key: translator.translate(item, provider, destination) for item in live_items(active)}
+    copies = {item.key: translator.translate(item, active, destination) for item in live_items(active)}
     return list(obstacles.find_content_obstacles(inputs, destination, active, copies, zones, lookups))
 
 

@@ -16,6 +16,8 @@ from itertools import count
 from typing import Any, Final, TypeVar
 
 from controllers.api.condition import ConditionResult
+from controllers.api.endpoint_group import HTTP_ANNOTATION
+from controllers.api.proxy import read_proxy_decision
 from controllers.api.record_set import RecordSet
 from controllers.api.replacement import Replacement, find_replacements, involves_cname
 from controllers.api.ttl import DEFAULT_TTL_S
@@ -27,6 +29,7 @@ from controllers.api.zone_unit import (
     ZoneUnitSpec,
     is_pruned,
     results_of,
+    with_declared,
 )
 from kube.objects import ObjectKey
 from zonemodel.model import encode_canonical
@@ -228,8 +231,19 @@ def build_item(claim: RecordSet, payloads: Mapping[str, Any] = NO_PAYLOADS, tena
             "observed_generation": claim.meta.generation,
             "options": payloads.get("options"),
             "adoption": payloads.get("adoption"),
+            "declared": _describe_proxy(claim),
         }
     )
+
+
+def _describe_proxy(claim: RecordSet) -> Declared | None:
+    """Return what the provider needs to choose the proxy setting of records that it has not published yet."""
+    is_http = HTTP_ANNOTATION in claim.meta.annotations
+    # The status has nothing but the decision if the RecordSet had no item, because it was disabled. Otherwise, the
+    # provider has the decision itself, and copying it here would cost another write of the ZoneUnit.
+    data = claim.status.provider.data if claim.status.provider is not None else None
+    earlier = read_proxy_decision(data) if data is not None and len(data) == 1 else None
+    return Declared(http=is_http or None, proxy=earlier) if is_http or earlier else None
 
 
 def with_minimum_ttl(item: UnitRecordSet, minimum_s: int) -> UnitRecordSet:
@@ -239,8 +253,7 @@ def with_minimum_ttl(item: UnitRecordSet, minimum_s: int) -> UnitRecordSet:
     """
     if item.ttl is None or item.ttl >= minimum_s:
         return item
-    declared = Declared(ttl=item.ttl, disabled=item.disabled or None)
-    return item.model_copy(update={"ttl": minimum_s, "declared": declared})
+    return with_declared(item, ttl=item.ttl).model_copy(update={"ttl": minimum_s})
 
 
 def item_matches_claim(claim: RecordSet, item: UnitRecordSet) -> bool:

@@ -14,6 +14,7 @@ from typing import Final
 from controllers.api.adoption import adopts_generated
 from controllers.api.condition import AdvisoryType, ConditionResult, ConditionType, find_condition, is_condition_true
 from controllers.api.derived import possible_tenants
+from controllers.api.endpoint_group import HTTP_ANNOTATION
 from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
 from controllers.api.ttl import minimum_ttl_s
@@ -340,6 +341,7 @@ def _affected_by_delegations(
 
 def _is_entry_valid(entry: _CacheEntry, claim: RecordSet, labels: _Labels, tenant_labels: _Labels) -> bool:
     same = entry.claim is claim or _same_spec_and_labels(entry.claim, claim)
+    same = same and (HTTP_ANNOTATION in entry.claim.meta.annotations) == (HTTP_ANNOTATION in claim.meta.annotations)
     return same and (entry.labels, entry.tenant_labels) == (labels, tenant_labels)
 
 

@@ -35,8 +35,8 @@ from controllers.api.condition import (
 )
 from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.ownership import OwnershipStatus
-from controllers.api.proxy import is_unproxied_tunnel
-from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus, is_active
+from controllers.api.proxy import PROXY, is_proxied, is_unproxied_tunnel, read_proxy_decision
+from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus, is_active, proxy_decision_of
 from controllers.api.record_withdrawal import RecordWithdrawalStatus
 from controllers.api.server_group import group_of_class, group_of_zone
 from controllers.api.ttl import read_ttl_adjustment
@@ -101,18 +101,19 @@ def project_record_set(
     is_published = programmed is not None and programmed.status is ConditionStatus.TRUE
     ttl_change = _find_ttl_change(claim, in_unit) if in_unit is not None else None
     ignores_adoption = acceptance.accepted and _ignores_adoption(claim, zone_key, item)
+    data = _record_set_data(claim, in_unit)
     warning = _find_warning(
         acceptance,
         hidden_by if is_published else None,
         ttl_change,
         ignores_adoption=ignores_adoption,
-        lacks_proxy=_is_unproxied_tunnel(claim, provider or claim.spec.provider),
+        lacks_proxy=_is_unproxied_tunnel(claim, provider or claim.spec.provider, data),
     )
     merged = _with_warning(merged, warning, generation, now)
     status = RecordSetStatus(
         observed_generation=generation,
         zone=RecordSetZoneStatus(ref=FullRef(namespace=zone_key.namespace, name=zone_key.name)),
-        provider=_record_set_data(claim, in_unit),
+        provider=data,
         ttl=ttl_change.ttl_s if ttl_change is not None else None,
         conditions=with_health(merged, generation, before),
         cause=cause,
@@ -312,11 +313,12 @@ def _ignores_adoption(claim: RecordSet, zone_key: ObjectKey, item: UnitRecordSet
     return item is not None and item.adoption is None and item_matches_claim(claim, item)
 
 
-def _is_unproxied_tunnel(claim: RecordSet, provider: ProviderRef) -> bool:
+def _is_unproxied_tunnel(claim: RecordSet, provider: ProviderRef, data: ProviderData | None) -> bool:
     spec = claim.spec
     if spec.cname is None:
         return False
-    return is_unproxied_tunnel(spec.cname.target, provider.name, is_proxied=bool((spec.options or {}).get("proxied")))
+    decision = read_proxy_decision(data.data) if data is not None else None
+    return is_unproxied_tunnel(spec.cname.target, provider.name, is_proxied=is_proxied(spec.options, decision))
 
 
 def _find_warning(
@@ -366,7 +368,9 @@ def _with_warning(
 
 def _record_set_data(claim: RecordSet, in_unit: _StoredRecords | None) -> ProviderData | None:
     if in_unit is None:
-        return None
+        # A disabled RecordSet has no item, so only its status remembers the proxy setting until it is enabled again.
+        decision = proxy_decision_of(claim)
+        return ProviderData(data={PROXY: decision.dump()}) if decision is not None else None
     # The provider has not reported on this generation yet, so keep the data in the RecordSet's status.
     if in_unit.result is None:
         return claim.status.provider

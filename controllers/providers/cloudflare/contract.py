@@ -37,7 +37,7 @@ from controllers.api.provider import (
     build_provider_manifest,
     payload_schema,
 )
-from controllers.api.proxy import PROXIABLE_TYPES
+from controllers.api.proxy import PROXIABLE_TYPES, ProxyDecision
 from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.cloudflare.codec import AUTO_TTL, CODECS, is_valid_id, normalize_tag
@@ -114,7 +114,10 @@ class Options(Payload):
     ] = None
     proxied: Annotated[
         bool | None,
-        Field(description="Whether Cloudflare proxies the traffic. Requires type A, AAAA or CNAME and ttl: Auto."),
+        Field(
+            description="Whether Cloudflare proxies the traffic. True requires type A, AAAA or CNAME and ttl: Auto. "
+            "If unset, a name keeps its setting, and a new name with the target of a proxied wildcard is proxied."
+        ),
     ] = None
     comment: Annotated[
         str | None,
@@ -192,6 +195,9 @@ class RecordSetData(Model):
     records: Annotated[
         tuple[RecordInfo, ...], Field(description="The managed records.", json_schema_extra={"uniqueItems": True})
     ] = ()
+    proxy: Annotated[
+        ProxyDecision | None, Field(description="Set if options.proxied is unset, and the proxy concerns the name.")
+    ] = None
 
 
 MIN_TTL_S: Final = 60
@@ -270,6 +276,8 @@ def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconve
     update: dict[str, Any] = {"ttl": min(max(options.ttl or DEFAULT_TTL_S, MIN_TTL_S), MAX_TTL_S)}
     if options.proxied or options.ttl == 1:
         update = {"ttl": None, "options": Options(ttl=AutoTtl.AUTO, proxied=options.proxied).dump()}
+    elif options.proxied is False:
+        update["options"] = Options(proxied=False).dump()
     return tuple(each.model_copy(update=update) for each in fragments)
 
 

@@ -22,13 +22,14 @@ from controllers.providers.cloudflare.codec import (
     value_to_member,
 )
 from controllers.providers.cloudflare.contract import Options, parse_adopted_ids, validate_options
+from controllers.providers.cloudflare.proxy import CloudflareProxy, cname_target
 from controllers.providers.shared.api import parse_adoption, parse_payload
 from controllers.providers.shared.lifecycle.abilities import CodecAbilities
 from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item, Listing
 from controllers.providers.shared.lifecycle.protocol import Codec
 from ownership.member import Member
 from ownership.policy import Members
-from zonemodel.name import Fqdn, OwnerName, WireName, owner_fqdn, validate_name_length, wire_labels
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_name_length
 from zonemodel.records import RecordType, body_field
 
 _FINGERPRINT_DIGITS: Final = 16
@@ -126,6 +127,7 @@ class CloudflareRecords(Codec):
     """`Item.desired` is a DesiredRecords, and `Change.request` is an ApiChange."""
 
     abilities = CodecAbilities(
+        proxy=CloudflareProxy(),
         resolve_targets=_resolve_targets,
         types_conflict=_types_conflict,
         unmanageable=_unmanageable,
@@ -195,9 +197,7 @@ class CloudflareRecords(Codec):
         return [_fingerprint(each, record.ttl_s, record.proxied, record.comment, record.tags) for each in record.values]
 
     def cname_target(self, record: CloudflareRecord) -> str | None:
-        if record.type != RecordType.CNAME or not record.values:
-            return None
-        return b".".join(wire_labels(WireName(record.values[0]))).decode()
+        return cname_target(record)
 
     def txt_values(self, record: CloudflareRecord) -> Iterable[bytes]:
         return record.values[:1]

@@ -170,7 +170,7 @@ def format_data(data: Mapping[str, frozenset[str]]) -> str:
 
 
 def has_fixed_values(record: Record) -> bool:
-    return bool(record.values) and not record.options
+    return bool(record.values) and not record.options and not record.is_proxied
 
 
 def _is_predictable(zone: ZoneRecords, record: Record, name: str) -> bool:

@@ -86,7 +86,7 @@ def record_set(cluster: Cluster, zone: Zone, claim: Claim) -> Object:
     if declared.alias is not None:
         del spec["a"]
         spec["options"] = {"alias": {"dnsName": declared.alias}}
-    if declared.is_proxied:
+    if declared.is_proxied and not declared.inherits_proxy:
         del spec["ttl"]
         spec["options"] = {"proxied": True, "ttl": "Auto"}
     if declared.is_checked:

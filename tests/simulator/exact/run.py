@@ -12,6 +12,7 @@ from typing import Final
 from kube.errors import KubeError
 from tests.cli.command import Result
 from tests.simulator import faults
+from tests.simulator.backends import CloudflareBackend
 from tests.simulator.cluster import Cluster, Object
 from tests.simulator.exact import manifests
 from tests.simulator.exact.checks import SERVERS, Observations, gaps
@@ -110,6 +111,14 @@ class Run:
         self.declare(claim, spec)
         self.note(f"  set {claim} in {zone} to {spec}")
         manifest = manifests.record_set(self.cluster, zone, claim)
+        has_had_proxy = any(name == claim.name for (name, _), _ in self._origins)
+        if (
+            has_had_proxy
+            and not spec.is_proxied
+            and claim.type in ("A", "AAAA", "CNAME")
+            and zone.provider == "cloudflare"
+        ):
+            manifest["spec"].setdefault("options", {})["proxied"] = False  # Otherwise, the name would stay proxied.
         manifest["spec"] |= more
         self.send(self.cluster.apply, manifest)
 
@@ -174,6 +183,12 @@ class Run:
         for problem in self.seen.changed_foreign_records(self.main):
             self._report("foreign_record_is_unchanged", problem)
         if secrets := self._origins - self._public_values:
+            backend = self.cluster.backends[self.main.provider]
+            for name, rdtype, value in (
+                backend.unproxied(self.main.domain) if isinstance(backend, CloudflareBackend) else ()
+            ):
+                if ((name.removesuffix(f".{self.main.domain}"), rdtype), value) in secrets:
+                    self._report("origin_stays_secret", f"{name} {rdtype} {value} is not proxied")
             for entry in read_snapshots(self.cluster, self.main).all_entries():
                 if (entry.key, entry.value) in secrets:
                     self._report("origin_stays_secret", f"a page has {entry}")

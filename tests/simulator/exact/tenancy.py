@@ -30,6 +30,7 @@ class Spec:
         pointer: The choice for its PTR records: `auto`, `prefer` or `never`.
         alias: The full name whose addresses it has.
         drained: The value that has the weight 0, or an empty string for equal weights. With None, it has no weights.
+        inherits_proxy: It is proxied although its manifest does not say so.
     """
 
     values: frozenset[str]
@@ -40,6 +41,7 @@ class Spec:
     is_checked: bool = False
     drained: str | None = None
     is_proxied: bool = False
+    inherits_proxy: bool = False
 
     def __str__(self) -> str:
         marks = {

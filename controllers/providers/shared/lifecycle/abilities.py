@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Protocol, runtime_checkable
 
+from controllers.api.proxy import ProxyDecision
 from controllers.api.replacement import involves_cname
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord, RemoteZone, ZoneSearch
@@ -67,6 +68,24 @@ class Alterations(Protocol):
         """
 
 
+class ProxyDefaults(Protocol):
+    """The codec methods for a service with a proxy, which choose the setting for the items that declare none."""
+
+    def names_to_read(self, item: Item) -> Collection[str]:
+        """Return the other names that `decide` reads for an item that has never had records."""
+
+    def needs_whole_zone(self, item: Item, listing: Listing) -> bool:
+        """Return whether the records at `names_to_read` refer to further names."""
+
+    def decide(
+        self, items: Sequence[Item], listing: Listing, earlier: Mapping[ObjectKey, ProxyDecision | None]
+    ) -> Sequence[Item]:
+        """Return all items, with `proxy` and `desired` set to the choice.
+
+        `earlier` has a key for each item that has had records, with the last choice for those records, if any.
+        """
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CodecAbilities:
     """How a service's records differ from standard DNS data.
@@ -84,6 +103,7 @@ class CodecAbilities:
 
     peers: RoutingPeers | None = None
     alterations: Alterations | None = None
+    proxy: ProxyDefaults | None = None
     resolve_targets: Callable[[Sequence[Item], str, Listing], Sequence[Item]] = lambda items, zone_id, listing: items
     target_names: Callable[[Item, str], Collection[str]] = lambda item, zone_id: ()
     types_conflict: Callable[[RecordType, RecordType], bool] = involves_cname

@@ -10,6 +10,7 @@ from typing import Final
 
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.move import zone_of_place
+from controllers.api.proxy import ProxyDecision
 from controllers.runtime.recorder import EventRecorder, EventType
 from kube.objects import ObjectKey, ObjectReference
 
@@ -20,6 +21,8 @@ IMPORTED: Final = "RegistryImported"
 NOT_IMPORTED: Final = "RegistryNotImported"
 ENTRY_NOT_DELETED: Final = "RegistryEntryNotDeleted"
 ORPHAN_NOT_DELETED: Final = "OrphanNotDeleted"
+PROXIED: Final = "Proxied"
+NOT_PROXIED: Final = "NotProxied"
 ORPHAN_NAMESPACE: Final = ""
 """The namespace of the placeholder item that is used to delete records which have no RecordSet."""
 
@@ -33,6 +36,11 @@ class ZoneEvents:
 
     def on_zone(self, reason: str, message: str, kind: EventType = EventType.NORMAL) -> None:
         self._recorder.event(self._zone, kind, reason, message)
+
+    def on_proxy_decision(self, record_set: ObjectKey, name: str, decision: ProxyDecision) -> None:
+        kind, reason = (EventType.NORMAL, PROXIED) if decision.proxied else (EventType.WARNING, NOT_PROXIED)
+        regarding = ObjectReference.from_key(RECORD_SETS, record_set)
+        self._recorder.event(regarding, kind, reason, f"{name} {decision.describe()}.", self._zone)
 
     def on_record_set(self, record_set: ObjectKey, reason: str, message: str) -> None:
         if record_set.namespace == ORPHAN_NAMESPACE:

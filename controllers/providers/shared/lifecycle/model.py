@@ -14,6 +14,7 @@ from datetime import datetime
 from typing import Any, Protocol
 
 from controllers.api.condition import ConditionResult
+from controllers.api.proxy import ProxyDecision
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.api import AdoptionMatch
 from controllers.providers.shared.status import ProviderFields
@@ -57,6 +58,7 @@ class Item:
         is_ttl_shared: `adjusted_ttl_s` was copied from the members that other writers have in the same routing policy.
         obstacle: Why a valid item cannot be written yet, such as an alias target that does not exist.
         is_omitted: Failing health checks keep the records out of the zone for now. The item's ownership entries stay.
+        proxy: The proxy setting that the provider has chosen, because `source` has none. `desired` has it too.
     """
 
     source: UnitRecordSet
@@ -68,6 +70,7 @@ class Item:
     is_ttl_shared: bool = False
     obstacle: ConditionResult | None = None
     is_omitted: bool = False
+    proxy: ProxyDecision | None = None
 
     @property
     def key(self) -> ObjectKey:

@@ -17,12 +17,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from typing import Final, Protocol
 
 from controllers.api.adoption import ADOPTION_REQUIREMENTS
 from controllers.api.condition import Cause, ConditionResult, Reason, condition_false
+from controllers.api.proxy import ProxyDecision
 from controllers.api.replacement import Replacement, find_replacements, replacement_blocked
 from controllers.providers.shared.dangling import DANGLING, PublishedRecord, find_dangling
 from controllers.providers.shared.lifecycle.events import ORPHAN_NAMESPACE
@@ -193,6 +194,7 @@ class Planner:
         holders: Decides who gets the existing records that belong to no RecordSet.
         retains_records: The ZoneClass has `recordDeletionPolicy: Retain`.
         paused: If set, only deletions proceed, and all other items report this condition.
+        proxy_decisions: For each item that has had records, the proxy setting that the provider chose, if any.
     """
 
     provider: ApiProvider
@@ -203,6 +205,7 @@ class Planner:
     holders: HolderLookup | None = None
     retains_records: bool = False
     paused: ConditionResult | None = None
+    proxy_decisions: Mapping[ObjectKey, ProxyDecision | None] = field(default_factory=dict)
 
     def plan(self, items: Sequence[Item], states: States) -> Iterator[Plan]:
         """Yield a plan for each item, in order."""

@@ -103,6 +103,8 @@ async def plan_and_review(
     codec = planner.provider.codec
     writable = await time_slice.collect(share_ttl(codec, item, listing, saved[item.key].ids) for item in holders.items)
     items = codec.abilities.resolve_targets(writable, planner.zone.id, listing)
+    if codec.abilities.proxy is not None:
+        items = codec.abilities.proxy.decide(items, listing, planner.proxy_decisions)
     # The first plans ignore ownership entries, and show which entries the tracker has to read. The items are planned
     # again if the entries might assign existing records to an item, or if a deletion must spare shared records.
     plans = await time_slice.collect(replace(planner, holders=holders).plan(items, saved))
@@ -181,12 +183,14 @@ class RecordSetSyncer:
             listing,
             retains_records=self.retains_records,
             paused=paused,
+            proxy_decisions=dict(self.store.proxy_decisions),
         )
         tracker = self._create_tracker(planner, is_complete=is_complete)
         adjusted = [self._accept_listed_ttl(item, listing) for item in await self.backend.abilities.adjust(items)]
         holders = self._find_holders(adjusted, listing, is_complete=is_complete)
         plans = list(map(self._with_pending_change, await self._plan(planner, holders, tracker)))
         self.store.observe_ttls(plan.item for plan in plans)
+        self._observe_proxy(plans)
         self._emit_plan_events(plans)
         self._observe_tracking(tracker)
 
@@ -229,6 +233,10 @@ class RecordSetSyncer:
             return True
         if any(self._may_have_moved(item, listing) for item in items):
             return True
+        if (proxy := self.provider.codec.abilities.proxy) is not None:
+            new = (item for item in items if item.key not in self.store.proxy_decisions)
+            if any(proxy.needs_whole_zone(item, listing) for item in new):
+                return True
         # An item may replace records that have no RecordSet, such as an old `www A` when the item is `www CNAME`. That
         # needs the whole zone. Other names decide whether the CNAME resolves, and any owner's entries can forbid the
         # deletion.
@@ -368,6 +376,18 @@ class RecordSetSyncer:
             # entries of all plans.
             published = await tracker.publish(plans)
         return published
+
+    def _observe_proxy(self, plans: Sequence[Plan]) -> None:
+        """Copy the provider's choice of proxy settings to `store`, and record an Event for each new choice."""
+        if self.provider.codec.abilities.proxy is None:
+            return
+        for plan in plans:
+            if plan.blocked is not None or plan.item.deleting:
+                continue
+            decision = plan.item.proxy
+            if decision is not None and decision != self.store.proxy_decisions.get(plan.key):
+                self.events.on_proxy_decision(plan.key, plan.item.name, decision)
+            self.store.proxy_decisions[plan.key] = decision
 
     def _emit_plan_events(self, plans: Sequence[Plan]) -> None:
         propagation = self.backend.abilities.propagation

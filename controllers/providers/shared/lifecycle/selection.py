@@ -75,7 +75,10 @@ class NameSelector:
         max_names = max(FEW_NAMES, self.baseline.size // self.records_per_page)
         open_items = [item for item in items if self._is_open(item)]
         names: set[str] = {item.name for item in open_items}
+        proxy = self.codec.abilities.proxy
         for item in open_items:
+            if proxy is not None and item.key not in self.store.proxy_decisions:
+                names.update(proxy.names_to_read(item))
             if is_gated(item, self.store.record_sets[item.key], self.spec.ref.namespace):
                 names.update(names_above(item), hostnames_controlled(item, Fqdn(self.spec.domain_name)))
         names = self._add_linked_names(names, items, max_names)

@@ -19,6 +19,7 @@ from controllers.api.condition import (
     find_condition,
 )
 from controllers.api.ownership import OwnershipStatus
+from controllers.api.proxy import PROXY, ProxyDecision, read_proxy_decision
 from controllers.api.routing import read_health
 from controllers.api.server_group import PRIVATE_GROUP, ZONE_TYPE_FIELD
 from controllers.api.ttl import TTL_ADJUSTMENT, TtlAdjustment, read_ttl_adjustment
@@ -97,6 +98,7 @@ class StatusStore:
         zone: The zone's state. An assigned value is written by the next `report`. Use `save_zone` to write it at once.
         record_sets: The state of each item when the reconcile began.
         ttl_adjustments: For each item whose TTL differs at the service, the requested and the published TTL.
+        proxy_decisions: For each item that has had records, the proxy setting that the provider chose, if any.
         saved_class: The ZoneClass settings to save with the zone's state.
         ownership: The state of ownership tracking, to write with the next `report`.
         owner_ids: The current and earlier owner IDs that may have ownership entries for the records. The IDs are kept
@@ -137,6 +139,13 @@ class StatusStore:
             for item in self.items
             if (adjustment := read_ttl_adjustment(self._stored(item).data, item.source.ttl)) is not None
         }
+        self.proxy_decisions: dict[ObjectKey, ProxyDecision | None] = {
+            item.key: item.source.earlier_proxy for item in self.items if item.source.earlier_proxy
+        }
+        for item in self.items:
+            decision = read_proxy_decision(self._stored(item).data)
+            if decision is not None or self.record_sets[item.key].has_had_records:
+                self.proxy_decisions[item.key] = decision
 
     def last_condition(self, item: Item) -> Condition | None:
         """Return the Programmed condition that was last reported for the item's current generation."""
@@ -282,6 +291,10 @@ class StatusStore:
         stored = self._dump_record_set(item, result.state)
         if (adjustment := self.ttl_adjustments.get(item.key)) is not None:
             stored = replace(stored, data={**stored.data, TTL_ADJUSTMENT: adjustment.dump()})
+        # A choice becomes final with the first records. It outlasts their deletion, for a RecordSet that is disabled.
+        is_final = result.state.has_had_records or item.deleting or item.source.earlier_proxy is not None
+        if is_final and (decision := self.proxy_decisions.get(item.key)) is not None:
+            stored = replace(stored, data={**stored.data, PROXY: decision.dump()})
         # Report a validation error only if the RecordSet is not terminating. An invalid RecordSet can still be deleted,
         # and should then report what delays the deletion.
         if item.error and not item.deleting:

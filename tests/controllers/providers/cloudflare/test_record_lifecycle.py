@@ -44,7 +44,7 @@ async def test_automatic_ttl_of_proxied_record_is_not_drift(env: Harness) -> Non
     writes = len(env.cloudflare.writes)
     await env.request_reconcile()
     assert len(env.cloudflare.writes) == writes
-    await env.publish(a("www", ttl=120))
+    await env.publish(a("www", ttl=120, options={"proxied": False}))
     (record,) = env.records()
     assert (record["ttl"], record["proxied"]) == (120, False)
 

@@ -234,6 +234,23 @@ def proxy_record(run: Run, dice: Dice) -> None:
     _await_snapshot(run)
 
 
+@step(in_use=6)
+def inherit_proxy(run: Run, dice: Dice) -> None:
+    """A new name gets the proxy of a wildcard. It keeps the proxy without the wildcard, and with another address."""
+    require(run.main.provider == "cloudflare", dice)
+    spec = Spec(frozenset({dice.pick("origin", _ORIGINS)}), TTL, is_proxied=True)
+    wildcard = run.create(run.main, OWNER, ("*.edge", "A"), spec)
+    run.check()
+    claim = run.create(run.main, OWNER, ("app.edge", "A"), replace(spec, inherits_proxy=True))
+    run.check()
+    run.delete(run.main, wildcard)
+    run.write(run.main, claim, replace(claim.spec, values=frozenset({dice.pick("next origin", _ORIGINS)})))
+    run.check()
+    _await_snapshot(run)
+    run.delete(run.main, claim)
+    run.check()
+
+
 @step(in_use=3)
 def write_long_text(run: Run, dice: Dice) -> None:
     """The value does not compress, so its entry would exceed a page."""
