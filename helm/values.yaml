@@ -1,6 +1,7 @@
 # Zones to create in the release namespace, with one entry for each provider account or view. Removing a domain or the release keeps them.
 # An entry has domains, and optionally a name, provider, address, ownerID, identity, parameters, changeGuard, allowedRecordSets and sources.
-# Example: [{ownerID: prod, identity: {accountID: "123456789012"}, allowedRecordSets: [], domains: [{name: example.com}]}]
+# Example: [{ownerID: GENERATED_ID, identity: {accountID: "123456789012"}, allowedRecordSets: [], domains: [{name: example.com}]}]
+# Generate the ownerID with `openssl rand -hex 16`, and keep it for a rebuild.
 zones: []
 
 # DNS providers. A disabled provider has no controllers, webhooks or RBAC permissions. Its CRDs are still installed.

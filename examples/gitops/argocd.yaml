@@ -20,7 +20,7 @@ spec:
         people: {aggregateClusterRoles: true}
         webhook: {service: {enabled: true}}  # The roles for people need admission.
         zones:
-        - ownerID: prod
+        - ownerID: GENERATED_ID  # Replace it with the output of `openssl rand -hex 16`, and keep that for a rebuild.
           identity: {accountID: "123456789012"}
           parameters: {zoneCreationPolicy: Deny}
           allowedRecordSets:

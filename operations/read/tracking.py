@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from typing import Final
 
-from controllers.api.group import NAMESPACES
+from controllers.api.group import NAMESPACES, ZONE_CLASSES
+from controllers.api.traits import traits_of
 from controllers.api.zone_class import ZoneClass
 from kube import system
 from kube.client import Client
@@ -28,11 +30,32 @@ async def choose_owner_id(client: Client, namespace: str) -> OwnerID:
 
     Names do not qualify: installations often share that of a TSIG key, and each would take the other's records for its own.
     """
+    return OwnerID(f"dns-api-{owner_hash(OwnerID(await _read_seed(client, namespace)))}")
+
+
+async def choose_secret_owner_id(client: Client, namespace: str) -> OwnerID:
+    """Like `choose_owner_id`, but avoid an ID that a zone on a DNS UPDATE server uses.
+
+    Anyone can read the owner ID there, and could then list the names of a cloud zone with the same ID.
+    """
+    owner_id, classes = await choose_owner_id(client, namespace), []
+    with suppress(Forbidden):
+        classes = (await client.list(ZONE_CLASSES, namespace=namespace)).items
+    for spec in (Field("", each).child("spec") for each in classes):
+        if (
+            spec.at("parameters.ownership.ownerID").text == owner_id
+            and not traits_of(spec.at("provider.name").text or "").is_cloud
+        ):
+            return derive_owner_id("dns-api", await _read_seed(client, namespace))
+    return owner_id
+
+
+async def _read_seed(client: Client, namespace: str) -> str:
+    """Return a random value that strangers cannot know: the namespace's UID, or a new UID if it cannot be read."""
     try:
-        uid = (await client.get(NAMESPACES, name=namespace))["metadata"]["uid"]
+        return str((await client.get(NAMESPACES, name=namespace))["metadata"]["uid"])
     except (Forbidden, NotFound):
-        uid = system.new_uid()
-    return OwnerID(f"dns-api-{owner_hash(OwnerID(uid))}")
+        return system.new_uid()
 
 
 async def read_owner_id(client: Client, zone: StoredZone, zone_class: ZoneClass | None = None) -> str:
@@ -43,7 +66,8 @@ async def read_owner_id(client: Client, zone: StoredZone, zone_class: ZoneClass 
     if zone.status.ownership is not None:
         return zone.status.ownership.owner_id
     configured = Field("", zone_class.spec.parameters if zone_class is not None else None).at("ownership.ownerID").text
-    return configured or await choose_owner_id(client, zone.key.namespace)
+    choose = choose_secret_owner_id if traits_of(zone.spec.provider.name).is_cloud else choose_owner_id
+    return configured or await choose(client, zone.key.namespace)
 
 
 def derive_owner_id(name: str, cluster_uid: str) -> OwnerID:

@@ -29,7 +29,7 @@ from operations.read.glue import read_zone_class
 from operations.read.installation import is_embedded_api
 from operations.read.objects import StoredZone, parse_each
 from operations.read.store import short_name, summarize_status
-from operations.read.tracking import choose_owner_id, track_ownership
+from operations.read.tracking import choose_secret_owner_id, track_ownership
 from operations.read.waiting import wait_for
 from operations.zones.tsig import (
     PrimaryKey,
@@ -46,6 +46,9 @@ if TYPE_CHECKING:
 _ACCOUNT_CHECK_TIMEOUT_S: Final = 60
 _OWNERSHIP_NOTE: Final = (
     "Ownership: keep the TXT records _dnsweaver*, _dw-p*, _dns-api-state* and _da-p*, which list what dns-api manages"
+)
+_UNTRACKED_NOTE: Final = (
+    "Ownership: not tracked, so a rebuild without a backup must adopt the records with `zone import`"
 )
 TOKEN_KEY: Final = "token"
 _KEY_LOAD_TIMEOUT_S: Final = 10
@@ -74,7 +77,8 @@ class ServerConnection:
 
     @property
     def tracks_ownership(self) -> bool:
-        return True
+        # A DNS UPDATE server has the ownership records at a fixed name, so anyone could query the list of managed names.
+        return False
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,7 +130,9 @@ async def read_class_account(client: Client, zone: StoredZone) -> AccountName | 
 
 
 async def describe_account(client: Client, zone: StoredZone, connection: Connection | None) -> list[str]:
-    """Return the lines of a plan that name the cloud account of a new zone, and say which credentials are stored."""
+    """Return the lines of a plan that name a new zone's cloud account, its stored credentials and its tracking."""
+    if isinstance(connection, ServerConnection):
+        return [_UNTRACKED_NOTE]
     if not traits_of(zone.spec.provider.name).is_cloud:
         return []
     if not isinstance(connection, CloudConnection):
@@ -166,7 +172,7 @@ async def build_connected_class(client: Client, key: ObjectKey, domain: str, con
         raise CommandError(f"ZoneClass {key} already exists", "choose another name for the zone")
     parameters = connection.parameters
     if connection.tracks_ownership:
-        parameters["ownership"] = track_ownership(await choose_owner_id(client, key.namespace))
+        parameters["ownership"] = track_ownership(await choose_secret_owner_id(client, key.namespace))
     # The credentials can reach other zones, and whoever may create Zones in the namespace can use this class.
     own_namespace = {"matchLabels": {"kubernetes.io/metadata.name": key.namespace}}
     spec = {

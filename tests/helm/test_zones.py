@@ -101,7 +101,12 @@ SELECTOR = "sources: {select: [{ingressClasses: [internal, nginx]}]}"
 @pytest.mark.parametrize(
     ("preset", "zones", "owner"),
     [
-        ("route53", "", "prod"),
+        ("route53", "ownerID: blue", "blue"),
+        (
+            "route53",
+            "provider: rfc2136, identity: {server: 192.0.2.1, unsigned: true}, domains: [{name: a.test}], ownerID: null",
+            None,
+        ),
         ("route53", "ownerID: off", None),
         ("cloudflare", "ownerID: 'off'", None),
         ("hosted", "ownerID: off", None),

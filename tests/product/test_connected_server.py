@@ -92,13 +92,23 @@ def test_zone_is_connected_edited_and_deleted_without_leftovers(site: Site) -> N
     cli.ok("verify", DOMAIN)
 
 
-def test_zone_that_is_connected_again_gets_its_records_back(site: Site) -> None:
+def test_connected_zone_does_not_list_its_names(site: Site) -> None:
+    before = {each[0] for each in site.primary.records(DOMAIN)}
+    assert "must adopt the records" in site.cli.ok(*site.connect(DOMAIN), "--dry-run")
+    site.cli.ok(*site.connect(DOMAIN))
+    site.cli.ok("record", "add", f"unlisted.{DOMAIN}", "A", "192.0.2.1")
+    assert {each[0] for each in site.primary.records(DOMAIN)} - before == {f"unlisted.{DOMAIN}"}
+
+
+def test_tracked_zone_that_is_connected_again_gets_its_records_back(site: Site) -> None:
     cli, name = site.cli, f"www.{DOMAIN}"
     cli.ok(*site.connect(DOMAIN))
+    cli.ok("zone", "set", DOMAIN, "--owner-id", "blue", "--yes")
     cli.ok("record", "add", name, "A", "192.0.2.1")
     cli.ok("zone", "delete", DOMAIN, "--keep-records", "--yes")
 
     cli.ok(*site.connect(DOMAIN))
+    cli.ok("zone", "set", DOMAIN, "--owner-id", "blue", "--yes")
     cli.ok("record", "add", name, "A", "192.0.2.2")
     assert [each[3] for each in site.primary.records(DOMAIN) if each[0] == name] == ["192.0.2.2"]
 

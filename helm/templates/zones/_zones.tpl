@@ -200,10 +200,10 @@ or misspelled, so such an edit would delete the NS records of a child that is in
 {{- if and (not $tracksOwnership) (include "dns-api.owner-id" $entry) }}
 {{- fail (printf "%s.ownerID: must not be set, because the %s provider has no ownership tracking" $path $provider) }}
 {{- end }}
-{{- /* Many services behind a webhook cannot store the ownership records, so there tracking is off by default. */}}
+{{- /* Many services behind a webhook cannot store the ownership records, and on an RFC 2136 server anyone can read them. There, tracking is off by default. */}}
 {{- $isUndecided := and (not $entry.ownerID) (not (kindIs "bool" $entry.ownerID)) }}
-{{- if and $isUndecided $tracksOwnership (ne $provider "webhook") }}
-{{- fail (printf "%s.ownerID: is required; choose a name that no other cluster uses in these zones, or set it to off to turn ownership tracking off" $path) }}
+{{- if and $isUndecided $tracksOwnership (not (has $provider (list "webhook" "rfc2136"))) }}
+{{- fail (printf "%s.ownerID: is required; generate one with `openssl rand -hex 16` and keep it for a rebuild. It must be an ID that nobody can guess and no other cluster uses in these zones, or set it to off to turn ownership tracking off" $path) }}
 {{- end }}
 {{- if ($entry.parameters).ownership }}
 {{- fail (printf "%s.parameters.ownership: is managed by the chart; set %s.ownerID instead, to an ID or to off" $path $path) }}

@@ -19,6 +19,7 @@ from operations.read.scan import scan
 from operations.read.setting import OFF, OWNER_ID
 
 _WEBHOOK: Final = f"webhook.{GROUP}"
+_RFC2136: Final = f"rfc2136.{GROUP}"
 _KUBECTL_WRITERS: Final = ("kubectl-client-side-apply", "kubectl-create", "kubectl-replace")
 
 
@@ -51,11 +52,15 @@ def _comes_from_manifest(metadata: Mapping[str, Any]) -> bool:
 def _check_ownership(subject: str, zone: StoredZone, class_spec: Manifest) -> Iterator[Finding]:
     if OWNER_ID.shown(class_spec) != [OFF]:
         return
+    if zone.spec.provider.name == _RFC2136:
+        # Tracking would let anyone list the zone's names, so doctor does not recommend it there.
+        yield ok("rebuild", subject, "ownership is not tracked, so a rebuild needs a backup, or must adopt the records")
+        return
     problem = f"ZoneClass {zone.class_key} does not track ownership, so a rebuilt cluster could not update its records"
     remedy = (
         "set the chart's zones[].ownerID, add `ownership: {mode: Snapshot, ownerID: ID}` to the class's spec.parameters, "
         f"or run `dns-api zone set {zone.key} --owner-id ID`; "
-        "choose an ID that no other cluster uses, and keep it when you rebuild this one"
+        "generate the ID with `openssl rand -hex 16`, so that nobody can guess it, and keep it when you rebuild this one"
     )
     if zone.spec.provider.name == _WEBHOOK:
         remedy = (

@@ -97,7 +97,8 @@ class Settings:
     def is_tracked(self) -> bool:
         """Whether the values turn on ownership tracking."""
         # Even a TXT registry does not show that a webhook's service stores values as long as a snapshot's.
-        return self.provider != WEBHOOK
+        # On a DNS UPDATE server, anyone could read the snapshot, and so list the zone's names.
+        return self.provider not in (WEBHOOK, "rfc2136")
 
     @property
     def retains_records(self) -> bool:

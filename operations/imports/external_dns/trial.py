@@ -418,7 +418,9 @@ def _describe_open_grants(zones: Sequence[MigratedZone]) -> str:
 
 def _describe_entry(release: Release, entry: Entry) -> Iterator[str]:
     owner = release.cluster_owner(entry)
-    if release.owner(entry) is None:
+    if entry.settings.provider == "rfc2136":
+        yield "ownership tracking is off, because anyone could list the names; a rebuild without a backup needs adoption"
+    elif release.owner(entry) is None:
         yield f"ownership tracking is off; if the service stores TXT values of 3,500 octets, set ownerID to {owner}"
     else:
         yield f"the owner ID {owner} is for this cluster only; generate the values of each cluster separately"
