@@ -28,7 +28,7 @@ from operations.change.concern import Concern, Severity
 from operations.change.occlusion import ZoneAfterChanges, find_answered_below, find_wildcard_above
 from operations.change.predict.result import Prediction
 from operations.change.proposal import Effect, Fate
-from operations.change.proxy import find_proxy_warnings
+from operations.change.proxy_warnings import find_proxy_warnings
 from operations.change.records import ADDRESSES, Change, split_replacements
 from operations.read.apex import is_hosted, read_copied_records
 from operations.read.classless import is_private_reverse_zone

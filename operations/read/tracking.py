@@ -7,12 +7,12 @@ from contextlib import suppress
 from typing import Final
 
 from controllers.api.group import NAMESPACES, ZONE_CLASSES
-from controllers.api.traits import traits_of
 from controllers.api.zone_class import ZoneClass
 from kube import system
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.objects import Manifest
+from operations.read.connection import RFC2136
 from operations.read.objects import StoredZone
 from ownership.naming import MAX_OWNER_OCTETS, OwnerID, owner_hash
 from zonemodel.field import Field
@@ -42,10 +42,8 @@ async def choose_secret_owner_id(client: Client, namespace: str) -> OwnerID:
     with suppress(Forbidden):
         classes = (await client.list(ZONE_CLASSES, namespace=namespace)).items
     for spec in (Field("", each).child("spec") for each in classes):
-        if (
-            spec.at("parameters.ownership.ownerID").text == owner_id
-            and not traits_of(spec.at("provider.name").text or "").is_cloud
-        ):
+        is_public = spec.at("provider.name").text == RFC2136.name
+        if is_public and spec.at("parameters.ownership.ownerID").text == owner_id:
             return derive_owner_id("dns-api", await _read_seed(client, namespace))
     return owner_id
 
@@ -66,7 +64,7 @@ async def read_owner_id(client: Client, zone: StoredZone, zone_class: ZoneClass 
     if zone.status.ownership is not None:
         return zone.status.ownership.owner_id
     configured = Field("", zone_class.spec.parameters if zone_class is not None else None).at("ownership.ownerID").text
-    choose = choose_secret_owner_id if traits_of(zone.spec.provider.name).is_cloud else choose_owner_id
+    choose = choose_owner_id if zone.spec.provider.name == RFC2136.name else choose_secret_owner_id
     return configured or await choose(client, zone.key.namespace)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from operations.change.proxy import find_proxy_warnings
+from operations.change.proxy_warnings import find_proxy_warnings
 from operations.read.values import InputError, Ttl
 from tests.operations.record_editing import WWW, editor, import_text, lines
 from zonemodel.records import RecordType
