@@ -527,7 +527,7 @@ spec:
                           description: Machine-readable reason for the state, in CamelCase.
                         message:
                           type: string
-                          description: Why the hostname is not live.
+                          description: Why the hostname is not live, or why a live one is proxied or not.
                         fix:
                           type: string
                           description: What makes the hostname live.

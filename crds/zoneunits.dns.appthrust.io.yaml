@@ -727,6 +727,32 @@ spec:
                         released:
                           type: boolean
                           description: Whether the source gave up the name, so that any tenant may take over retained records.
+                        http:
+                          type: boolean
+                          description: Whether the source serves HTTP, so that a new name inherits a wildcard's proxy.
+                        proxy:
+                          type: object
+                          description: Proxy setting that the records had before they were disabled, or have at the other
+                            place.
+                          required:
+                          - proxied
+                          - reason
+                          properties:
+                            proxied:
+                              type: boolean
+                              description: Whether the records are proxied. Their TTL is then automatic.
+                            reason:
+                              type: string
+                              description: 'Kept: the name had this setting. Wildcard: the name inherited the proxy. LeavesWildcard:
+                                it did not. PrivateAddress: the proxy returns with a public address.'
+                              enum:
+                              - Kept
+                              - Wildcard
+                              - LeavesWildcard
+                              - PrivateAddress
+                            wildcard:
+                              type: string
+                              description: Proxied wildcard that covered the name when it was first published.
                     options:
                       type: object
                       description: Provider-specific options, in the Provider's storage version.

@@ -212,7 +212,8 @@ spec:
                 - Auto
               proxied:
                 type: boolean
-                description: 'Whether Cloudflare proxies the traffic. Requires type A, AAAA or CNAME and ttl: Auto.'
+                description: 'Whether Cloudflare proxies the traffic. True requires type A, AAAA or CNAME and ttl: Auto. If
+                  unset, a name keeps its setting, and a new name with the target of a proxied wildcard is proxied.'
               comment:
                 type: string
                 description: Single-line comment for each record, up to 100 characters. If unset, comments are not managed.
@@ -353,6 +354,28 @@ spec:
                       type: string
                       description: Identifier of the record, to be used in spec.adoption.
                       pattern: ^[0-9a-f]{32}$
+              proxy:
+                type: object
+                description: Set if options.proxied is unset, and the proxy concerns the name.
+                required:
+                - proxied
+                - reason
+                properties:
+                  proxied:
+                    type: boolean
+                    description: Whether the records are proxied. Their TTL is then automatic.
+                  reason:
+                    type: string
+                    description: 'Kept: the name had this setting. Wildcard: the name inherited the proxy. LeavesWildcard:
+                      it did not. PrivateAddress: the proxy returns with a public address.'
+                    enum:
+                    - Kept
+                    - Wildcard
+                    - LeavesWildcard
+                    - PrivateAddress
+                  wildcard:
+                    type: string
+                    description: Proxied wildcard that covered the name when it was first published.
               health:
                 type: array
                 description: Health of each value, if it has a health check.
