@@ -11,6 +11,7 @@ from controllers.api.condition import ConditionType, is_condition_true
 from controllers.api.derived import derivation_of
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.group import GROUP
+from controllers.api.meta import as_mapping
 from controllers.api.proxy import is_proxied, is_unproxied_tunnel, read_proxy_decision
 from controllers.api.server_group import group_of_zone
 from controllers.api.traits import traits_of
@@ -172,7 +173,7 @@ def _tunnel_warnings(manifest: Mapping[str, Any]) -> Iterator[str]:
         return
     fields = Field("spec", spec)
     target, provider = fields.at("cname.target").text or "", fields.at("provider.name").text or ""
-    decision = read_proxy_decision(Field("", manifest).at("status.provider.data").value)
+    decision = read_proxy_decision(as_mapping(Field("", manifest).at("status.provider.data").value))
     if is_unproxied_tunnel(target, provider, is_proxied=is_proxied(spec.get("options"), decision)):
         fix = "turn the proxy on" if traits_of(provider).has_proxy else "use the application's address in this zone"
         yield f"the target is a Cloudflare Tunnel, which works only if Cloudflare proxies the record; {fix}"

@@ -171,6 +171,13 @@ def test_which_wildcard_covers_a_name(cloudflare: Cloudflare) -> None:
     assert cloudflare.exposed == {"x.lab", "x.office"}
 
 
+def test_glue_does_not_inherit_the_proxy(cloudflare: Cloudflare) -> None:
+    cloudflare.add_by_hand("*", ORIGIN)
+    delegation = cloudflare.record_set("lab", f"ns1.lab.{cloudflare.site.domain}", "NS")
+    cloudflare.apply(delegation, cloudflare.record_set("ns1.lab", ORIGIN))
+    assert cloudflare.at("ns1.lab") == {(ORIGIN, False)}
+
+
 def test_decision_outlasts_edits_restarts_and_a_rebuild(cloudflare: Cloudflare) -> None:
     site = cloudflare.site
     early, late = cloudflare.record_set("early", ORIGIN), cloudflare.record_set("late", ORIGIN)

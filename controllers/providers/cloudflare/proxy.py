@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final, cast
+from typing import Final, cast
 
 from controllers.api.proxy import PROXIABLE_TYPES, ProxyDecision, ProxyReason, has_service_label
 from controllers.api.zone_sources import is_private_address
@@ -27,9 +27,6 @@ from controllers.providers.shared.lifecycle.model import Item, Listing
 from kube.objects import ObjectKey
 from zonemodel.name import APEX, Fqdn, WireName, ancestors, is_at_or_below, wire_labels
 from zonemodel.records import RecordType
-
-if TYPE_CHECKING:
-    from controllers.providers.cloudflare.records import DesiredRecords
 
 _KEPT: Final = ProxyDecision(proxied=True, reason=ProxyReason.KEPT)
 _PRIVATE: Final = ProxyDecision(proxied=False, reason=ProxyReason.PRIVATE_ADDRESS)
@@ -79,7 +76,8 @@ class CloudflareProxy:
     def decide(
         self, items: Sequence[Item], listing: Listing, earlier: Mapping[ObjectKey, ProxyDecision | None]
     ) -> list[Item]:
-        zone = _Zone(listing, earlier, defaultdict(dict))
+        cuts = {each.name for each in items if each.source.type is RecordType.NS and not each.deleting}
+        zone = _Zone(listing, earlier, defaultdict(dict), cuts)
         for item in items:
             if item.source.type in PROXIABLE_TYPES and not item.deleting and not item.error and item.source.allowed:
                 zone.requested[item.name][item.key] = item
@@ -106,11 +104,17 @@ def _apply(item: Item, decision: ProxyDecision | None) -> Item:
 
 @dataclass(frozen=True, slots=True)
 class _Zone:
-    """The listed records, and the valid A, AAAA and CNAME items by name, which may not be published yet."""
+    """The listed records, and the items, which may not be published yet.
+
+    Attributes:
+        requested: The valid A, AAAA and CNAME items by name.
+        cuts: The names that items delegate. An address below such a name is glue, which must not be proxied.
+    """
 
     listing: Listing
     earlier: Mapping[ObjectKey, ProxyDecision | None]
     requested: defaultdict[str, dict[ObjectKey, Item]]
+    cuts: set[str]
 
     def decide(self, item: Item) -> ProxyDecision | None:
         """Return the decision for an item, or None if its name has nothing to do with the proxy."""
@@ -163,7 +167,7 @@ class _Zone:
             wildcard = f"*.{name}"
             if wildcard != item.name and (self.listing.at_name(wildcard) or self.requested[wildcard]):
                 return wildcard
-            if self.listing.at_name(name) and not self._is_proxied(name):
+            if name in self.cuts or (self.listing.at_name(name) and not self._is_proxied(name)):
                 return None
         return None
 
@@ -188,5 +192,4 @@ class _Zone:
 
 
 def _targets_of(item: Item) -> list[Target]:
-    desired: DesiredRecords = item.desired
-    return [(desired.type, each.value) for each in desired.records]
+    return [(item.source.type, each.value) for each in item.desired.records]
