@@ -13,7 +13,8 @@ import dns.rdatatype
 
 from controllers.api.condition import ConditionResult
 from controllers.api.group import ZONE_CLASSES
-from controllers.api.record_set import RecordSet, is_active, parse_record_set
+from controllers.api.proxy import is_proxied
+from controllers.api.record_set import RecordSet, is_active, parse_record_set, proxy_decision_of
 from controllers.api.server_group import is_private
 from controllers.api.zone_class import parse_zone_class
 from controllers.probe.address import Address, ServerName
@@ -84,7 +85,14 @@ class _CountingClient:
         return reply
 
 
+def _has_chosen_proxy(claim: RecordSet) -> bool:
+    """Return whether the provider proxies a RecordSet that does not ask for it, so that answers differ from its values."""
+    return is_proxied(None, proxy_decision_of(claim))
+
+
 def _warn_about_unknown_values(zone: StoredZone, claims: Sequence[RecordSet]) -> Iterator[str]:
+    if proxied := [str(claim.key) for claim in claims if _has_chosen_proxy(claim)]:
+        yield f"not verified, because the proxy answers with its own addresses: {format_list(proxied, 3)}"
     if unknown := [str(claim.key) for claim in claims if not has_body(claim)]:
         subject = f"RecordSet {unknown[0]} is" if len(unknown) == 1 else f"RecordSets {format_list(unknown, 3)} are"
         reason = "the provider derives its records from spec.options, so the expected values are unknown"
@@ -107,7 +115,7 @@ async def verify_zone(
     listed = await reader.list_record_sets([zone.key], complete=True)
     selected = sample_record_sets(listed, request.written) if request.is_import else listed
     published = _select_published(selected)
-    claims = list(filter(has_body, published))
+    claims = [each for each in published if has_body(each) and not _has_chosen_proxy(each)]
     desired = [desired_record_set(claim, zone) for claim in claims]
     records = await list_records(reader.client, [zone], reader.namespace, listed)
     observer = await Observer.open(reader, request.system_namespace, [zone], records)
