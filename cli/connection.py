@@ -79,16 +79,21 @@ CommandAction = Callable[[Client], Awaitable[int | None]]
 def connect(kubeconfig: Path | None, context: str | None, *, is_local: bool = False) -> Connection:
     """Load the client configuration, or print an error and exit. With `is_local`, proxy variables are ignored."""
     try:
-        files = select_files(kubeconfig, context, lambda text: typer.echo(f"warning: {text}", err=True))
-        context = None if files and files.discovered else context
-        environ = {} if is_local else dict(os.environ)
-        client = config.connect(files, context, environ=environ, field_manager=FIELD_MANAGER, warn=receive_warning)
-        if files is None:
-            return Connection(client, _pod_namespace(), "(in-cluster)")
-        resolved = config.read_context(files, context)
-        return Connection(client, resolved.namespace, f"{resolved.server} ({files.origin})", files.discovered)
+        return load_connection(kubeconfig, context, is_local=is_local)
     except ConfigError as error:
         raise fail(error.message) from error
+
+
+def load_connection(kubeconfig: Path | None, context: str | None, *, is_local: bool = False) -> Connection:
+    """Like `connect`, but raise ConfigError."""
+    files = select_files(kubeconfig, context, lambda text: typer.echo(f"warning: {text}", err=True))
+    context = None if files and files.discovered else context
+    environ = {} if is_local else dict(os.environ)
+    client = config.connect(files, context, environ=environ, field_manager=FIELD_MANAGER, warn=receive_warning)
+    if files is None:
+        return Connection(client, _pod_namespace(), "(in-cluster)")
+    resolved = config.read_context(files, context)
+    return Connection(client, resolved.namespace, f"{resolved.server} ({files.origin})", files.discovered)
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,6 +25,7 @@ from cli.remote import RemoteFlags
 from cli.server_options import parse_server_option
 from cli.zone.apply import EXIT_SKIPPED, ApplyOptions, ImportReport, apply_import, propose_exactly
 from cli.zone.arguments import parse_object_name, parse_provider_ref
+from cli.zone.own_id import find_own_id
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.providers.hosted.config import BINDING
 from controllers.providers.shared.source_zone import SourceZone
@@ -366,7 +367,7 @@ def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, 
         raise typer.Exit(EXIT_ERROR)
     writer = _ManifestWriter(output, source.label)
     if not flags.apply:
-        codes = _convert_zones(found.zones, target, output, writer, report)
+        codes = _convert_zones(found.zones, flags, target, output, writer, report)
         _report(*report.problems)
         raise typer.Exit(_combine(found, codes))
 
@@ -409,7 +410,12 @@ def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, 
 
 
 def _convert_zones(
-    zones: Sequence[SourceZone], target: TargetFlags, output: OutputFlags, writer: _ManifestWriter, report: ImportReport
+    zones: Sequence[SourceZone],
+    flags: ApplyFlags,
+    target: TargetFlags,
+    output: OutputFlags,
+    writer: _ManifestWriter,
+    report: ImportReport,
 ) -> list[int]:
     """Write the manifests and then their summaries, and return an exit code for each zone."""
     codes = []
@@ -418,6 +424,10 @@ def _convert_zones(
         with report.for_zone(zone.label, is_one_of_several=len(zones) > 1):
             try:
                 names = target.build_manifest_target(zone)
+                if names.provider != DEFAULT_PROVIDER:  # A hosted zone is a copy, which needs every writer's records.
+                    names = replace(
+                        names, owner_id=find_own_id(zone, flags.kubeconfig, flags.context, target.namespace)
+                    )
                 result = import_zone(zone, names, output.limit)
             except (ZoneImportError, CommandError) as error:
                 report.problems.append(f"error: {error}")

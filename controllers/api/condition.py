@@ -240,6 +240,7 @@ class Reason(StrEnum):
     PROVIDER_CONVERSION_FAILED = "ProviderConversionFailed"
     PROVIDER_MISMATCH = "ProviderMismatch"
     RECORD_SET_CONFLICT = "RecordSetConflict"
+    FALLBACK = "Fallback"
     ZONE_CLASS_NOT_ACCEPTED = "ZoneClassNotAccepted"
     ZONE_NOT_ACCEPTED = "ZoneNotAccepted"
     IDENTITY_NOT_RESOLVED = "IdentityNotResolved"
@@ -343,6 +344,9 @@ ZONE_REASONS: Final = {
     (_P, _U): _PROGRAMMED_UNKNOWN,
 }
 
+AWAITS_NAME_REASONS: Final = (R.RECORD_SET_CONFLICT, R.FALLBACK)
+"""The Accepted reasons of a RecordSet that is valid and allowed, and gets its name once the name is free."""
+
 RECORD_SET_REASONS: Final = {
     (_A, _T): frozenset({R.ACCEPTED}),
     (_A, _F): frozenset(
@@ -356,6 +360,7 @@ RECORD_SET_REASONS: Final = {
             R.NOT_ALLOWED_BY_ZONE,
             R.ZONE_NOT_ACCEPTED,
             R.RECORD_SET_CONFLICT,
+            R.FALLBACK,
             R.INVALID_ADOPTION,
             R.MANAGED_RESOURCE_MISMATCH,
             R.DENIED_BY_POLICY,
@@ -521,7 +526,7 @@ def with_health(
 
 
 def _is_unmet(condition: Condition, generation: int | None) -> bool:
-    if condition.type in list(AdvisoryType):
+    if condition.type in list(AdvisoryType) or condition.reason == R.FALLBACK:  # A fallback is meant to wait.
         return False
     return condition.status is not _T or condition.observed_generation != generation
 

@@ -33,6 +33,8 @@ DERIVED_FROM_ANNOTATION: Final = f"{GROUP}/derived-from"
 """The annotation of a derived record that names its source Zone."""
 EXPORT_MARK: Final = "derived by dns-api from "
 """The start of the comment that marks a derived record in an exported zone file."""
+SOURCE_MARK: Final = f"{EXPORT_MARK}a source"
+"""The start of the comment that marks the record of a source, such as an Ingress, in an exported zone file."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -163,6 +165,12 @@ def gives_way(claim: RecordSet | None) -> bool:
 def has_endpoint_label(labels: Mapping[str, str]) -> bool:
     """Return whether a RecordSet is labeled as generated for a source, such as an Ingress."""
     return labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
+
+
+def competes_with(own: RecordType, of_source: RecordType) -> bool:
+    """Return whether a record set excludes that of a source at the same name, or would send clients elsewhere."""
+    both = {own, of_source}
+    return own is of_source or RecordType.CNAME in both or both == {RecordType.A, RecordType.AAAA}
 
 
 def has_source_beside_it(namespace: str, labels: Mapping[str, str]) -> bool:

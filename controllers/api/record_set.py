@@ -18,6 +18,7 @@ from controllers.api.condition import (
     current_condition,
     find_condition,
 )
+from controllers.api.group import FALLBACK_ANNOTATION
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
 from controllers.api.proxy import ProxyDecision, read_proxy_decision
 from controllers.api.zone import ProviderData, Zone
@@ -129,6 +130,11 @@ def is_active(claim: RecordSet) -> bool:
 def proxy_decision_of(record_set: RecordSet) -> ProxyDecision | None:
     provider = record_set.status.provider
     return read_proxy_decision(provider.data) if provider is not None else None
+
+
+def is_fallback(claim: RecordSet) -> bool:
+    """Return whether a RecordSet is meant to wait while a source publishes its name."""
+    return claim.meta.annotations.get(FALLBACK_ANNOTATION) == "true"
 
 
 def is_programmed(record_set: RecordSet) -> bool:

@@ -16,7 +16,14 @@ from itertools import count
 from typing import Any, Final
 
 from controllers.api.condition import Reason
-from controllers.api.group import CHANGED_BY_ANNOTATION, DELETED_BY_ANNOTATION, RECORD_SETS, with_core_finalizer
+from controllers.api.derived import competes_with
+from controllers.api.group import (
+    CHANGED_BY_ANNOTATION,
+    DELETED_BY_ANNOTATION,
+    FALLBACK_ANNOTATION,
+    RECORD_SETS,
+    with_core_finalizer,
+)
 from controllers.api.include import COPY_PREFIX, overrides
 from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.reverse import PtrChoice
@@ -54,6 +61,7 @@ ALIAS_GRACE_S: Final = 15
 MAX_CONCURRENT_WRITES: Final = 16
 ADDRESSES: Final = (RecordType.A, RecordType.AAAA)
 _UNCOPIED_ANNOTATIONS: Final = (
+    FALLBACK_ANNOTATION,
     CHANGED_BY_ANNOTATION,
     DELETED_BY_ANNOTATION,
     "kubectl.kubernetes.io/last-applied-configuration",
@@ -159,6 +167,20 @@ class ZoneEditor:
         """
         return [each for records in self._by_name.values() for each in records]
 
+    def records_at(self, name: str) -> Sequence[Record]:
+        """Return those of `records` that have a name."""
+        return self._by_name.get(name, ())
+
+    def find_source_record(self, name: str, kind: RecordType) -> Record | None:
+        """Return a record with which a source, such as an Ingress, decides the answer for a name and type."""
+        published = (each for each in self.records_at(name) if each.is_for_source and not each.is_rejected)
+        competing = [each for each in published if competes_with(kind, each.type)]
+        return min(competing, key=lambda each: each.type is not kind, default=None)
+
+    def may_hold_beside(self, record: Record) -> bool:
+        """Return whether the editor's namespace may have records at the hostname of `record`."""
+        return self._namespace in (self._zone.key.namespace, record.key.namespace)
+
     def is_own(self, record: Record) -> bool:
         """Return whether a record is in the editor's namespace, and no source, tool or controller manages it."""
         return record.key.namespace == self._namespace and record.owner is None
@@ -262,6 +284,8 @@ class ZoneEditor:
         self._refuse_setting(name, kind, values)
         require_supported(self._zone.spec.provider.name, kind, ttl, proxied=proxied)
         old = self.find(name, kind)
+        if old and old.is_fallback and (held := self.find_source_record(name, kind)) and held.owner:
+            held.owner.require_editable(str(held), self._force)  # An edit of the fallback would change no answer.
         body = self._build_body(name, kind, values, old)
         replaced = [] if old else self.excluded_by(name, kind)
         if not old:
@@ -485,9 +509,17 @@ class ZoneEditor:
         not look for conflicting records of other types.
         """
         if old := self.find(name, kind):
-            spec = {**old.manifest["spec"], **dict.fromkeys(("ttl", *BODY_FIELDS)), **fields}
-            manifest = {**old.manifest, "spec": {key: value for key, value in spec.items() if value is not None}}
-            return self._change(old, replace(old, manifest=manifest))
+            return self.update(old, fields)
+        return Change(None, self.build(name, kind, fields), self.find_served(name, kind))
+
+    def update(self, old: Record, fields: Mapping[str, Any]) -> Change:
+        """Return the change that gives a RecordSet the spec `fields`, as `put` does."""
+        spec = {**old.manifest["spec"], **dict.fromkeys(("ttl", *BODY_FIELDS)), **fields}
+        manifest = {**old.manifest, "spec": {key: value for key, value in spec.items() if value is not None}}
+        return self._change(old, replace(old, manifest=manifest))
+
+    def build(self, name: OwnerName, kind: RecordType, fields: Mapping[str, Any]) -> Record:
+        """Return a new RecordSet with an unused object name, whatever exists at the DNS name."""
         zone = self._zone.key
         manifest = build_record_set(name, kind, fields, zone.name, self._namespace, self._zone.spec.provider)
         if zone.namespace != self._namespace:
@@ -496,7 +528,7 @@ class ZoneEditor:
         # The usual object name can be in use, for example by a RecordSet that is still terminating. Append a number.
         while ObjectKey.parse(manifest) in self._keys:
             manifest["metadata"]["name"] = f"{usual}-{next(numbers)}"
-        return Change(None, Record(manifest, self._domain), self.find_served(name, kind))
+        return Record(manifest, self._domain)
 
     def copy_to(self, name: OwnerName, record: Record) -> Record:
         """Return a new RecordSet at the DNS name `name`, with the content, labels and annotations of `record`.
@@ -774,7 +806,7 @@ async def discard_rejected(client: Client, changes: Sequence[Change]) -> list[Re
     rejected = []
     for record in created:
         stored = await client.get(RECORD_SETS, **record.key._asdict())
-        if parse_conditions(stored).is_rejected:
+        if parse_conditions(stored).is_rejected and summarize_status(stored) != ObjectStatus.FALLBACK:
             rejected.append(record)
     return [(await _write(client, Change(each, None))).record for each in rejected]
 
@@ -789,7 +821,7 @@ def is_served(obj: Manifest | None) -> WaitState:
     if obj is None:
         return WaitState(False, "it was deleted", terminal=True)
     status = summarize_status(obj)
-    if status == ObjectStatus.DISABLED:
+    if status in (ObjectStatus.DISABLED, ObjectStatus.FALLBACK):
         return WaitState(True)
     reason = next(iter(pending_reasons(obj, plain=True)), status)
     if status == Reason.NOT_ALLOWED_BY_ZONE:  # A tenant cannot look up the grants in the Zone.

@@ -241,7 +241,7 @@ async def propose_import(
     if source.is_fragment:
         result = merge_fragment(result, source.default_ttl_sets, editor)
     result = merge_proxy_settings(result, source, editor)
-    planned = plan_records(result, editor, prune=options.prune)
+    planned = plan_records(result, editor, prune=options.prune, is_own_listing=is_own_listing)
     overridden = _find_overridden(records, planned.changes)
     rows = _compare_served(editor.records, planned.changes, old_glue, header, overridden)
 
@@ -250,7 +250,8 @@ async def propose_import(
     warnings = _header_warnings(zone_class, request, is_new=destination.creates_class)
     result = replace(
         result,
-        record_sets=_without_skipped(result.record_sets, planned),
+        record_sets=_select_stored(result, planned),
+        left_alone={**result.left_alone, **planned.left_alone},
         skipped=(*(each for each in result.skipped if each not in deferred), *planned.skipped),
         warnings=(*result.warnings, *warnings, *header.warnings),
     )
@@ -263,6 +264,10 @@ async def propose_import(
         steps.insert(0, destination.creation)
         title = f"Import into the new {destination.creation}"
     notes = list(_explain(destination, header, kept=len(planned.extra), deferred=len(deferred)))
+    for record in planned.fallbacks:
+        held = editor.find_source_record(record.name, record.type)
+        holder = held.owner.name if held and held.owner else "a source"
+        notes.append(f"Fallback: {record} is served once {holder} no longer publishes that name")
     return ProposedImport(Proposal(steps, title, notes, is_linted=True), zone, result, len(deferred), planned.pruned)
 
 
@@ -351,9 +356,15 @@ def _requested_apex(source: SourceZone, request: ZoneRequest) -> Apex:
     return read_apex(ZoneData(source.origin, tuple(source.rrsets))).with_name_servers(servers)
 
 
-def _without_skipped(record_sets: Sequence[Manifest], planned: Convergence) -> tuple[Manifest, ...]:
+def _select_stored(result: ZoneImport, planned: Convergence) -> tuple[Manifest, ...]:
+    """Return the source's record sets that count as imported, because the zone keeps them whatever others do."""
     skipped = {(each.name, each.type) for each in planned.skipped}
-    return tuple(each for each in record_sets if (each["spec"]["name"], each["spec"]["type"]) not in skipped)
+    records = (Record(each, result.domain) for each in result.record_sets)
+    return tuple(
+        each.manifest
+        for each in records
+        if (each.name, each.type) not in skipped and (each.fqdn, each.type) not in planned.left_alone
+    )
 
 
 def _complete_apex(apex: Apex, zone_class: ZoneClass | None) -> Apex:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from typing import Final
 
 from controllers.api.derived import EXPORT_MARK
 from controllers.api.include import overrides
@@ -23,10 +24,13 @@ from operations.imports.pruning import (
 )
 from operations.read.glue import Glue
 from operations.read.routing import members_of, routing_of
-from operations.read.store import Record
+from operations.read.store import ObjectStatus, Record
+from operations.zones.writers import Origin, SetName, Writer
 from zonemodel.records import RecordType
 from zonemodel.records.rdata import canonical_rdata
 from zonemodel.zonefile.codec import single_line
+
+_DERIVED: Final = Writer(Origin.OTHER_WRITER, "another Zone")
 
 
 @dataclass(slots=True)
@@ -36,6 +40,8 @@ class Convergence:
     Attributes:
         unchanged: The importing namespace's RecordSets that already are equal to the source.
         skipped: The source's record sets that cannot be written.
+        left_alone: The source's record sets that someone else publishes, so that the import stores nothing for them.
+        fallbacks: The source's record sets that are stored, but wait for a source such as an Ingress to give up the name.
         extra: The RecordSets that are not in the source, and that pruning would delete.
         pruned: How much of the namespace's records the changes delete.
     """
@@ -43,14 +49,17 @@ class Convergence:
     changes: list[Change] = field(default_factory=list)
     unchanged: list[Record] = field(default_factory=list)
     skipped: list[SkippedRecordSet] = field(default_factory=list)
+    left_alone: dict[SetName, Writer] = field(default_factory=dict)
+    fallbacks: list[Record] = field(default_factory=list)
     extra: list[Record] = field(default_factory=list)
     pruned: PrunedShare = field(default_factory=PrunedShare)
 
 
-def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> Convergence:
+def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool, is_own_listing: bool = False) -> Convergence:
     """Plan an import. It changes only the RecordSets of the editor's namespace that nothing else manages.
 
-    Raises PruningRefusedError.
+    `is_own_listing` says that the source is the provider's listing of this zone. That has the records of Ingresses only
+    because we publish them, so they get no fallback. Raises PruningRefusedError.
     """
     doubt, unplaced = find_pruning_obstacle(source), list_unplaced(source)
     if prune and doubt:
@@ -61,13 +70,15 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> Conv
     plan = Convergence(extra=[] if prune else extra)
     for new, old in _pair_with_served(source, editor):
         comment = _imported_comment(new)
-        if old and _is_equal(old, new):
-            if not editor.is_own(old):
-                continue
-            if comment is None or comment == single_line(old.comment):
-                plan.unchanged.append(old)
-            else:
-                plan.changes.append(Change(old, old.with_comment(comment)))
+        if _is_derived_here(new, editor):
+            plan.left_alone[new.fqdn, new.type] = _DERIVED
+        elif not is_own_listing and _needs_fallback(editor, new):
+            _plan_fallback(plan, editor, new, unplaced)
+        elif old and _is_equal(old, new):
+            if editor.is_own(old):
+                _plan_comment(plan, old, comment)
+            elif old.meta.uid:  # The addresses of name servers have no RecordSet, and stay with the ZoneClass.
+                plan.left_alone[new.fqdn, new.type] = Writer(Origin.OTHER_WRITER, _name_holder(old))
         elif obstacle := _find_obstacle(editor, new, pruned) or (old and _find_unread_value(old, new, unplaced)):
             plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
         else:
@@ -79,21 +90,59 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> Conv
     return plan
 
 
+def _plan_comment(plan: Convergence, old: Record, comment: str | None) -> None:
+    """Plan a RecordSet that already has the source's records."""
+    if comment is None or comment == single_line(old.comment):
+        plan.unchanged.append(old)
+    else:
+        plan.changes.append(Change(old, old.with_comment(comment)))
+
+
+def _find_own(editor: ZoneEditor, new: Record) -> Record | None:
+    return next((each for each in editor.records_at(new.name) if each.type is new.type and editor.is_own(each)), None)
+
+
+def _needs_fallback(editor: ZoneEditor, new: Record) -> bool:
+    """Return whether a source such as an Ingress has the name, and gives or once gave the same answer as `new`."""
+    held, own = editor.find_source_record(new.name, new.type), _find_own(editor, new)
+    if held is None or not editor.may_hold_beside(held):
+        return False
+    if own and own.status is ObjectStatus.LIVE:  # Such as an AAAA record beside the A record of an Ingress.
+        return False
+    is_same_answer = (held.type, _alias(held), _values(held)) == (new.type, _alias(new), _values(new))
+    return is_same_answer or (own is not None and own.is_fallback)
+
+
+def _plan_fallback(plan: Convergence, editor: ZoneEditor, new: Record, unplaced: Sequence[SkippedRecordSet]) -> None:
+    own, comment = _find_own(editor, new), _imported_comment(new)
+    if own and (obstacle := _find_unread_value(own, new, unplaced)):
+        plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
+        return
+    plan.fallbacks.append(new)
+    if own and own.is_fallback and not own.disabled and _is_equal(own, new):
+        _plan_comment(plan, own, comment)
+        return
+    # The records at the provider are those of the source, so there is nothing to adopt.
+    fields = {name: value for name, value in _merge_fields(own, new).items() if own or name != "adoption"}
+    change = editor.update(own, fields) if own else Change(None, editor.build(new.name, new.type, fields))
+    plan.changes.append(replace(change, new=change.record.as_fallback()).with_comment(comment))
+
+
 def _imported_comment(record: Record) -> str | None:
     """Return None to keep the existing comment. Most formats have no comments, so a source without one removes none."""
     return record.comment if record.comment and not record.comment.startswith(EXPORT_MARK) else None
 
 
 def _is_derived_here(record: Record, editor: ZoneEditor) -> bool:
-    """Return whether an export has marked a record as derived, and the importing zone derives it too."""
+    """Return whether an export has marked a record as derived, and the importing zone derives it too.
+
+    A copy of such a record would hide every later change of the original.
+    """
     return record.comment.startswith(EXPORT_MARK) and editor.derives(record)
 
 
 def _pair_with_served(source: ZoneImport, editor: ZoneEditor) -> Iterator[tuple[Record, Record | None]]:
-    """Yield each record of the source with the one that is served, unless that is included and will be overridden.
-
-    What an export has marked as derived is left out if the zone derives it too. A copy would hide every later change.
-    """
+    """Yield each record of the source with the one that is served, unless that is included and will be overridden."""
     records = [Record(each, source.domain) for each in source.record_sets]
     pairs = [(new, editor.find_published(new.name, new.type)) for new in records]
     changed_types: dict[str, list[RecordType]] = {}
@@ -104,7 +153,7 @@ def _pair_with_served(source: ZoneImport, editor: ZoneEditor) -> Iterator[tuple[
         is_overridden = any(overrides(kind, new.type) for kind in changed_types.get(new.name, ()))
         if old and old.is_included and is_overridden:
             yield new, None
-        elif not _is_derived_here(new, editor):
+        else:
             yield new, old
 
 
@@ -162,6 +211,10 @@ def _breaks_routing(old: Record, new: Record) -> bool:
     if not routing or routing_of(new.manifest["spec"]):
         return False
     return bool(members_of(routing) or new.alias)
+
+
+def _name_holder(record: Record) -> str:
+    return record.owner.name if record.owner else f"namespace {record.key.namespace}"
 
 
 def _describe_holder(record: Record) -> str:

@@ -8,7 +8,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.derived import EXPORT_MARK, find_derivation
+from controllers.api.derived import EXPORT_MARK, SOURCE_MARK, find_derivation, has_endpoint_label
+from controllers.api.endpoint_group import source_endpoint
 from controllers.api.group import DESCRIPTION, GROUP, HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.move import place_name
 from controllers.api.proxy import PROXIABLE_TYPES
@@ -23,6 +24,7 @@ from kube.objects import ReadOnlyManifest
 from kube.text import pluralize
 from operations.change.admission import SharedNameRules, find_contract
 from operations.change.builder import ApexError, head_from_parameters, head_from_server_names
+from operations.read.conditions import is_waiting_fallback
 from operations.read.objects import at_active_place
 from operations.read.published import assemble_zone
 from operations.read.store import Record
@@ -66,7 +68,7 @@ class ZoneExport:
 
     Attributes:
         aliases: The ALIAS lines for the zone file.
-        omitted: Comment lines that name the record sets that are disabled, or consist only of a routing policy.
+        omitted: Comment lines that name the record sets that are disabled, wait for a source, or consist only of a routing policy.
         has_settings: Whether comments have Cloudflare's settings, which every line of a record set needs.
         notice: A warning that the provider has, or may have, further records. The file starts with it too.
     """
@@ -112,7 +114,7 @@ def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, n
     members: list[ReadOnlyManifest] = []
     aliases: list[ReadOnlyManifest] = []
     for manifest in manifests:
-        if _belongs_to_zone(manifest, zone) and _is_disabled(manifest):
+        if _belongs_to_zone(manifest, zone) and (_is_disabled(manifest) or is_waiting_fallback(manifest)):
             continue
         if reason := _skip_reason(manifest, zone, options):
             skipped.append(reason)
@@ -166,6 +168,8 @@ def _format_omitted(members: Iterable[ReadOnlyManifest]) -> Iterator[str]:
         subject = single_line(f"{_text(manifest, 'spec.name')} {_text(manifest, 'spec.type')}")
         if _is_disabled(manifest):
             yield f"; disabled: {subject}"
+        elif is_waiting_fallback(manifest):
+            yield f"; fallback for a source: {subject}"
         elif _has_only_routing(manifest):
             yield f"; routing not exported: {subject}"
 
@@ -246,6 +250,8 @@ def _comment(manifest: ReadOnlyManifest) -> str:
     is_local = _text(manifest, "spec.zoneRef.namespace") in ("", namespace)
     if derivation := find_derivation(labels, _text(manifest, "spec.type"), is_local=is_local):
         return EXPORT_MARK + derivation.describe_origin(namespace, annotations)
+    if has_endpoint_label(labels):
+        return f"{SOURCE_MARK} in namespace {source_endpoint(labels, annotations).namespace or namespace}"
     comment = annotations.get(DESCRIPTION) or _text(manifest, "spec.options.comment")
     return "" if comment.startswith(EXPORT_MARK) else comment
 

@@ -11,7 +11,7 @@ import dns.name
 import dns.rdatatype
 import yaml
 
-from controllers.api.derived import EXPORT_MARK
+from controllers.api.derived import EXPORT_MARK, SOURCE_MARK
 from controllers.api.group import DESCRIPTION
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.provider import parse_provider
@@ -66,6 +66,9 @@ _APEX_SIGNER_TYPES: Final = frozenset(
 )
 """The types that belong to the signer in a signed zone, and are ordinary data otherwise."""
 _PLACEHOLDER_SERVER: Final = "localhost"
+_EXPORTED_SOURCE: Final = Writer(
+    Origin.OTHER_WRITER, "a source of the exported zone", f'to import such a record, remove its comment "{SOURCE_MARK}"'
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -186,7 +189,12 @@ class _Importer:
         else:  # The source may be a listing or an export of the same zone, unless it names another provider.
             at_provider = in_source if source.provider in (None, target.provider.name) else {}
         others = {key: each for key, each in at_provider.items() if each.origin is Origin.OTHER_WRITER}
-        return left | {key: writer for key, writer in others.items() if key in in_source}
+        others = {key: writer for key, writer in others.items() if key in in_source}
+        if target.owner_id is None:  # Any of the owners may be the installation that the manifests are for.
+            for text, _ in describe_by_writer({key: each for key, each in others.items() if each.owner_id}):
+                self._warnings.append(f"{text}; apply their manifests only to the installation that has this ID")
+            others = {key: each for key, each in others.items() if not each.owner_id}
+        return left | others
 
     def _is_left_alone(self, owner: str, kind: str) -> bool:
         return (owner_fqdn(OwnerName(owner), self._domain), kind) in self._left_alone
@@ -312,9 +320,13 @@ class _Importer:
         owner, target = self._source.relative(rrset.owner), self._target
         if self._is_left_alone(owner, type_name(rrset.rdtype)):
             return None
+        comment = single_line(self._source.comments.get((rrset.owner, source_type), ""))
+        if SOURCE_MARK in comment:  # A copy would keep the source from getting its name, and outlive the source.
+            self._left_alone[owner_fqdn(owner, self._domain), kind] = _EXPORTED_SOURCE
+            return None
         fields = self._adapt(owner, kind, fields, (rrset.owner, source_type))
         manifest = build_record_set(owner, kind, fields, target.zone_name, target.namespace, target.provider)
-        if comment := single_line(self._source.comments.get((rrset.owner, source_type), "")):
+        if comment:
             manifest["metadata"]["annotations"] = {DESCRIPTION: comment}
         if occlusion := self._occlusions.find_occlusion(rrset):
             self._skip(owner, kind, SkipReason.OCCLUDED, occlusion)

@@ -26,7 +26,7 @@ from zonemodel.zonefile.scope import ReadScope, resolve_links
 STANDARD_INPUT: Final = "standard input"
 _YAML_SUFFIXES: Final = (".yaml", ".yml")
 _YAML_START: Final = re.compile(r"^(---|kind: dns#resourceRecordSet|ResourceRecordSets:)\s*$", re.MULTILINE)
-_YAML_FIRST_LINE: Final = re.compile(r"(?:\s*+#.*+)*+\s*+(?:[-?]\s|[^\s;]*:(?:\s|$))")
+_YAML_FIRST_LINE: Final = re.compile(r"(?:\s*#.*\n)*\s*(?:[-?]\s|[^\s;]*:(?:\s|$))")
 """A list item or a key, after any comments. No record of a zone file starts like that."""
 _JSON_START: Final = re.compile(r"^(\[\s*\{|\{)", re.MULTILINE)
 _INCLUDE: Final = re.compile(r'^\$INCLUDE\s+"?([^\s";]+)', re.MULTILINE | re.IGNORECASE)
@@ -127,7 +127,7 @@ class _Reader:
     def read_file(self, path: Path, origin: str | None, *, allows_fragment: bool = False) -> None:
         """Read one file. Only one that the user names can be a fragment: in a directory, it is more likely damaged."""
         data = read_bytes(path, str(path), self._scope)  # A pipe can be read only once.
-        text = decode_file(data, str(path))
+        text = _decode(data, str(path))
         if self._read_as_documents(path, data, text, origin):
             return
         if allows_fragment and is_fragment(text):
@@ -136,7 +136,7 @@ class _Reader:
             self.found.zones.append(read_master_text(text, origin, str(path), path.parent, self._scope))
 
     def read_piped(self, data: bytes, origin: str | None) -> None:
-        text = decode_file(data, STANDARD_INPUT)
+        text = _decode(data, STANDARD_INPUT)
         # As a path, this name makes the working directory the base for the files that the documents name.
         if not self._read_as_documents(Path(STANDARD_INPUT), data, text, origin):
             self.found.zones.append(read_pasted_text(text, origin, STANDARD_INPUT, self._octodns.default_ttl_s))
@@ -247,6 +247,12 @@ def origin_from_file_name(name: str) -> str | None:
     # A name such as db.192.0.2 abbreviates a reverse zone, and the order of its numbers is only a convention.
     is_domain = "." in domain and not domain.rpartition(".")[2].isdigit()
     return domain if is_domain and not validate_domain_name(domain) else None
+
+
+def _decode(data: bytes, name: str) -> str:
+    text = decode_file(data, name)
+    # If lines end with a carriage return alone, the first comment would hide all records after it.
+    return text if "\n" in text else text.replace("\r", "\n")
 
 
 def _has_field(items: Sequence[Any], name: str) -> bool:

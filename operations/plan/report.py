@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from controllers.api.condition import ConditionResult, ConditionStatus
+from controllers.api.condition import ConditionResult, ConditionStatus, Reason
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.core.preview.zone_diff import (
@@ -219,7 +219,7 @@ def _state_of(plan: ZoneDiff | RecordSetDiff) -> str:
 
 
 def _acceptance_label(result: ConditionResult | None) -> str:
-    if result is None or result.accepted:
+    if result is None or result.accepted or result.reason is Reason.FALLBACK:
         return ""
     return "rejected" if result.status is ConditionStatus.FALSE else "pending"
 

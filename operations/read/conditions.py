@@ -46,6 +46,8 @@ class ConditionGoal:
         """Check an object against the goal. Pass None if the object does not exist."""
         if obj is None:
             return WaitState(False, "not found", terminal=True)
+        if self.status == "True" and self.type.lower() in ("accepted", "programmed") and is_waiting_fallback(obj):
+            return WaitState(True)
         condition = find_condition(obj, self.type)
         if condition is None and self.type.lower() == "programmed":
             if obj.get("kind") in _SOURCE_KINDS:
@@ -161,12 +163,20 @@ def find_unmentioned_block(obj: ReadOnlyManifest) -> str:
     return str((obj["status"].get("blockedChange") or {}).get("message", ""))
 
 
+def is_waiting_fallback(obj: ReadOnlyManifest) -> bool:
+    """Return whether a RecordSet waits for a source to give up its name. That is its intended state, and no fault."""
+    accepted = find_condition(obj, "Accepted")
+    return accepted is not None and accepted.get("reason") == "Fallback" and is_current(obj, accepted)
+
+
 def pending_reasons(obj: ReadOnlyManifest, *, plain: bool = False) -> list[str]:
     """Return the reasons why an object is not ready, or an empty list if it is. `plain` is as in `format_condition`."""
     if not get_conditions(obj) and obj.get("kind") in RECONCILED_KINDS:
         return ["not reconciled yet; if this lasts, check that the manager runs"]
     if obj["metadata"].get("deletionTimestamp"):
         return [f"terminating: {DeletionGoal().evaluate(obj).message}"]
+    if is_waiting_fallback(obj):
+        return []
     reasons = [
         format_condition(obj, each, plain=plain)
         for each in get_conditions(obj)

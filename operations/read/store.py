@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, Reason
 from controllers.api.derived import CHILD_DS, DELEGATION, INCLUDED, Derivation, find_derivation, has_endpoint_label
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABEL, source_endpoint
-from controllers.api.group import DESCRIPTION, HOSTED_ZONES, ZONE_UNITS, ZONES
+from controllers.api.group import DESCRIPTION, FALLBACK_ANNOTATION, HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.managed_by import find_tool
 from controllers.api.meta import as_mapping
 from controllers.api.proxy import ProxyDecision, is_proxied, read_proxy_decision
@@ -30,7 +30,7 @@ from operations.output.escaping import escape_line
 from operations.output.notices import warn
 from operations.output.ordering import name_order
 from operations.read.classless import classless_name
-from operations.read.conditions import find_unmentioned_block, is_current
+from operations.read.conditions import find_unmentioned_block, is_current, is_waiting_fallback
 from operations.read.manifests import in_list_order, zone_ref_key
 from operations.read.objects import (
     SharedZone,
@@ -67,6 +67,8 @@ class ObjectStatus(StrEnum):
     """Accepted or Programmed is not true. Users see the reason of that condition instead of this word."""
     DELETING = "Deleting"
     DISABLED = "Disabled"
+    FALLBACK = "Fallback"
+    """The RecordSet takes over when a source gives up its name."""
     NEEDS_CONFIRMATION = "NeedsConfirmation"
     SHARED = "Shared"
     """The object is another team's Zone, whose status the user cannot read."""
@@ -248,6 +250,8 @@ def _summarize(obj: Mapping[str, Any], conditions: StoredConditions) -> tuple[Ob
         return ObjectStatus.DELETING, ""
     if guard_message(obj) and not find_unmentioned_block(obj):
         return ObjectStatus.NEEDS_CONFIRMATION, ""
+    if is_waiting_fallback(obj):
+        return ObjectStatus.FALLBACK, ""
     accepted, programmed = conditions.find(ConditionType.ACCEPTED), conditions.find(ConditionType.PROGRAMMED)
     is_waiting = accepted is not None and accepted.reason == Reason.RECONCILING
     if is_waiting and programmed is not None and programmed.reason == Reason.RECONCILE_ERROR:
@@ -390,6 +394,14 @@ class Record(StoredRecordSet):
         if choice == self.ptr_choice:
             return self
         return self._with_annotation(PTR_ANNOTATION, "" if choice == PtrChoice.AUTO else str(choice))
+
+    @property
+    def is_fallback(self) -> bool:
+        """Whether it is meant to wait while a source publishes its name."""
+        return self.meta.annotations.get(FALLBACK_ANNOTATION) == "true"
+
+    def as_fallback(self) -> Record:
+        return self._with_annotation(FALLBACK_ANNOTATION, "true")
 
     def _with_annotation(self, name: str, text: str) -> Record:
         annotations = {**(self.manifest["metadata"].get("annotations") or {}), name: text}

@@ -52,6 +52,8 @@ class Writer:
     origin: Origin
     name: str = ""
     takeover: str = ""
+    owner_id: str = ""
+    """The ID in the writer's ownership entries, if it is a dns-api or dnsweaver."""
 
 
 OURS: Final = Writer(Origin.OURS)
@@ -148,7 +150,7 @@ def _describe_owner(source: SourceZone, owner: str) -> Writer:
         place = f"--webhook {name_text(source.origin)}@URL"
     release = f"`dns-api ownership release {place} --owner {shlex.quote(owner)}`"
     takeover = f"if that owner has stopped, as an earlier installation has, run {release} and import the zone again"
-    return Writer(Origin.OTHER_WRITER, f"the dns-api or dnsweaver with the owner ID {quote(owner)}", takeover)
+    return Writer(Origin.OTHER_WRITER, f"the dns-api or dnsweaver with the owner ID {quote(owner)}", takeover, owner)
 
 
 def describe_by_writer(writers: Mapping[SetName, Writer]) -> Iterator[tuple[str, Writer]]:

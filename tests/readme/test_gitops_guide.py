@@ -73,6 +73,20 @@ def test_ingress_keeps_a_name_that_the_file_gets_later(shell: Shell) -> None:
     assert address_of(shell, "shop") == "192.0.2.99"
 
 
+def test_equal_record_of_the_file_outlasts_the_ingress(shell: Shell) -> None:
+    shell.ok(IMPORT)
+    shell.ok(CREATE_INGRESS)
+    wait_for_address(shell, "shop", INGRESS_ADDRESS)
+
+    commit(shell, f"shop A {INGRESS_ADDRESS}")
+    assert "Fallback: shop.example.com A" in shell.ok(f"{IMPORT} --dry-run")
+    shell.ok(IMPORT)
+    shell.ok("dns-api doctor")
+    shell.ok("kubectl delete ingress shop")
+    poll_until(lambda: "Fallback" not in shell.ok("dns-api record list"), "the file's record to take over")
+    assert address_of(shell, "shop") == INGRESS_ADDRESS
+
+
 def test_file_keeps_a_name_until_its_line_is_removed(shell: Shell) -> None:
     commit(shell, "shop A 192.0.2.99")
     shell.ok(IMPORT)

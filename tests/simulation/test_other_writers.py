@@ -12,7 +12,7 @@ import pytest
 
 from cli.zone.command import EXIT_SKIPPED
 from controllers.api.group import RECORD_SETS
-from tests.cli.command import Cli, Result
+from tests.cli.command import Cli, Result, documents
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
 from tests.simulator.backends import add_text
@@ -181,3 +181,11 @@ def test_writers_at_the_server_decide_what_a_file_adopts(zone: SharedZone) -> No
 def test_registry_entry_does_not_hold_back_a_move(zone: SharedZone) -> None:
     move = zone.cli.run("zone", "move", f"{PLATFORM}/public", "--name-server=ns.example.net", "--dry-run")
     assert (f"k8s.{DOMAIN} A" in move.stderr, "a-k8s" in move.stderr) == (True, False), move.output
+
+
+@pytest.mark.parametrize("zone", ["route53", "cloudflare"], indirect=True)
+def test_printed_manifests_have_our_own_records_and_not_those_of_other_owners(zone: SharedZone) -> None:
+    printed = zone.cli.run("zone", "import", f"--{zone.view.provider}", DOMAIN)
+    names = {each["spec"]["name"] for each in documents(printed) if each["kind"] == "RecordSet"}
+    assert (printed.code, names) == (0, {"www", "manual"}), printed.output
+    assert ("'green'" in printed.stderr, "'blue'" in printed.stderr) == (True, False)

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 import structlog
 
-from controllers.api.condition import Reason
+from controllers.api.condition import AWAITS_NAME_REASONS, Reason
 from controllers.api.endpoint_group import (
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
@@ -47,7 +47,7 @@ from zonemodel.records.address import format_address
 _log = structlog.get_logger(__name__)
 
 OWNER_LABELS: Final = (MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL, OWNER_NAME_LABEL)
-ACTIVE_REASONS: Final = (Reason.ACCEPTED, Reason.RECORD_SET_CONFLICT)
+ACTIVE_REASONS: Final = (Reason.ACCEPTED, *AWAITS_NAME_REASONS)
 """The reasons in the Accepted condition of a RecordSet that either has its name or is waiting for the name."""
 
 

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_unknown
 from controllers.api.derived import derivation_of, gives_way, is_for_source
-from controllers.api.record_set import RecordSet, is_active
+from controllers.api.record_set import RecordSet, is_active, is_fallback
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, ownership_of
 from controllers.core.declaration.eviction import EVICTED, is_claim_evicted
 from controllers.core.declaration.hostname import HostnameIndex
@@ -28,6 +28,7 @@ from controllers.core.state.parts import WITHDRAWAL_BYTES, assign_parts
 from controllers.core.state.relatives import Holders, claimed_names
 from controllers.core.zoneunit.draft import Draft
 from controllers.core.zoneunit.hold import POLL_S, Hold
+from controllers.core.zoneunit.rules.fallback import AWAITING_SOURCE, Fallbacks
 from controllers.core.zoneunit.rules.replacement import (
     AWAITING_DISPLACED,
     AWAITING_OLD_TYPE,
@@ -194,9 +195,13 @@ class ItemComposer:
         rank = self.draft.refused_items.rank
         heirs = rank_heirs(self.draft, valid)
 
-        def precedence(pair: tuple[RecordSet, UnitRecordSet]) -> tuple[bool, bool, float, Rank]:
+        def precedence(pair: tuple[RecordSet, UnitRecordSet]) -> tuple[bool, bool, float, bool, Rank]:
             claim, item = pair
-            return gives_way(claim), hostnames.is_newcomer(item), heirs.get(claim.key, math.inf), rank(*pair)
+            is_newcomer = hostnames.is_newcomer(item)
+            # A fallback goes after the sources that continue the answer, and before other tenants. The annotation
+            # must not help a tenant to a hostname that is neither its own nor in its own Zone.
+            is_next = is_fallback(claim) and (not is_newcomer or item.tenant == self.zone.meta.namespace)
+            return gives_way(claim), is_newcomer or is_next, heirs.get(claim.key, math.inf), not is_next, rank(*pair)
 
         return sorted(valid, key=precedence)
 
@@ -246,8 +251,12 @@ class ItemComposer:
         children = draft.inputs.authority.children
         usage = GrantUsage(self.zone, draft.inputs.labels_of, draft.items.values(), children, draft.inputs.include.zone)
         refused_items = self.draft.refused_items
+        fallbacks = Fallbacks(draft)
         all_displaced = []
         for claim, evaluated in self._order_valid(additions, hostnames):
+            if fallbacks.must_wait(claim):
+                draft.results[claim.key] = AWAITING_SOURCE
+                continue
             conflicting = [] if gives_way(claim) else owners.find_conflicting(evaluated)
             derived = [key for key in conflicting if gives_way(self.draft.find_claim(key))]
             blocking = [*conflicting, *hostnames.find_conflicting(evaluated), *occlusion.find_conflicting(evaluated)]
@@ -260,7 +269,7 @@ class ItemComposer:
             result = owners.admit(evaluated, *hiding, hostnames, usage, capacity, displaced=displaced)
             if result.reason is Reason.RECORD_SET_CONFLICT and is_type_change(draft, claim, {*blocking} - {*displaced}):
                 result = AWAITING_OLD_TYPE
-            draft.results[claim.key] = result
+            draft.results[claim.key] = fallbacks.explain(claim, result, blocking)
             if not result.accepted:
                 # The new item was rejected, so the refused items that it would have displaced keep their names.
                 for key in refused:

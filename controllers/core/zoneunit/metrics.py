@@ -68,6 +68,8 @@ def _pending_reason(claim: Zone | RecordSet | None, now: float) -> tuple[str, fl
         if condition is None and isinstance(kind, ConditionType):
             return NO_CONDITION_REASON, datetime.fromisoformat(claim.meta.creation_timestamp).timestamp()
         if condition is not None and condition.status is not ConditionStatus.TRUE:
+            if condition.reason == Reason.FALLBACK:
+                return None
             if condition.reason == Reason.RECORD_SET_CONFLICT and OWNER_NAME_LABEL in claim.meta.labels:
                 # Do not count the conflict of a generated RecordSet. Its source may ask for the same records that the
                 # hostname's holder publishes, which is no problem. Otherwise, the gauges count the source's hostname

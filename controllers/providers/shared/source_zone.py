@@ -221,7 +221,7 @@ class SourceZone:
         """Report a record set as skipped if the block fails on malformed input or raises SkipError."""
         try:
             yield
-        except (ValueError, TypeError, KeyError, AttributeError, dns.exception.DNSException) as error:
+        except (ValueError, TypeError, KeyError, AttributeError, OverflowError, dns.exception.DNSException) as error:
             reason = error.reason if isinstance(error, SkipError) else SkipReason.UNREADABLE
             detail = f"the field {error} is missing" if isinstance(error, KeyError) else str(error)
             self.skipped.append(SkippedRecordSet(self._canonical_name(name), kind, reason, detail))

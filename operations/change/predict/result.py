@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from controllers.api.condition import Reason
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 
@@ -39,7 +40,7 @@ def summarize_plan(plan: DryRunPlan) -> Prediction:
     rejections = {}
     for zone in plan.zones:
         for each in zone.record_sets:
-            if each.result and each.result.status == "False":
+            if each.result and each.result.status == "False" and each.result.reason is not Reason.FALLBACK:
                 name = owner_fqdn(OwnerName(each.owner), Fqdn(str(zone.domain_name)))
                 rejections[each.key] = f"{name} {each.type}: {each.result.reason}: {each.result.message}"
     guarded = [str(zone.domain_name) for zone in plan.zones if zone.guard_result]

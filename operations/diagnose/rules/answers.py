@@ -119,7 +119,7 @@ def _check_records(lookup: Lookup) -> Iterator[Finding]:
             continue
         if record.status is ObjectStatus.LIVE:
             yield from _check_health(zone, record)
-        elif not _is_equal_request(lookup, record):
+        elif record.status is not ObjectStatus.FALLBACK and not _is_equal_request(lookup, record):
             yield _explain_not_live(lookup, zone, record)
 
 

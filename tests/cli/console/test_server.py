@@ -123,6 +123,18 @@ async def test_unusual_forms(url: str, namespace: str, served_zone: str) -> None
         assert "2 record sets will change" in (await session.send(f"/zones/{namespace}/zone/import", form))[1]
 
 
+async def test_import_refuses_a_broken_transfer_and_leaves_out_exported_sources(
+    url: str, namespace: str, served_zone: str
+) -> None:
+    path, lines = f"/zones/{namespace}/zone/import", "_sip._tls.@ 60 SRV 1 1 443 sip.example.net.\r\n"
+    async with sign_in(url) as session:
+        _, broken = await session.send(path, {"text": f"{lines};; communications error: end of file\r\n"})
+        _, marked = await session.send(path, {"text": f"{lines}www 60 A 192.0.2.1 ; derived by dns-api from a source"})
+    assert "the transfer is incomplete" in broken
+    assert ("1 record set will change" in marked, f"_sip._tls.{served_zone}" in marked) == (True, True)
+    assert "left alone: a source of the exported zone" in marked.lower()
+
+
 async def test_pasted_lines_are_merged_and_removed_values_are_counted(
     url: str, cli: Cli, namespace: str, served_zone: str
 ) -> None:

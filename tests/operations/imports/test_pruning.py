@@ -16,6 +16,7 @@ import yaml
 
 from kube import system
 from operations.imports.pruning import PrunedShare
+from operations.imports.sources import read_piped_zones
 from tests.cli.command import Cli, Result
 from tests.effort import effort, vary_seed
 from tests.operations.imports import source_texts as texts
@@ -171,6 +172,20 @@ def test_octodns_zone_is_whole_only_with_all_of_its_files(zone: Zone) -> None:
     for path, reason in ((parts, "h21.yaml is empty"), (parts / "a.yaml", "only one part")):
         result = zone.run(path, "--prune")
         assert (result.code, reason in result.stderr, zone.hosts()) == (1, True, HOSTS), result.output
+
+
+@pytest.mark.parametrize("name", FORMATS)
+def test_line_ends_and_encoding_do_not_hide_the_format(name: str) -> None:
+    text = FORMATS[name]("z.test", HOSTS)
+    expected = read_piped_zones(text.encode(), "z.test")
+    assert [each.gap for each in expected.zones] == [""]
+    for newline, encoding in (("\r\n", "utf-8-sig"), ("\r\n", "utf-16"), ("\r", "utf-8")):
+        assert read_piped_zones(text.replace("\n", newline).encode(encoding), "z.test") == expected
+
+
+def test_infinite_ttl_is_unreadable() -> None:
+    text = FORMATS["gcloud.json"]("z.test", HOSTS).replace('"ttl": 60', '"ttl": Infinity', 1)
+    assert [each.reason for each in read_piped_zones(text.encode()).zones[0].skipped] == ["unreadable record"]
 
 
 def test_signed_transfer_is_a_whole_zone(zone: Zone) -> None:

@@ -12,7 +12,14 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from controllers.api.condition import ConditionStatus, ConditionType, Reason, condition_unknown, find_condition
+from controllers.api.condition import (
+    AWAITS_NAME_REASONS,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    condition_unknown,
+    find_condition,
+)
 from controllers.api.derived import INCLUDED, derivation_of, gives_way, included_from
 from controllers.api.include import may_displace_copy, overrides
 from controllers.api.record_set import RecordSet, accepted_reason, is_active
@@ -77,7 +84,7 @@ def _is_waiting_override(claim: RecordSet) -> bool:
 
     This reads the RecordSet's stored status, as the include controller does when it decides what to copy.
     """
-    has_conflict = accepted_reason(claim) == Reason.RECORD_SET_CONFLICT
+    has_conflict = accepted_reason(claim) in AWAITS_NAME_REASONS
     can_override = derivation_of(claim) is not INCLUDED and not gives_way(claim)
     return has_conflict and can_override and is_active(claim)
 

@@ -20,7 +20,7 @@ from controllers.api.derived import INCLUDED, derivation_of, gives_way, is_for_s
 from controllers.api.endpoint import CONVERTED_TYPES
 from controllers.api.endpoint_group import LEAVING_ANNOTATION
 from controllers.api.equal_requests import is_answered_by
-from controllers.api.record_set import RecordSet, is_active
+from controllers.api.record_set import RecordSet, is_active, is_fallback
 from controllers.api.replacement import can_replace, find_replacements, replacement_blocked
 from controllers.api.zone import has_duplicate_owner
 from controllers.api.zone_unit import UnitRecordSet
@@ -209,7 +209,7 @@ def find_reserved(draft: Draft) -> set[ObjectKey]:
     Suppose that an Ingress of `shop` changes `www` from A to CNAME. The A item is being deleted, but `blog` must not
     get `www` before the CNAME is admitted. If the CNAME is not admitted, `hold_in_accepted_zone` keeps the A item.
     """
-    candidates = _match_deletions(draft, draft.additions)
+    candidates = _match_deletions(draft, (each for each in draft.additions if not is_fallback(each)))
     return {key for key in candidates if is_for_source(draft.claims[key])}
 
 

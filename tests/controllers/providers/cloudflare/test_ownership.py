@@ -192,7 +192,7 @@ async def test_ownership_show_command_reads_cloudflare_zone(env: Harness) -> Non
 
 @pytest.mark.real_process
 @pytest.mark.parametrize("is_tracked", [False, True])
-async def test_printed_import_adopts_the_records_that_no_owner_tracks(
+async def test_printed_import_adopts_the_records(
     env: Harness, monkeypatch: pytest.MonkeyPatch, is_tracked: bool
 ) -> None:
     zone_id = await env.ready_zone(parameters=PARAMETERS if is_tracked else {})
@@ -207,9 +207,9 @@ async def test_printed_import_adopts_the_records_that_no_owner_tracks(
     result = await asyncio.to_thread(run_import, "--cloudflare", zone_id, "--name", ZONE)
     imported_zone, *imported = (each["spec"] for each in documents(result))
     assert imported_zone["adoption"] == {"zoneID": zone_id}
-    # Without --apply, the command cannot know whether the manifests are meant for the installation of that owner.
-    assert ("left alone: the dns-api or dnsweaver with the owner ID" in result.stderr) == is_tracked
+    # Without an API server, the command cannot know whether the manifests are meant for the installation of that owner.
+    assert ("warning: the dns-api or dnsweaver with the owner ID" in result.stderr) == is_tracked
     assert sorted(imported, key=lambda spec: spec["name"]) == [
         {**each["spec"], "adoption": {"recordIDs": sorted(env.record_ids(each["metadata"]["name"]))}}
-        for each in ([] if is_tracked else records)
+        for each in records
     ]

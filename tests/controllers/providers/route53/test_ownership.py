@@ -253,8 +253,8 @@ async def test_printed_import_adopts_the_records_that_no_owner_tracks(
     result = await asyncio.to_thread(run_import, "--route53", env.zone.id, "--name", "zone")
     imported_zone, *imported = (each["spec"] for each in documents(result))
     assert imported_zone["adoption"] == {"hostedZoneId": env.zone.id}
-    # Without --apply, the command cannot know whether the manifests are meant for the installation of that owner.
-    assert ("left alone: the dns-api or dnsweaver with the owner ID" in result.stderr) == is_tracked
+    # Without an API server, the command cannot know whether the manifests are meant for the installation of that owner.
+    assert ("warning: the dns-api or dnsweaver with the owner ID" in result.stderr) == is_tracked
     assert sorted(imported, key=lambda spec: spec["name"]) == [
-        {**each["spec"], "adoption": {"enabled": True}} for each in ([] if is_tracked else records)
+        {**each["spec"], "adoption": {"enabled": True}} for each in records
     ]
