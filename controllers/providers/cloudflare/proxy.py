@@ -114,7 +114,7 @@ class _Zone:
     listing: Listing
     earlier: Mapping[ObjectKey, ProxyDecision | None]
     requested: defaultdict[str, dict[ObjectKey, Item]]
-    cuts: set[str]
+    cuts: set[Fqdn]
 
     def decide(self, item: Item) -> ProxyDecision | None:
         """Return the decision for an item, or None if its name has nothing to do with the proxy."""
