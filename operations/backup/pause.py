@@ -22,7 +22,7 @@ from kube.errors import KubeError, NotFound
 from kube.objects import Manifest, ObjectKey
 from kube.timestamp import format_micro_time, utc_now
 from operations.output.errors import CommandError
-from operations.output.notices import inform, warn
+from operations.output.notices import warn
 
 STEP_DOWN_S: Final = 5.0
 """The leader reads its Lease at least twice in this time."""
@@ -98,7 +98,6 @@ async def pause_controllers(client: Client, leases: Sequence[Manifest], command:
     pause = Pause(client, leases, command)
     try:
         await pause.begin()
-        inform("pausing the controllers; name servers keep answering")
         renewal = asyncio.create_task(pause.keep_renewing())
         try:
             await asyncio.sleep(STEP_DOWN_S)
