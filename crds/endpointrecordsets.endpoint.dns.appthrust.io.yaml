@@ -616,7 +616,7 @@ spec:
                             description: Explanation of the reason.
                           warning:
                             type: string
-                            description: A likely mistake, such as a private address in a public zone.
+                            description: Set if a public Zone has a private address that it would now refuse.
                     recordSets:
                       type: array
                       description: RecordSets generated for the hostname.

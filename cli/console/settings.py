@@ -10,6 +10,7 @@ from cli.console.changes import collect_errors
 from cli.console.cluster import zone_path
 from cli.console.review import LIFE_CYCLE_WAIT_S, Dialog, Download, review_change
 from cli.console.server import Page, Redirect, Request
+from controllers.api.zone_tree import declared_reach
 from kube.text import pluralize
 from operations.backup.archive import encode_backup
 from operations.backup.zone_backup import backup_name, collect_zone_backup, describe_secrets
@@ -96,11 +97,11 @@ async def delegation(request: Request) -> Page | Redirect:
                 force=False,
             )
             done = Redirect(f"{zone_path(zone)}/delegation", "Saved. The parent zone follows within a few seconds.")
-            has_new_reach = request.field(reach.FIELD) not in ("", reach.format_reach(zone.spec.reachable_from))
+            has_new_reach = request.field(reach.FIELD) not in ("", reach.format_reach(declared_reach(zone)))
             return await review_change(request, proposal, Dialog(done, zone, always_asks=has_new_reach, wait_s=0))
     stored = zone.manifest["spec"].get("delegation")
     current = {"delegation": "off" if stored is None else "on", TTL_FIELD: str((stored or {}).get("ttl", ""))}
-    current[reach.FIELD] = reach.format_reach(zone.spec.reachable_from)
+    current[reach.FIELD] = reach.format_reach(declared_reach(zone))
     shown = {"form": request.form if errors else current, "state": describe_delegation(zone)}
     return Page("delegation", zone=zone, errors=errors, **shown)
 

@@ -49,7 +49,8 @@ def sources_command(
         list[str] | None, _list_option("SELECTOR", "Sources to publish for names that no selected source has.")
     ] = None,
     exclude_network: Annotated[
-        list[str] | None, _list_option("NETWORK|private", "Addresses that sources cannot publish.")
+        list[str] | None,
+        _list_option("NETWORK|private|default", "Addresses not to publish. A public zone's default is private."),
     ] = None,
     *,
     include_hostname: Annotated[

@@ -21,10 +21,14 @@ def list_addresses(spec: RecordSetSpec) -> list[str]:
     if spec.type in ("A", "AAAA"):
         texts += _walk_strings((spec.options or {}).get(ROUTING))
     if bindings := spec.https or spec.svcb:
-        for hints in _HINTS.findall(" ".join(each.params or "" for each in bindings.records)):
-            texts += hints.split(",")
+        texts += list_hints(" ".join(each.params or "" for each in bindings.records))
     # A routing policy also has other text, such as the IDs of its members.
     return list(filter(is_address, dict.fromkeys(texts)))
+
+
+def list_hints(text: str) -> list[str]:
+    """Return the addresses in the parameters `ipv4hint` and `ipv6hint` of SVCB or HTTPS records, given as text."""
+    return [each for hints in _HINTS.findall(text) for each in hints.split(",") if is_address(each)]
 
 
 def _walk_strings(value: object) -> Iterator[str]:

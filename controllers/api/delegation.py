@@ -122,3 +122,8 @@ def read_dnskeys(data: Mapping[str, Any] | None) -> frozenset[str] | None:
     """
     keys = (data or {}).get(DNSKEYS_FIELD)
     return frozenset(map(str, keys[:MAX_DNSKEYS])) if isinstance(keys, list | tuple) else None
+
+
+def is_signed(data: Mapping[str, Any] | None) -> bool:
+    """Return whether a zone's provider data shows that the zone is signed, or is about to be."""
+    return "dnssec" in (data or {}) or bool(read_dnskeys(data))

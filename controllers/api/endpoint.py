@@ -75,6 +75,8 @@ class EndpointReason(StrEnum):
     AMBIGUOUS_ZONE = "AmbiguousZone"
     NOT_SELECTED = "NotSelected"
     ADDRESSES_EXCLUDED = "AddressesExcluded"
+    PRIVATE_ADDRESS = "PrivateAddress"
+    REACH_UNKNOWN = "ReachUnknown"
     PROXY_REQUIRED = "ProxyRequired"
     REMOVAL_NOT_CONFIRMED = "RemovalNotConfirmed"
     SOURCE_UNKNOWN = "SourceUnknown"
@@ -98,6 +100,7 @@ UNKNOWN_REASONS: Final = frozenset(
         EndpointReason.CONVERSION_UNAVAILABLE,
         EndpointReason.NAMESPACE_NOT_RESOLVED,
         EndpointReason.NO_TARGETS,
+        EndpointReason.REACH_UNKNOWN,
         EndpointReason.AWAITING_HANDOVER,
         EndpointReason.HANDOVER_UNSAFE,
     }
@@ -591,7 +594,7 @@ class HostnamePlacement(Model):
     ]
     message: Annotated[str, Field(description="Explanation of the reason.")]
     warning: Annotated[
-        str | None, Field(description="A likely mistake, such as a private address in a public zone.")
+        str | None, Field(description="Set if a public Zone has a private address that it would now refuse.")
     ] = None
 
 

@@ -53,6 +53,8 @@ class ProviderTraits:
             trait, but ask `zone_tree.Servers`.
         may_shadow_delegation: Whether the server of a parent zone can also have a child zone that the provider cannot
             remove. The server then answers from that child zone, even if the parent delegates the child elsewhere.
+        reports_glue: Whether the provider reads the addresses of the zone's own name servers from the zone, and reports
+            them in `status.provider.data`.
         serves_transfers: Whether secondary name servers may transfer the zones. Record sets must then stay within the
             limits in `controllers.api.transfer_limit`.
         manages_dnssec_keys: Whether dns-api has the keys of a signed zone. If so, a zone that reports no keys is
@@ -75,6 +77,7 @@ class ProviderTraits:
     has_server_groups: bool = False
     is_cloud: bool = False
     may_shadow_delegation: bool = False
+    reports_glue: bool = False
     serves_transfers: bool = False
     manages_dnssec_keys: bool = False
     has_only_declared_records: bool = False
@@ -126,6 +129,7 @@ TRAITS: Final[Mapping[str, ProviderTraits]] = MappingProxyType(
         f"rfc2136.{GROUP}": ProviderTraits(
             creates_zones=False,
             may_shadow_delegation=True,
+            reports_glue=True,
             serves_transfers=True,
             has_proxy=False,
             aliases=Aliases.NONE,

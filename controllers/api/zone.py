@@ -267,6 +267,10 @@ class AutomaticDelegation(Model):
             "Defaults to the zone's own group.",
         ),
     ] = None
+    skip_public_parents: Annotated[
+        bool | None,
+        Field(description="If true, the same as spec.reachableFrom: PrivateNetwork, which takes precedence."),
+    ] = None
 
 
 class ReachableFrom(StrEnum):
@@ -346,9 +350,10 @@ class ZoneSpec(Model):
         ReachableFrom | None,
         Field(
             description="Where the zone's name servers can be queried from. This restricts no query. A public parent "
-            "never delegates to a zone on a PrivateNetwork, and a zone on the Internet warns about private addresses. "
-            "Defaults to PrivateNetwork if the Zone has no spec.delegation and its ZoneClass lists only private name "
-            "servers. At Route 53 and Cloudflare, the ZoneClass decides."
+            "never delegates to a zone on a PrivateNetwork, and a zone on the Internet takes no private addresses "
+            "from sources. Defaults to PrivateNetwork if the Zone has no spec.delegation and only private name servers, "
+            "and to Internet if its name servers have only public addresses and are in no named server group. "
+            "At Route 53 and Cloudflare, the ZoneClass decides."
         ),
     ] = None
     reverse: Annotated[

@@ -221,7 +221,8 @@ class ZoneSources(Model):
         tuple[str, ...] | None,
         Field(
             description="Networks such as 10.0.0.0/8 whose addresses are not published for sources or copied from "
-            "an included Zone. The entry `private` stands for all private, shared, link-local and loopback networks."
+            "an included Zone. The entry `private` stands for all private, shared, link-local and loopback networks. "
+            "In a public Zone, the default is [private] for new names, and [] allows every address."
         ),
         ATOMIC_LIST,
     ] = None

@@ -18,6 +18,11 @@ would publish the name servers of the LAN, and lead to servers that other client
 This is the only module that decides whether a zone is public or private. `Servers.serving` has the rule. For many
 zones the answer is unknown, and such a zone counts as neither public nor private. See ADR 0033.
 
+A zone can also be public only because of the addresses of its name servers. Nobody has confirmed that, and the result
+can change with any edit of those addresses. So it keeps new private data out of the zone, but never removes or freezes
+what the zone has already, and never makes something count as safe. Code that does one of those things reads
+`Servers.is_certainly_public` instead of `Servers.is_public`.
+
 This module does no I/O. Callers look the Zones up themselves, because the core controller reads ZoneUnits, while a
 command reads only the objects that its user may read.
 """
@@ -30,6 +35,7 @@ from enum import Enum, auto
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Final, TypeVar
 
+from controllers.api.delegation import read_glue
 from controllers.api.meta import FullRef
 from controllers.api.move import MoveStep
 from controllers.api.server_group import PRIVATE_GROUP, group_of_class
@@ -62,12 +68,16 @@ class Servers:
             other providers, two ZoneClasses can lead to different servers, or to different views of one server.
         reachable_from: Whether the zone is public or private, or None if that is unknown. Outside the clouds, the
             answer depends on the Zone, so `of_class` and `of_unit` leave it unknown until `serving` is called.
+        is_inferred: Whether the zone is public only because its name servers have public addresses.
+        is_undecided: Whether the name servers are not known yet, so that the zone may still turn out to be public.
     """
 
     provider: str
     group: str | None
     zone_class: ObjectKey | None
     reachable_from: ReachableFrom | None = field(default=None, compare=False)
+    is_inferred: bool = field(default=False, compare=False)
+    is_undecided: bool = field(default=False, compare=False)
 
     @classmethod
     def build(cls, provider: str, group: str | None, zone_class: ObjectKey) -> Servers:
@@ -103,24 +113,29 @@ class Servers:
         """Return these servers with the answer to whether `zone` is public or private. The first rule that fits wins:
 
         1. At a cloud, the ZoneClass decides.
-        2. The Zone's `spec.reachableFrom` decides.
-        3. A Zone that asks for no delegation is private if its ZoneClass lists only private name servers.
+        2. The Zone's `spec.reachableFrom` decides, or else `spec.delegation.skipPublicParents`.
+        3. A Zone that asks for no delegation is private if its ZoneClass lists only private name servers. Companies
+           delegate to private addresses on purpose, so a Zone that asks for a delegation is not.
+        4. A Zone in the default server group is public if its name servers have only public addresses.
 
-        A Zone that asks for a delegation gets no default, because companies delegate to private addresses on purpose.
-        Nor does a secondary zone, whose name servers are listed on its primary.
+        A secondary zone gets no default, because its name servers are listed on its primary.
         """
         if zone is None or self.reachable_from is not None:
             return self
-        if zone.spec.reachable_from is not None:
-            return replace(self, reachable_from=zone.spec.reachable_from)
-        if zone.spec.delegation is not None or zone.spec.secondary is not None:
+        if (declared := declared_reach(zone)) is not None:
+            return replace(self, reachable_from=declared)
+        if zone.spec.secondary is not None:
             return self
-        if zone_class is None:
-            # The ZoneClass is missing, or the user may not read it. The status has the core controller's last result.
-            is_private = zone.status.reachable_from is ReachableFrom.PRIVATE_NETWORK
-        else:
-            is_private = are_private_servers(_list_name_servers(zone_class))
-        return replace(self, reachable_from=ReachableFrom.PRIVATE_NETWORK) if is_private else self
+        found = _infer_reach(zone, zone_class)
+        if found is ReachableFrom.PRIVATE_NETWORK and zone.spec.delegation is None:
+            return replace(self, reachable_from=found)
+        if self.group not in (DEFAULT_SERVER_GROUP, None) or zone.spec.catalog:
+            return self
+        if found is ReachableFrom.INTERNET:
+            return replace(self, reachable_from=found, is_inferred=True)
+        awaits_servers = traits_of(self.provider).reports_glue or (self.is_hosted and zone_class is None)
+        has_report = bool(zone.status.name_servers) or zone.status.provider is not None
+        return replace(self, is_undecided=True) if awaits_servers and not has_report else self
 
     @property
     def is_hosted(self) -> bool:
@@ -128,8 +143,13 @@ class Servers:
 
     @property
     def is_public(self) -> bool:
-        """Whether the whole Internet is known to reach the zone."""
+        """Whether the whole Internet reaches the zone."""
         return self.reachable_from is ReachableFrom.INTERNET
+
+    @property
+    def is_certainly_public(self) -> bool:
+        """Whether the zone is at a public cloud, or its owner has declared it to be public."""
+        return self.is_public and not self.is_inferred
 
     @property
     def is_private(self) -> bool:
@@ -146,12 +166,14 @@ class Servers:
         """Whether the zone is public, or nothing suggests otherwise. A named server group suggests an internal view."""
         return self.is_public or (self.group == DEFAULT_SERVER_GROUP and not self.is_private)
 
-    def stays_out_of(self, parent: Servers) -> bool:
+    def stays_out_of(self, parent: Servers, *, is_established: bool = False) -> bool:
         """Return whether this zone is private and `parent` is public, so that the parent must not publish its data.
 
         The result is false for two zones on the same name servers, because those servers answer for both zones anyway.
+        `is_established` says that the parent has the data already, which only a certainly public parent must give up.
         """
-        return self.is_private and parent.is_public and not self.are_shared_with(parent)
+        is_public = parent.is_certainly_public if is_established else parent.is_public
+        return self.is_private and is_public and not self.are_shared_with(parent)
 
     def are_shared_with(self, other: Servers) -> bool:
         """Return whether both zones are known to be hosted zones in the same server group.
@@ -167,6 +189,37 @@ class Servers:
         zone ignores `requested`.
         """
         return self.group if requested is None or self.is_private_cloud_zone else requested
+
+
+def declared_reach(zone: Zone) -> ReachableFrom | None:
+    """Return where a Zone's spec says that the zone is reachable from, if it does."""
+    delegation = zone.spec.delegation
+    if zone.spec.reachable_from is None and delegation is not None and delegation.skip_public_parents:
+        return ReachableFrom.PRIVATE_NETWORK
+    return zone.spec.reachable_from
+
+
+def _infer_reach(zone: Zone, zone_class: ZoneClass | None) -> ReachableFrom | None:
+    """Return who can reach a zone according to the names and addresses of its name servers, if they show that."""
+    traits = traits_of(zone.spec.provider.name)
+    if traits.reports_glue:
+        return ReachableFrom.INTERNET if _are_public_servers(list_reported_servers(zone)) else None
+    if zone_class is None:
+        # The ZoneClass is missing, or the user may not read it. The status has the core controller's last result.
+        is_possible = traits.has_server_groups or zone.status.reachable_from is ReachableFrom.PRIVATE_NETWORK
+        return zone.status.reachable_from if is_possible else None
+    servers = _list_name_servers(zone_class)
+    if are_private_servers(servers):
+        return ReachableFrom.PRIVATE_NETWORK
+    return ReachableFrom.INTERNET if _are_public_servers(servers) else None
+
+
+def list_reported_servers(zone: Zone) -> dict[str, list[str]]:
+    """Return the name servers in a Zone's status, each with the addresses that the provider has found in the zone."""
+    servers: dict[str, list[str]] = {name: [] for name in zone.status.name_servers}
+    for name, address in read_glue(zone.status.provider.data if zone.status.provider is not None else None):
+        servers.setdefault(name, []).append(address)
+    return servers
 
 
 def _list_name_servers(zone_class: ZoneClass) -> dict[str, list[str]]:
@@ -191,6 +244,27 @@ def are_private_servers(servers: Mapping[str, Collection[str]]) -> bool:
         if not has_local_name and not has_private_addresses:
             return False
     return bool(servers)
+
+
+def _are_public_servers(servers: Mapping[str, Collection[str]]) -> bool:
+    """Return whether some name server has a known address, and no address or name belongs to a private network."""
+    addresses = [address for each in servers.values() for address in each]
+    if not addresses or not _LOCAL_DOMAINS.isdisjoint(with_ancestors(servers)):
+        return False
+    try:
+        return not any(map(is_private_address, addresses))
+    except ValueError:
+        return False
+
+
+def withholds_private_addresses(zone: Zone, servers: Servers) -> bool:
+    """Return whether a Zone has the default of `spec.sources.excludeNetworks` that keeps private addresses out.
+
+    The default applies to a public zone, and already to a zone that may be about to become public.
+    """
+    if zone.spec.sources is not None and zone.spec.sources.exclude_networks is not None:
+        return False
+    return servers.is_public or servers.is_undecided or is_moving_to_cloud(zone)
 
 
 def find_local_address(addresses: Iterable[str | bytes]) -> str | None:
@@ -230,9 +304,9 @@ def explain_contradiction(provider: str, declared: str | None, group: str | None
 
 def may_widen_audience(target: Servers, source: Servers) -> bool:
     """Return whether copying the names of the zone `source` to the zone `target` may show them to further clients."""
-    if source.is_public:
+    if source.is_certainly_public:
         return False
-    if target.is_public:
+    if target.is_certainly_public or (target.is_public and not source.is_public):
         return True
     # If neither view of a domain is known to be public, the default server group is the public one by convention.
     if target.group == DEFAULT_SERVER_GROUP and source.group != DEFAULT_SERVER_GROUP:
@@ -252,24 +326,24 @@ class Link(Enum):
     """The parent does not delegate: the child is in another view or may be, or the parent is a private cloud zone."""
 
 
-def find_link(parent: Servers, child: Servers, child_view: str | None = None) -> Link:
+def find_link(parent: Servers, child: Servers, child_view: str | None = None, *, has_cut: bool = False) -> Link:
     """Return how the clients of a parent zone reach a child zone.
 
-    `child_view` is the child's `spec.delegation.serverGroup`.
+    `child_view` is the child's `spec.delegation.serverGroup`. `has_cut` says that the parent has NS records for it.
     """
     if parent.are_shared_with(child):
         return Link.SAME_SERVERS
-    return Link.DELEGABLE if can_delegate(parent, child, child_view) else Link.NONE
+    return Link.DELEGABLE if can_delegate(parent, child, child_view, has_cut=has_cut) else Link.NONE
 
 
-def can_delegate(parent: Servers, child: Servers, child_view: str | None = None) -> bool:
+def can_delegate(parent: Servers, child: Servers, child_view: str | None = None, *, has_cut: bool = False) -> bool:
     """Return whether a parent zone may publish NS records for a child zone.
 
     A child in the default server group can be delegated from any group, and any other child only from its own group. If
     the child sets `spec.delegation.serverGroup`, that `child_view` counts as its group. A private cloud zone never
-    delegates, and a public zone never delegates to a private one.
+    delegates, and a public zone does not delegate to a private one. `has_cut` says that the parent has the NS records.
     """
-    if parent.is_private_cloud_zone or child.stays_out_of(parent):
+    if parent.is_private_cloud_zone or child.stays_out_of(parent, is_established=has_cut):
         return False
     return is_visible(child.view(child_view), parent.group)
 
@@ -307,15 +381,15 @@ def may_refer_to(
 def is_in_other_view(parent: Servers, child: Servers, child_view: str | None = None) -> bool:
     """Return whether the clients of a parent zone certainly cannot reach a child zone, because it is in another view.
 
-    That is always so for a private child of a public parent. Otherwise, the result is false if either server group is
+    That is always so for a private child of a certainly public parent. Otherwise, the result is false if either server group is
     unknown. It is also false for two private cloud zones, which may be attached to the same VPCs although neither
     delegates. `child_view` is the child's `spec.delegation.serverGroup`.
     """
-    if child.stays_out_of(parent):
+    if child.stays_out_of(parent, is_established=True):  # The result freezes names that the parent has published.
         return True
     if parent.group is None or child.group is None or parent.group == child.group:
         return False
-    return find_link(parent, child, child_view) is Link.NONE
+    return find_link(parent, child, child_view, has_cut=True) is Link.NONE
 
 
 def is_cut_off(parent: Servers, children: Iterable[tuple[Zone, Servers]], *, is_below_private: bool = False) -> bool:

@@ -73,11 +73,11 @@ class Origins:
         `view_count` is the number of Zones that have the forward zone's domain.
         """
         own, other = self._servers_of(reverse), self._servers_of(forward)
-        if other.is_public:
+        if other.is_certainly_public:
             return False
         # If a domain has several views, any view that is not known to be public can be the internal one.
         may_be_internal = not is_visible(other.group, DEFAULT_SERVER_GROUP) or view_count > 1
-        return may_be_internal or other.stays_out_of(own)
+        return may_be_internal or other.stays_out_of(own, is_established=self.has_pointers(forward.zone.ref.name))
 
     def _servers_of(self, spec: ZoneUnitSpec) -> Servers:
         zone_class = self.zone_class(spec.zone.zone_class_ref.key)

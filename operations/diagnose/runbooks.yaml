@@ -299,7 +299,7 @@ StillPublished:
   meaning: A name server still returns the address.
   action: Query the server named in the message with `dig @SERVER NAME`. Secondaries can lag by the SOA refresh interval.
 AmbiguousZone:
-  meaning: Several Zones have the hostname's domain, and none of them says which sources it publishes.
+  meaning: Several Zones have the hostname's domain, none of them says which sources it publishes, and their records do not show that either.
   action: Set spec.sources.select in the Zones, for example with `dns-api zone sources`.
 NotSelected:
   meaning: No Zone of the hostname's domain selects the source.
@@ -313,6 +313,12 @@ HandoverUnsafe:
 AddressesExcluded:
   meaning: Every address of the source is in a network that the Zone excludes.
   action: Give the source a public address or a target annotation, or publish it in an internal Zone.
+PrivateAddress:
+  meaning: The source has only private addresses, and its Zone is public.
+  action: "Give the source a public address or a target annotation, or publish it in a private Zone. If the Zone should have private addresses, set its spec.sources.excludeNetworks to [], for example with `dns-api zone sources ZONE --exclude-network none`."
+ReachUnknown:
+  meaning: The source has only private addresses, and its Zone has no name servers yet that would show whether it is public.
+  action: Wait. If this lasts, see the Zone's conditions, or set its spec.reachableFrom.
 ProxyRequired:
   meaning: The source's target, such as a Cloudflare Tunnel, works only behind Cloudflare's proxy, and no Zone at Cloudflare selects the source.
   action: Select the source in a Zone at Cloudflare, or set spec.sources.ignoreTargetAnnotations in the Zone to publish the source's own address.

@@ -14,7 +14,7 @@ from controllers.api.delegation import read_dnskeys
 from controllers.api.move import Move, MovePhase, MoveStep
 from controllers.api.traits import traits_of
 from controllers.api.zone import count_switched, pending_move
-from controllers.api.zone_tree import Servers, explain_contradiction
+from controllers.api.zone_tree import Servers, declared_reach, explain_contradiction
 from controllers.core.state.grant import evaluate_zone_grant
 from kube.client import Client
 from kube.objects import Manifest
@@ -64,7 +64,7 @@ async def propose_start(
     destination = await choose_destination(reader, old, outside.records, request)
     new = destination.side
     await require_provider(client, new.zone.spec.provider.name)
-    if reason := explain_contradiction(new.zone.spec.provider.name, zone.spec.reachable_from):
+    if reason := explain_contradiction(new.zone.spec.provider.name, declared_reach(zone)):
         fix = f"to make it public, first run `dns-api zone set {zone.key} --reachable-from default`"
         raise CommandError(f"zone {zone.domain} is declared to be on a private network, but {reason}; {fix}")
     _require_own_name_servers(new, outside.records)

@@ -73,6 +73,14 @@ def requested_hostnames(endpoint: Mapping[str, Any]) -> Iterator[RequestedHostna
             yield RequestedHostname(escape_line(hostname), source, found["state"], found["reason"], message, fix)
 
 
+def find_private_addresses(endpoint: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield each hostname with the key of a public Zone that has a private address for it only because it had one before."""
+    for entry in (endpoint.get("status") or {}).get("hostnames", ()):
+        for placement in entry.get("placements", ()):
+            if placement.get("warning"):
+                yield escape_line(entry["hostname"]), escape_line("{namespace}/{name}".format(**placement["ref"]))
+
+
 def _read_states(endpoint: Mapping[str, Any]) -> dict[str, Mapping[str, str]]:
     """Return the `publication` of each hostname, which is empty outside the Zones."""
     status = endpoint.get("status") or {}

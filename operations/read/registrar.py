@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from controllers.api.zone_sources import is_private_address
+from controllers.api.zone_tree import declared_reach
 from operations.read.apex import ApexRecord, published_by_key
 from operations.read.objects import StoredZone, servers_of
 from operations.read.published import is_secondary_or_catalog
@@ -51,7 +52,7 @@ def build_delegation(zone: StoredZone, apex: Sequence[ApexRecord], records: Sequ
     ):  # A catalog is not delegated, and the delegation of a secondary zone is up to its primary.
         return None
     # A zone that is private only by default may be a trial that is about to become public, unless it is a second view.
-    is_private_on_purpose = zone.spec.reachable_from is not None or zone.spec.include is not None
+    is_private_on_purpose = declared_reach(zone) is not None or zone.spec.include is not None
     if is_private_on_purpose and servers_of(zone).is_private:
         return None
     domain = zone.domain

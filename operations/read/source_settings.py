@@ -11,7 +11,7 @@ from controllers.api.zone_sources import AddressFamily, ParentKind, ServiceType,
 from controllers.apps.shared.filters import format_selector, parse_selector
 from kube.objects import Manifest
 from operations.read.objects import StoredZone
-from operations.read.values import InputError, parse_ttl
+from operations.read.values import DEFAULT, InputError, parse_ttl
 from operations.read.views import NONE
 
 ALL: Final = "all"
@@ -130,7 +130,7 @@ def format_sources(zone: StoredZone) -> dict[str, list[str]]:
     hostnames, defaults = sources.get("hostnames", {}), sources.get("defaults", {})
     return {
         **{name: list(map(format_source_selector, sources.get(name, ()))) for name in ("select", "fallback")},
-        "excludeNetworks": list(sources.get("excludeNetworks", ())),
+        "excludeNetworks": [NONE] if sources.get("excludeNetworks") == [] else list(sources.get("excludeNetworks", ())),
         **{name: list(hostnames.get(field, ())) for name, field in _HOSTNAME_LISTS.items()},
         "defaults": [f"{name}={_format_default(defaults[key])}" for name, key in _DEFAULTS.items() if key in defaults],
         "options": [name for name, field in _OPTIONS.items() if sources.get(field)],
@@ -142,7 +142,8 @@ def build_sources_patch(zone: StoredZone, edits: Mapping[str, Sequence[str]]) ->
     stored = zone.manifest["spec"].get("sources") or {}
     patch: dict[str, Any] = {}
     for name, texts in edits.items():
-        entries = [] if list(texts) == [NONE] else list(texts)
+        # Without `excludeNetworks`, a public Zone leaves out private addresses, so an empty list is a value of its own.
+        entries = [] if list(texts) == [DEFAULT if name == "excludeNetworks" else NONE] else list(texts)
         if entries == format_sources(zone)[name]:
             continue  # Keep the form that the author chose.
         try:
@@ -151,7 +152,8 @@ def build_sources_patch(zone: StoredZone, edits: Mapping[str, Sequence[str]]) ->
             raise InputError(name, str(error)) from error
     if "hostnames" in patch and not any(patch["hostnames"].values()):
         patch["hostnames"] = None
-    return {"sources": patch if any((stored | patch).values()) else None}
+    result = stored | patch
+    return {"sources": patch if any(result.values()) or result.get("excludeNetworks") is not None else None}
 
 
 def _replace_field(sources: Mapping[str, Any], name: str, entries: list[str]) -> dict[str, Any]:
@@ -169,4 +171,6 @@ def _replace_field(sources: Mapping[str, Any], name: str, entries: list[str]) ->
         if len(defaults) < len(entries):
             raise ValueError("each default can be given only once; separate several values with commas")
         return {name: dict.fromkeys(sources.get(name, ())) | defaults}
-    return {name: entries if name == "excludeNetworks" else list(map(parse_source_selector, entries))}
+    if name == "excludeNetworks":
+        return {name: [] if entries == [NONE] else entries}
+    return {name: list(map(parse_source_selector, entries))}

@@ -9,6 +9,7 @@ from functools import partial
 from controllers.api.group import ZONES
 from controllers.api.server_group import group_of_class
 from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_tree import Servers
 from kube.client import Client
 from kube.objects import Manifest
 from operations.change.proposal import Effect, Fate, Step, Wait, WriteContext
@@ -23,6 +24,7 @@ from operations.zones.connection import CloudConnection, describe_account, is_tu
 from operations.zones.deletion import Deletion, delete_zone, finish_deletion, is_name_taken
 from operations.zones.lifecycle import ZoneRequest, build_zone, read_future_class
 from operations.zones.parent import choose_delegation, wait_for_delegation
+from operations.zones.second_view import choose_view_settings
 from operations.zones.secondary import create_with_key, has_tried_transfer, wait_for_transfer
 from operations.zones.settings import is_signed
 from operations.zones.sharing import allows_all_namespaces
@@ -37,7 +39,7 @@ class CreateZone(Step):
         zone_class: The new or existing class of the Zone, or None if the user cannot read the class.
         key_text: The TSIG key of a secondary zone.
         precedes_records: Later steps write to the zone, so this one waits until it is accepted.
-        account_notes: The lines of the plan that name the cloud account.
+        account_notes: The lines of the plan that name the cloud account, and the sources of a second view.
     """
 
     request: ZoneRequest
@@ -46,6 +48,7 @@ class CreateZone(Step):
     key_text: str | None = field(default=None, repr=False)
     precedes_records: bool = False
     account_notes: Sequence[str] = ()
+    is_second_view: bool = False
 
     @classmethod
     async def build(
@@ -61,8 +64,19 @@ class CreateZone(Step):
         parsed = parse_required(StoredZone.parse, zone)
         zone_class = await read_future_class(client, parsed, classes)
         zone["spec"] |= await choose_delegation(client, parsed, zone_class, delegate)
+        created = StoredZone.parse(zone)
+        servers = Servers.of_zone(created, group_of_class(zone_class), zone_class)
+        view_settings, view_notes = await choose_view_settings(client, created, servers)
+        zone["spec"] |= view_settings
         notes = await describe_account(client, parsed, request.connection)
-        return cls(request, [*classes, zone], zone_class, key_text, account_notes=notes)
+        return cls(
+            request,
+            [*classes, zone],
+            zone_class,
+            key_text,
+            account_notes=[*notes, *view_notes],
+            is_second_view=bool(view_settings),
+        )
 
     @property
     def server_group(self) -> str:
@@ -78,8 +92,9 @@ class CreateZone(Step):
 
     def __str__(self) -> str:
         name, class_name = format_keys([self.zone.key, self.zone.class_key])
-        sharing = ", open to all namespaces like its parent" if allows_all_namespaces(self.zone) else ""
-        sources = " and its parent's source settings" if self.zone.spec.sources else ""
+        is_child = not self.is_second_view
+        sharing = ", open to all namespaces like its parent" if is_child and allows_all_namespaces(self.zone) else ""
+        sources = " and its parent's source settings" if is_child and self.zone.spec.sources else ""
         return f"Zone {name} with {'the new ' if self.creates_class else ''}ZoneClass {class_name}{sources}{sharing}"
 
     def effects(self) -> Sequence[Effect]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -20,15 +20,17 @@ from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import (
     Servers,
     are_private_servers,
+    declared_reach,
     find_local_address,
     is_moving_to_cloud,
+    list_reported_servers,
     nearest_above,
     select_delegating,
     view_of_delegation,
 )
 from kube.client import Client
 from kube.errors import Forbidden
-from kube.objects import Manifest
+from kube.objects import Manifest, ObjectKey
 from kube.text import format_list
 from operations.change.proposal import Proposal
 from operations.change.records import ADDRESSES
@@ -48,6 +50,7 @@ from operations.read.store import describe_delegation, is_refused, list_records
 from operations.read.values import DEFAULT, InputError
 from operations.read.views import server_group_of
 from operations.read.waiting import wait_for
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.name import is_at_or_below
 
 TTL_FIELD: Final = "delegation-ttl"
@@ -61,19 +64,23 @@ class _Child:
         servers: The Zone's name servers, as the manager will see them once the Zone has `spec.delegation`.
         addresses: The known addresses of each hosted name server, or None if the user cannot see the name servers yet.
         parents: The Zones that dns-api writes to, and that would delegate to the Zone if the Zone were not private.
+        lan_parents: Those of the `parents` whose own name servers are known to be private.
     """
 
     zone: StoredZone
     servers: Servers
     addresses: Mapping[str, Sequence[str]] | None
     parents: Sequence[StoredZone]
+    lan_parents: Collection[ObjectKey] = ()
 
     @classmethod
     async def read(cls, client: Client, zone: StoredZone, zone_class: ZoneClass | None) -> _Child:
-        asking = replace(zone, spec=zone.spec.model_copy(update={"delegation": AutomaticDelegation()}))
+        delegation = zone.spec.delegation or AutomaticDelegation()
+        asking = replace(zone, spec=zone.spec.model_copy(update={"delegation": delegation}))
         servers = Servers.of_zone(asking, group_of_class(zone_class), zone_class)
         parents = await _find_writable_parents(client, zone, servers)
-        return cls(zone, servers, await _read_addresses(client, zone, zone_class) if parents else {}, parents)
+        addresses = await _read_addresses(client, zone, zone_class) if parents else {}
+        return cls(zone, servers, addresses, parents, [each.key for each in parents if await _is_on_lan(client, each)])
 
     @property
     def local_glue(self) -> str | None:
@@ -89,16 +96,26 @@ class _Child:
         """Return why a parent should get the delegation only if the user asks for it, or "" if there is no such risk."""
         servers, is_public = servers_of(parent), publishes_to_internet(parent)
         is_undeclared = servers.reachable_from is None and servers.provider != self.servers.provider
+        if servers.is_inferred and servers.are_shared_with(self.servers):
+            return ""  # These name servers answer from the child anyway.
         if self.local_glue and (is_public or is_undeclared):
             return f"resolvers on other machines cannot reach its name server at {self.local_glue}"
-        # Another team's Zone can be declared public without the user seeing that.
-        may_be_public = is_public or (is_undeclared and not parent.is_readable)
-        if not may_be_public or self.servers.reachable_from is not None or self.servers == servers:
+        is_unknown = (
+            is_undeclared and servers.group in (DEFAULT_SERVER_GROUP, None) and parent.key not in self.lan_parents
+        )
+        if not (is_public or is_unknown) or self.servers.is_certainly_public or self.servers == servers:
             return ""
         if self.addresses is None:
             return "the addresses of its name servers may be private"
         private = [name for name, addresses in self.addresses.items() if _has_private_address(name, addresses)]
         return f"the Internet cannot reach {format_list(private, 3)}" if private else ""
+
+
+async def _is_on_lan(client: Client, zone: StoredZone) -> bool:
+    if not zone.is_readable or servers_of(zone).reachable_from is not None:
+        return False
+    addresses = await _read_addresses(client, zone, await read_zone_class(client, zone))
+    return are_private_servers(addresses or list_reported_servers(zone))
 
 
 def _has_private_address(name: str, addresses: Sequence[str]) -> bool:
@@ -167,6 +184,8 @@ def _advise(child: _Child, parent: StoredZone) -> str:
         return f"if that zone is public, run `{declare}`; to delegate anyway, run `{command} --delegate`"
     if child.local_glue and publishes_to_internet(parent):
         return "give the zone name servers that the Internet can reach, and then turn delegation on"
+    if child.servers.is_private:
+        return f"let the resolvers of your network forward the domain; to delegate anyway, run `{command} --delegate`"
     return (
         f"if only your network uses the zone, run `{command} --reachable-from private-network`; "
         f"to delegate anyway, run `{command} --delegate`"
@@ -239,11 +258,20 @@ async def propose_delegation(
     patch = build_delegation_patch(zone, enabled=enabled, ttl=ttl)
     if reach is not None:
         patch["reachableFrom"] = parse_reach(reach)
-    step = await PatchZone.build(client, zone, patch, force=force)
+    zone_class, notes = await read_zone_class(client, zone), list[str]()
+    is_declared_private = declared_reach(zone) is ReachableFrom.PRIVATE_NETWORK
+    if (
+        enabled
+        and reach is None
+        and is_declared_private
+        and _has_only_public_parents(await _Child.read(client, zone, zone_class))
+    ):
+        # No parent would delegate to a private zone, so the request can only mean that the zone is no longer private.
+        patch["reachableFrom"] = None
+    step = await PatchZone.build(client, zone, _replace_skip_public_parents(zone, patch), force=force)
     step = step.showing("Automatic delegation", lambda each: "off" if each.spec.delegation is None else "on")
     step = step.showing("Delegation TTL", _format_ttl)
-    step = step.showing("Reachable from", lambda each: format_reach(each.spec.reachable_from))
-    zone_class, notes = await read_zone_class(client, zone), list[str]()
+    step = step.showing("Reachable from", lambda each: format_reach(declared_reach(each)))
     if enabled:
         _require_delegable(await _Child.read(client, step.result, zone_class))
     if enabled is False:
@@ -257,6 +285,24 @@ async def propose_delegation(
     )
 
 
+def _replace_skip_public_parents(zone: StoredZone, patch: Manifest) -> Manifest:
+    """Complete a patch of a Zone that is private through `spec.delegation.skipPublicParents`.
+
+    That field would otherwise outlast a reset of `spec.reachableFrom`, or disappear together with `spec.delegation`.
+    """
+    if not patch or zone.spec.delegation is None or not zone.spec.delegation.skip_public_parents:
+        return patch
+    delegation = patch.get("delegation", {})
+    without_field = None if delegation is None else delegation | {"skipPublicParents": None}
+    return {"reachableFrom": declared_reach(zone)} | patch | {"delegation": without_field}
+
+
+def _has_only_public_parents(child: _Child) -> bool:
+    """Return whether a zone has parents, and none of them delegates to it or would do so while it is private."""
+    is_delegated = parse_conditions(child.zone.manifest).is_true(AdvisoryType.DELEGATED)
+    return bool(child.parents) and not is_delegated and all(map(child.stays_out_of, child.parents))
+
+
 def _require_delegable(child: _Child) -> None:
     """Raise CommandError if a zone has only public parents, and the manager would refuse the delegation in each.
 
@@ -264,13 +310,17 @@ def _require_delegable(child: _Child) -> None:
     """
     if not child.parents or not all(map(publishes_to_internet, child.parents)):
         return
+    if has_automatic_delegation(child.zone) and not any(servers_of(each).is_certainly_public for each in child.parents):
+        return  # A parent that is public only by default keeps the delegations that it has.
     problem = f"the public zone {child.parents[0].domain} cannot delegate {child.zone.domain}"
-    if child.local_glue:
+    if child.local_glue and not all(
+        servers_of(each).is_inferred and servers_of(each) == child.servers for each in child.parents
+    ):
         fix = "give the zone name servers that the Internet can reach, or let your resolvers forward the domain"
         raise CommandError(f"{problem} to a name server at {child.local_glue}", fix)
     if all(map(child.stays_out_of, child.parents)):
         fix = "to publish its name servers anyway, also reset where the zone is reachable from"
-        cli_fix = "to publish its name servers anyway, add --reachable-from default"
+        cli_fix = "to publish its name servers anyway, set --reachable-from to default"
         raise CommandError(f"{problem}, which is on a private network", fix, cli_fix=cli_fix)
 
 

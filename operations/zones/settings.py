@@ -12,7 +12,7 @@ from functools import partial
 from typing import Final
 
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
-from controllers.api.zone_tree import are_private_servers
+from controllers.api.zone_tree import are_private_servers, declared_reach
 from controllers.providers.hosted.parameters import ZoneHeader, add_transfer_rules
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, NotFound
@@ -83,7 +83,7 @@ class HeaderChange:
     @property
     def is_left_private(self) -> bool:
         """Whether the zone gets name servers that may be public, although `zone create` or a user declared it private."""
-        is_declared = self.zone.spec.reachable_from is not None and servers_of(self.zone).is_private
+        is_declared = declared_reach(self.zone) is not None and servers_of(self.zone).is_private
         if self.header is None or not is_declared or not any(each.type in ("NS", "A", "AAAA") for each in self.rows):
             return False
         return not are_private_servers({each.name: each.addresses for each in self.header.name_servers})

@@ -109,7 +109,7 @@ def _with_parents_settings(step: CreateZone, parent: StoredZone) -> CreateZone:
     *others, zone = step.objects
     spec = zone["spec"] | inherit_sharing(parent, step.zone)
     if sources := _inherit_sources(parent, step.zone):
-        spec["sources"] = sources
+        spec["sources"] = sources if sources.keys() & {"select", "fallback"} else sources | spec.get("sources", {})
     return replace(step, objects=[*others, zone | {"spec": spec}])
 
 

@@ -253,7 +253,7 @@ def test_commands_create_move_undelete_and_delete_a_delegated_zone() -> None:
         def run(*arguments: str) -> str:
             return cluster.cli.ok(*arguments, "-n", PLATFORM)
 
-        assert "automatically" in run("zone", "create", domain, "--name-server", f"ns1.{domain}=10.0.0.5")
+        assert "automatically" in run("zone", "create", domain, "--name-server", f"ns1.{domain}=10.0.0.5", "--delegate")
         run("zone", "set", domain, "--delegation-ttl", "30", "--yes")
         assert f"Zone {PLATFORM}/{domain}" in run("record", "list", "--zone", parent.name)
         assert f"Zone {PLATFORM}/{domain}" in run("zone", "history", parent.name)

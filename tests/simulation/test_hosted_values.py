@@ -153,7 +153,9 @@ def test_k8s_gateway_values_answer_only_for_requested_names(tmp_path: Path) -> N
         "any.shop.example.com": "NXDOMAIN",
         "hidden.example.com": "NXDOMAIN",
     }
-    with install(tmp_path, read_page("examples/k8s-gateway/values.yaml")) as cluster:
+    # Nothing listens at the example's LAN address, which doctor would query.
+    values = read_page("examples/k8s-gateway/values.yaml").replace("192.168.1.53", "192.0.2.53")
+    with install(tmp_path, values) as cluster:
         publish(
             cluster,
             edge,

@@ -90,6 +90,19 @@ def test_switch_takes_over_only_what_the_trial_found_to_be_ours(provider: str) -
         assert list(map(zone.addresses, outcomes)) == answers
 
 
+@pytest.mark.parametrize("provider", ["route53", "cloudflare"])
+@pytest.mark.parametrize("published", ["10.0.0.20", OLD])
+def test_values_allow_private_addresses_only_if_the_zone_has_them(provider: str, published: str) -> None:
+    with migrating(provider) as zone:
+        zone.add("nas", published, "blue")
+        zone.apply(ingress("nas", published), ingress("unpublished", "10.0.0.22"))
+        (values,) = yaml.safe_load(zone.run("-o", "values").stdout)["zones"]
+        assert values.get("sources", {}).get("excludeNetworks") == (None if published == OLD else [])
+
+        zone.switch()
+        assert (zone.addresses("nas"), bool(zone.addresses("unpublished"))) == ({published}, published != OLD)
+
+
 def test_second_switch_imports_once_what_external_dns_wrote_after_the_rollback() -> None:
     with migrating() as zone:
         roll_back = partial(zone.cluster.cli.ok, "zone", "delete", DOMAIN, "--keep-records", "--yes")

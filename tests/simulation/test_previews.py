@@ -138,8 +138,8 @@ def test_lan_child_is_delegated_in_a_public_parent_only_on_request(provider: str
         cli.ok(*create, "ns.home.shop.test=192.168.1.2")
         assert in_public(cluster) == set()
 
-        assert "add --reachable-from default" in cli.fails("zone", "set", "home.shop.test", "--delegate", "--yes")
-        delegate = ("zone", "set", "home.shop.test", "--delegate", "--reachable-from=default")
+        delegate = ("zone", "set", "home.shop.test", "--delegate")
+        assert "set --reachable-from to default" in cli.fails(*delegate, "--reachable-from=private-network", "--yes")
         refused = cli.fails(*delegate)
         assert ("ns.home.shop.test A 192.168.1.2" in refused, "makes private data public" in refused) == (True, True)
         cli.ok(*delegate, "--yes")
@@ -175,6 +175,8 @@ def test_names_of_a_deleted_lan_child_reach_the_public_parent_only_after_a_quest
         add_ingress(cluster, "nas.home", "internal", "192.168.1.20")
         assert in_public(cluster) == set()
         delete = ("zone", "delete", "home.shop.test", "--with-records", "--force")
+        assert "+ nas.home" not in cli.ok(*delete, "--dry-run")
+        cli.ok("zone", "sources", "public", "--exclude-network=none")
         refused = cli.run(*delete)
         assert (refused.code, "+ nas.home.shop.test 300 A 192.168.1.20" in refused.stdout) == (1, True)
         assert in_public(cluster) == set()
@@ -194,11 +196,12 @@ def test_move_and_new_public_zone_warn_of_private_addresses(provider: str) -> No
         assert "wiki.shop.test A 10.0.0.20" in move
         assert "nas.lab.shop.test A 10.0.0.5" in cli.fails("zone", "create", "lab.shop.test", "--zone-class=public")
 
-        # The Ingress stays in the hosted Zone until that is deleted.
+        # The Ingress stays in the hosted Zone. The public Zone gets it only with a selector and private addresses.
         cli.ok("zone", "create", "shop.test", "--name=public", "--zone-class=public")
         assert in_public(cluster) == set()
-        delete = ("zone", "delete", f"{PLATFORM}/shop.test", "--with-records", "--force")
-        assert "wiki.shop.test A 10.0.0.20" in cli.fails(*delete)
+        select = ("zone", "sources", "public", "--select=all")
+        assert "wiki" not in cli.ok(*select, "--dry-run")
+        assert "wiki.shop.test A 10.0.0.20" in cli.fails(*select, "--exclude-network=none")
 
 
 @CLOUDS
@@ -235,6 +238,7 @@ def test_ds_records_get_a_sentence() -> None:
 
 def test_deleting_a_record_asks_before_its_private_successor_becomes_public() -> None:
     with run_with_public_zone("cloudflare") as (cluster, cli):
+        cli.ok("zone", "sources", "public", "--exclude-network=none")
         cli.ok("record", "add", "wiki.shop.test", "A", "192.0.2.1")
         add_ingress(cluster, "wiki", "internal", "10.0.0.20")
         settle(cluster)

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -12,30 +11,44 @@ from typing import Final
 import pytest
 import yaml
 
-from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import ZONE_CLASSES, ZONES
 from kube.errors import KubeError
 from server.credential import digest_entry
 from standalone.tokens import Binding, Role, Token
 from tests.cli.command import Cli
 from tests.helm.chart import parse_manifests, template_values
+from tests.simulation.public_zones import (
+    EVERYONE,
+    INTERNET,
+    LAN_SERVER,
+    LIVE,
+    LOOPBACK,
+    NEW,
+    OLD,
+    PRIVATE_NETWORK,
+    PUBLIC_SERVER,
+    SETTLE_S,
+    WAITING,
+    add_parent,
+    complaints,
+    create_lan_child,
+    expose,
+    published,
+    run,
+    state_of,
+    stored_spec,
+)
 from tests.simulator.cluster import INTERNAL_GROUP, Cluster, Features, Object, run_cluster
 from tests.simulator.site import HOSTED, PLATFORM, SHOP, View, create_namespaces, only
 from tests.support.advice import find_commands
-from tests.support.gateway_move import ingress, without
 from tests.support.objects import to_yaml
 
 pytestmark = pytest.mark.slow
 
-SETTLE_S: Final = 90
-INTERNET, PRIVATE_NETWORK = "Internet", "PrivateNetwork"
 FLAG_VALUES: Final = {INTERNET: "internet", PRIVATE_NETWORK: "private-network"}
-PUBLIC_SERVER, LAN_SERVER, LOOPBACK = "203.0.113.53", "192.168.1.53", "127.0.0.1"
-OLD, NEW = "198.51.100.20", "192.168.1.20"
-LIVE, WAITING = "Live/Programmed", "Waiting/NotDelegated"
-MOVED, FROZEN, FOLLOWS = (), (OLD,), (NEW,)
-"""What the parent has for an Ingress below the child, after the Ingress's address has changed from OLD to NEW."""
-EVERYONE: Final = [{"namespaces": {"from": "All"}}]
+CHANGED: Final = "198.51.100.21"
+MOVED, FROZEN, FOLLOWS = (), (OLD,), (CHANGED,)
+"""What the parent has for an Ingress below the child, after the Ingress's address has changed from OLD to CHANGED."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,53 +87,6 @@ ROWS: Final = (
     Row("behind-nat", "cloudflare", LAN_SERVER, False, False, WAITING, FOLLOWS, None, INTERNET),
     Row("undeclared", "webhook", LAN_SERVER, False, False, WAITING, FOLLOWS),
 )
-
-
-@contextmanager
-def run(*providers: str) -> Iterator[tuple[Cluster, Cli]]:
-    features = Features(providers=set(providers) - {HOSTED}, sources=frozenset({"ingress"}))
-    with run_cluster(features) as cluster:
-        create_namespaces(cluster)
-        yield cluster, cluster.cli.in_namespace(PLATFORM)
-        assert cluster.world.logged_errors() == ""
-
-
-def add_parent(cluster: Cluster, provider: str, label: str = "shop", reach: str | None = None) -> View:
-    """Create a Zone that every namespace may use, with ownership tracking wherever the chart has it."""
-    view = View(cluster, label, f"{label}.test", provider)
-    zone_class = view.zone_class()
-    if provider != HOSTED:
-        cluster.backends[provider].prepare_zone(view.domain)
-    if provider not in (HOSTED, "webhook"):
-        zone_class["spec"].setdefault("parameters", {})["ownership"] = {"mode": "Snapshot", "ownerID": "prod"}
-    cluster.apply(zone_class, view.zone(allowedRecordSets=EVERYONE, **({"reachableFrom": reach} if reach else {})))
-    return view
-
-
-def expose(cluster: Cluster, hostname: str, address: str) -> None:
-    source = ingress({"namespace": PLATFORM, "name": hostname}, hostname, address=address)
-    cluster.apply(without(source, "status"))
-    cluster.apply(without(source, "spec"), subresource="status")
-
-
-def state_of(cluster: Cluster, hostname: str) -> str:
-    entries = (entry for each in cluster.list(ENDPOINT_RECORD_SETS) for entry in each["status"]["hostnames"])
-    return "{state}/{reason}".format(**next(each for each in entries if each["hostname"] == hostname)["publication"])
-
-
-def published(view: View, label: str, rdtype: str = "A") -> tuple[str, ...]:
-    """Return a Zone's own values at a name. Name servers that also have the child would answer from the child."""
-    if view.provider != HOSTED:
-        (values,) = view.answers(label, rdtype)
-        return tuple(sorted(values))
-    specs = (each["spec"] for each in view.cluster.list(RECORD_SETS) if each["spec"]["zoneRef"]["name"] == view.name)
-    bodies = [each[rdtype.lower()] for each in specs if (each["name"], each["type"]) == (label, rdtype)]
-    return tuple(value for body in bodies for values in body.values() for value in values)
-
-
-def stored_spec(cluster: Cluster, name: str) -> Object:
-    found: Object = (cluster.find(ZONES, namespace=PLATFORM, name=name) or {})["spec"]
-    return found
 
 
 def create_by_command(cluster: Cluster, row: Row, home: Path) -> None:
@@ -188,8 +154,8 @@ def test_every_row_of_the_rule(
 
         def change_ingresses() -> None:
             for row in ROWS:
-                expose(cluster, f"tv.{row.domain}", NEW)
-                expose(cluster, f"later.{row.domain}", NEW)
+                expose(cluster, f"tv.{row.domain}", CHANGED)
+                expose(cluster, f"later.{row.domain}", CHANGED)
 
         first, second = (add_parents, add_children) if is_parent_first else (add_children, add_parents)
         for step in (first, add_ingresses, second, change_ingresses):
@@ -202,22 +168,8 @@ def test_every_row_of_the_rule(
             found[row.label] = is_delegated, state_of(cluster, f"later.{row.domain}"), published(parent, "tv.home")
             expected[row.label] = row.is_delegated, row.state, row.in_parent if is_parent_first else ()
             assert published(parent, "later.home") == (), row.label
-            assert View(cluster, "", row.domain, group=row.group).answers("tv") == only(NEW), row.label
+            assert View(cluster, "", row.domain, group=row.group).answers("tv") == only(CHANGED), row.label
         assert found == expected
-
-
-def create_lan_child(cli: Cli, address: str = LAN_SERVER, *flags: str) -> str:
-    """Create home.shop.test with the command's defaults, and return the warnings."""
-    server = f"--name-server=ns1.home.shop.test={address}"
-    result = cli.run("zone", "create", "home.shop.test", "--provider=hosted", server, "--yes", *flags)
-    assert result.code == 0, result.output
-    return result.stderr
-
-
-def complaints(cli: Cli) -> list[Object]:
-    """Return doctor's problems, except that nothing in the simulated network listens at the name servers' addresses."""
-    findings = json.loads(cli.run("doctor", "-o", "json").stdout)["findings"]
-    return [each for each in findings if each["result"] in ("failed", "warning") and each["check"] != "servers"]
 
 
 @pytest.mark.parametrize("provider", ["cloudflare", "route53", "rfc2136", "webhook"])
@@ -269,6 +221,7 @@ def test_changing_the_field_shows_its_effect_and_can_be_undone() -> None:
         parent = add_parent(cluster, "webhook")
         cluster.world.sleep(SETTLE_S)
         create_lan_child(cli)
+        cli.ok("zone", "set", "home.shop.test", "--delegate", "--yes")
         assert published(parent, "ns1.home") == (LAN_SERVER,)
         cli.ok("record", "add", "nas.shop.test", "A", "10.0.0.5")
 
@@ -354,7 +307,7 @@ def test_self_hosted_public_zone_is_protected_like_a_cloud_zone() -> None:
         cli.ok("zone", "create", "shop.test", *public)
         expose(cluster, "tv.shop.test", NEW)
         cluster.world.sleep(SETTLE_S)
-        assert f"gets the private address {NEW}" in cli.ok("get", "endpointrecordsets", "-o", "yaml")
+        assert f"does not publish the private address {NEW}" in cli.ok("get", "endpointrecordsets", "-o", "yaml")
         arguments = ("zone", "import", "-", "--origin=shop.test", "--apply")
         assert "gets private addresses" in cli.fails(*arguments, stdin="nas 300 A 10.0.0.5\n")
 

@@ -482,6 +482,7 @@ spec:
                     type: array
                     description: Networks such as 10.0.0.0/8 whose addresses are not published for sources or copied from
                       an included Zone. The entry `private` stands for all private, shared, link-local and loopback networks.
+                      In a public Zone, the default is [private] for new names, and [] allows every address.
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
@@ -564,12 +565,16 @@ spec:
                     type: string
                     description: Server group of the parent, or an empty string for the default group and other providers.
                       Defaults to the zone's own group.
+                  skipPublicParents:
+                    type: boolean
+                    description: 'If true, the same as spec.reachableFrom: PrivateNetwork, which takes precedence.'
               reachableFrom:
                 type: string
                 description: Where the zone's name servers can be queried from. This restricts no query. A public parent never
-                  delegates to a zone on a PrivateNetwork, and a zone on the Internet warns about private addresses. Defaults
-                  to PrivateNetwork if the Zone has no spec.delegation and its ZoneClass lists only private name servers.
-                  At Route 53 and Cloudflare, the ZoneClass decides.
+                  delegates to a zone on a PrivateNetwork, and a zone on the Internet takes no private addresses from sources.
+                  Defaults to PrivateNetwork if the Zone has no spec.delegation and only private name servers, and to Internet
+                  if its name servers have only public addresses and are in no named server group. At Route 53 and Cloudflare,
+                  the ZoneClass decides.
               reverse:
                 type: object
                 description: Makes a reverse zone publish a PTR record for each address in the selected forward Zones.

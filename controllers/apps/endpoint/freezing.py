@@ -149,7 +149,9 @@ def _place_with(settings: SourceSettings, zone: Zone, inputs: HostnameInputs) ->
     views = [_with_sources(zone, settings.sources)]
     if settings.selected_elsewhere:
         views.append(_with_sources(zone, ZoneSources(select=settings.selected_elsewhere)))
-    return inputs.placer.place(views[0], views)
+    # Leave out the default that keeps private addresses out of a public Zone. It is no setting that the Zone once had,
+    # and a frozen name would be deleted as soon as its source got a private address.
+    return inputs.placer.place(views[0], views, precedent=None)
 
 
 def _with_sources(zone: Zone, sources: ZoneSources | None) -> Zone:

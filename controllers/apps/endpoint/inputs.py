@@ -28,19 +28,23 @@ from controllers.api.provider import ProviderVersion
 from controllers.api.record_set import RecordSet, accepted_reason
 from controllers.api.source_history import current_settings
 from controllers.api.ttl import default_ttl_s
-from controllers.api.zone import Zone, find_zone_rejection
+from controllers.api.zone import Zone, covers_child, find_zone_rejection, is_usable
 from controllers.api.zone_sources import SourceSettings
-from controllers.api.zone_tree import Servers
+from controllers.api.zone_tree import Link, Servers, find_link, trusts, view_of_delegation
+from controllers.apps.endpoint.precedent import Precedent
 from controllers.apps.endpoint.selection import Placement, Placer, deciding_zones, domain_suffixes, leave_to_child
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, read_skipped_hostnames
 from kube.informer import Informer
 from kube.objects import ObjectKey
-from zonemodel.name import Fqdn, OwnerName, ancestors, owner_fqdn
+from zonemodel.name import Fqdn, OwnerName, ancestors, owner_fqdn, relative_to
+from zonemodel.records import RecordType
 
 DOMAIN_INDEX: Final = "endpoint/domain"
 OWNER_INDEX: Final = "endpoint/owner"
 RECORD_KEY_INDEX: Final = "endpoint/record-key"
+GENERATED_INDEX: Final = "endpoint/generated"
+"""Index of generated RecordSets by the key of their Zone."""
 SUFFIX_INDEX: Final = "endpoint/suffix"
 NAMESPACE_INDEX: Final = "endpoint/namespace"
 HOSTNAME_INDEX: Final = "endpoint/hostname"
@@ -83,6 +87,7 @@ class EndpointInformers:
         context.zones.add_index(DOMAIN_INDEX, lambda zone: (zone.spec.domain_name,))
         context.record_sets.add_index(OWNER_INDEX, lambda each: filter(None, [owner_key(each)]))
         context.record_sets.add_index(RECORD_KEY_INDEX, lambda each: (record_key(each),))
+        context.record_sets.add_index(GENERATED_INDEX, lambda each: (record_key(each)[0],) if owner_key(each) else ())
         return cls(endpoints, capabilities)
 
 
@@ -131,16 +136,14 @@ class HostnameInputs:
         return self.informers.endpoints.get(key) if key is not None else None
 
     def default_ttl_s(self, zone: Zone) -> int:
-        return default_ttl_s(self.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace)))
+        return default_ttl_s(self.context.class_of(zone))
 
     def servers_of(self, zone: Zone) -> Servers:
-        """Return which name servers serve a Zone. The server group is unknown while the Zone's ZoneClass is missing."""
-        zone_class = self.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
-        return Servers.of_zone_in(zone, zone_class)
+        return self.context.servers_of(zone)
 
     def parameters_of(self, zone: Zone) -> Mapping[str, Any]:
         """Return `spec.parameters` of a Zone's ZoneClass, or an empty mapping if the ZoneClass is missing."""
-        zone_class = self.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
+        zone_class = self.context.class_of(zone)
         return (zone_class.spec.parameters if zone_class is not None else None) or {}
 
     def is_published(self, record_set: RecordSet) -> bool:
@@ -148,6 +151,24 @@ class HostnameInputs:
         if record_set.key not in self.seen_published:
             self.seen_published[record_set.key] = self.context.is_published(record_set)
         return self.seen_published[record_set.key]
+
+    def has_generated_records(self, zone: ObjectKey) -> bool:
+        """Return whether a Zone has RecordSets for any source."""
+        return bool(self.context.record_sets.keys_by_index(GENERATED_INDEX, zone))
+
+    def record_sets_at_name(self, zone: Zone, name: str | None = None) -> list[RecordSet]:
+        """Return the RecordSets of all namespaces that a Zone has for an absolute name, by default the hostname."""
+        relative = relative_to(Fqdn(name or self.hostname), Fqdn(zone.spec.domain_name))
+        return self.context.record_sets.by_index(RECORD_KEY_INDEX, (zone.key, relative))
+
+    def link_to(self, child: Zone, parent: Zone) -> Link:
+        """Return how the clients of a parent Zone reach a child Zone."""
+        at_cut = self.record_sets_at_name(parent, child.spec.domain_name)
+        has_cut = any(each.spec.type is RecordType.NS for each in at_cut)
+        return find_link(self.servers_of(parent), self.servers_of(child), view_of_delegation(child), has_cut=has_cut)
+
+    def precedent_in(self, zone: Zone) -> Precedent:
+        return Precedent(zone, self.servers_of(zone), self)
 
     def is_requested(self) -> bool:
         """Return whether any source in this namespace still requests the hostname.
@@ -181,7 +202,7 @@ class HostnameInputs:
                 self.placed[zone.key] = leave_to_child(zone, child, self.placer.requests)
             else:
                 views = self.zones_for_domain(zone.spec.domain_name)
-                self.placed[zone.key] = self.placer.place(zone, views)
+                self.placed[zone.key] = self.placer.place(zone, views, self.precedent_in(zone))
         return self.placed[zone.key]
 
     def find_child_in_other_view(self, zone: Zone) -> Zone | None:
@@ -193,18 +214,39 @@ class HostnameInputs:
         deciding = deciding_zones(self.hostname, self.zones_for_domain)
         is_deciding = any(each.key == zone.key for each in deciding)
         candidates = [] if is_deciding else deciding
-        # When a child Zone is rejected, its hostnames normally fall to the parent. Consider rejected children too, so
-        # that the rejection of an internal child does not put internal addresses into a public parent.
-        candidates += self.rejected_below(zone)
+        # When a child Zone is rejected or terminating, its hostnames normally fall to the parent. Consider such
+        # children too, so that the names of an internal child do not appear in a public parent.
+        unusable = [each for each in self._zones_below(zone) if not is_usable(each)]
+        candidates += unusable
         if not candidates:
             return None
         children = {each.key for each in self._children_in_other_views(zone)}
+        children.update(each.key for each in unusable if self._keeps_new_name_out(each, zone))
         return next((each for each in candidates if each.key in children), None)
+
+    def _keeps_new_name_out(self, child: Zone, parent: Zone) -> bool:
+        """Return whether a private child keeps the hostname out of a public parent that has no records for it yet.
+
+        If only the addresses of its name servers make the parent public, the child does not count as another view.
+        The names that the parent has then go on following their sources, and only new names stay out.
+        """
+        if any(record_key(each)[0] == parent.key for each in self.record_sets) or covers_child(parent, child):
+            return False
+        units = self.context.units_of(child.key)
+        if not units or not trusts(child.meta.namespace, units[0].spec.zone.parent_refs, parent.meta.namespace):
+            return False
+        if any(is_usable(each) for each in self.zones_for_domain(child.spec.domain_name)):
+            return False
+        is_private = self.servers_of(child).stays_out_of(self.servers_of(parent))
+        return is_private and self.link_to(child, parent) is Link.NONE
 
     def rejected_below(self, zone: Zone) -> list[Zone]:
         """Return the rejected Zones that are closer to the hostname than `zone`."""
+        return [each for each in self._zones_below(zone) if find_zone_rejection(each)]
+
+    def _zones_below(self, zone: Zone) -> list[Zone]:
         closer = takewhile(lambda domain: domain != zone.spec.domain_name, domain_suffixes(self.hostname))
-        return [each for domain in closer for each in self.zones_for_domain(domain) if find_zone_rejection(each)]
+        return [each for domain in closer for each in self.zones_for_domain(domain)]
 
     def _children_in_other_views(self, zone: Zone) -> Sequence[Zone]:
         if zone.key not in self.seen_children:
@@ -245,7 +287,8 @@ class HostnameInputs:
         """Return what a Zone would publish for the hostname if only the sources of another namespace requested it."""
         endpoints = self.informers.endpoints.by_index(HOSTNAME_INDEX, (namespace, self.hostname))
         oldest_first = sorted(endpoints, key=lambda each: (each.meta.creation_timestamp, each.key))
-        return self._placer_of(namespace, oldest_first).place(zone, self.zones_for_domain(zone.spec.domain_name))
+        views = self.zones_for_domain(zone.spec.domain_name)
+        return self._placer_of(namespace, oldest_first).place(zone, views, self.precedent_in(zone))
 
     def zones_for_domain(self, domain: str) -> list[Zone]:
         """Return the Zones that are allowed to use a domain. The result is cached for this reconcile.

@@ -58,7 +58,7 @@ from controllers.api.traits import traits_of
 from controllers.api.translation import restate
 from controllers.api.ttl import AUTOMATIC_TTL, DEFAULT_TTL_S
 from controllers.api.zone import Zone, find_zone_rejection, is_usable
-from controllers.api.zone_tree import Link, find_link, view_of_delegation
+from controllers.api.zone_tree import Link
 from controllers.api.zone_unit import items_of
 from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
 from controllers.apps.endpoint.defaults import defaults_of, fill_options
@@ -72,9 +72,10 @@ from controllers.apps.endpoint.inputs import (
     record_key,
 )
 from controllers.apps.endpoint.proxy import http_annotation, without_idle_refusal
-from controllers.apps.endpoint.selection import MAX_ZONES_PER_DOMAIN, PUBLISHED, Placement, candidate_zones
+from controllers.apps.endpoint.selection import MAX_LISTED, MAX_ZONES_PER_DOMAIN, PUBLISHED, Placement, candidate_zones
 from controllers.apps.shared.names import hashed_name
 from kube.objects import ObjectKey, ResourceRef
+from kube.text import format_list
 from zonemodel.name import Fqdn, ancestors, relative_to, validate_absolute_name
 from zonemodel.records import RecordType
 
@@ -168,7 +169,8 @@ class HostnamePlan:
             child Zone. Resolvers may still get those records, so they are kept up to date.
         omits_own_targets: Whether this namespace's targets could not join a weighted name, so that `desired` has only
             the weighted members of other namespaces.
-        unusable_zone: If `zone` is None because the hostname's Zone is invalid, rejected or terminating, that Zone.
+        unusable_zone: If `zone` is None because the hostname's Zone is invalid, rejected or terminating, or does not
+            take the source's private addresses, that Zone.
         refused: The record types that `desired` lacks because the Zone does not grant them, each with the reason.
     """
 
@@ -479,7 +481,7 @@ def plan_without_zone(source: ObjectKey, inputs: HostnameInputs) -> HostnamePlan
         zones = inputs.zones_for_domain(placements[0].zone.spec.domain_name)[:MAX_ZONES_PER_DOMAIN]
         willing = [each for each in zones if inputs.placement(each).verdicts[source].reason in PUBLISHED]
         children = filter(None, (inputs.find_child_in_other_view(each.zone) for each in placements))
-        return _explain_unusable([*children, *willing]) or _explain_verdicts(placements, source)
+        return _explain_unusable([*children, *willing]) or _explain_verdicts(placements, source, inputs)
     message = "No Zone matches the hostname. Create a Zone for its domain."
     not_found = _failed_plan(None, EndpointReason.ZONE_NOT_FOUND, message)
     return _explain_unusable(candidate_zones(inputs.hostname, inputs.zones_for_domain)) or not_found
@@ -500,16 +502,27 @@ def _plan_for_unusable(zone: ObjectKey, reason: EndpointReason, message: str) ->
     return replace(_failed_plan(None, reason, message), unusable_zone=zone)
 
 
-def _explain_verdicts(placements: Sequence[Placement], endpoint: ObjectKey) -> HostnamePlan:
+def _explain_verdicts(placements: Sequence[Placement], endpoint: ObjectKey, inputs: HostnameInputs) -> HostnamePlan:
     verdicts = {each.zone.key: each.verdicts[endpoint] for each in placements}
     for each in verdicts.values():
         if each.reason is PlacementReason.NO_TARGETS:
             return _failed_plan(None, EndpointReason.NO_TARGETS, each.message)
         if each.reason is PlacementReason.PROXY_REQUIRED:
             return _failed_plan(None, EndpointReason.PROXY_REQUIRED, each.message)
+    for zone in (each.zone for each in placements if verdicts[each.zone.key].exclusion.withheld):
+        return _explain_withheld(zone, verdicts[zone.key].exclusion.withheld, inputs)
     is_excluded = any(each.reason is PlacementReason.ADDRESSES_EXCLUDED for each in verdicts.values())
     reason = EndpointReason.ADDRESSES_EXCLUDED if is_excluded else EndpointReason.NOT_SELECTED
     return _failed_plan(None, reason, " ".join(f"Zone {key}: {each.message}" for key, each in verdicts.items()))
+
+
+def _explain_withheld(zone: Zone, addresses: Sequence[str], inputs: HostnameInputs) -> HostnamePlan:
+    listed = format_list(addresses, MAX_LISTED)
+    if inputs.servers_of(zone).is_undecided:
+        message = f"Zone {zone.key} has no name servers yet, so it is unknown whether it may have the address {listed}."
+        return _plan_for_unusable(zone.key, EndpointReason.REACH_UNKNOWN, message)
+    message = f"Zone {zone.key} is public, so it does not publish the private address {listed}."
+    return _plan_for_unusable(zone.key, EndpointReason.PRIVATE_ADDRESS, message)
 
 
 def _check_grant(
@@ -723,14 +736,10 @@ def awaits_delegation(new: Zone | None, old: Zone | None, inputs: HostnameInputs
     # The child's domain can have several views. If the parent does not lead to `new`, as with a public parent and an
     # internal child, check the views that the parent does lead to. If there are none, the parent goes on answering.
     of_domain = filter(is_usable, inputs.zones_for_domain(new.spec.domain_name))
-    reachable = [each for each in of_domain if _link_to(each, old, inputs) is not Link.NONE]
+    reachable = [each for each in of_domain if inputs.link_to(each, old) is not Link.NONE]
     if any(each.key == new.key for each in reachable):
         return _lacks_delegation(new, old, inputs)
     return not reachable or any(_lacks_delegation(each, old, inputs) for each in reachable)
-
-
-def _link_to(child: Zone, parent: Zone, inputs: HostnameInputs) -> Link:
-    return find_link(inputs.servers_of(parent), inputs.servers_of(child), view_of_delegation(child))
 
 
 def _lacks_delegation(new: Zone, old: Zone, inputs: HostnameInputs) -> bool:
@@ -741,7 +750,7 @@ def _lacks_delegation(new: Zone, old: Zone, inputs: HostnameInputs) -> bool:
         return False
     if new.spec.delegation is not None:
         return True
-    if _link_to(new, old, inputs) is Link.SAME_SERVERS:
+    if inputs.link_to(new, old) is Link.SAME_SERVERS:
         return False
     # If the parent's provider does not support NS RecordSets, the Delegated condition would never become True. Do not
     # wait for the condition in that case.

@@ -220,7 +220,7 @@ def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
         zone.deleting,
         annotations,
         accepted,
-        delegated.status if delegated is not None else None,
+        (delegated.status, delegated.reason) if delegated is not None else None,
         zone.status.name_servers,
         zone.status.reachable_from,
         zone.status.source_history,

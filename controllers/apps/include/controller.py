@@ -109,7 +109,7 @@ class IncludeReconciler:
 
     def _read(self, zone: Zone) -> ZoneState:
         record_sets = {each.key: each for each in self._context.record_sets_of(zone.key)}
-        return ZoneState(zone, record_sets, self._context.units_of(zone.key))
+        return ZoneState(zone, record_sets, self._context.units_of(zone.key), self._context.class_of(zone))
 
     def _is_granted(self, record_set: RecordSet, zone: Zone) -> bool:
         if record_set.meta.namespace == zone.meta.namespace:
@@ -163,7 +163,9 @@ def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
         zone.spec.read_only_reason,
         zone.deleting,
         followed,
+        zone.spec.moves,
         zone.status.name_servers,
+        zone.status.reachable_from,
     )
 
 

@@ -12,15 +12,19 @@ from typing import NamedTuple
 
 from controllers.api.addresses import list_addresses
 from controllers.api.condition import ConditionType, Reason, current_condition
-from controllers.api.derived import INCLUDED, derivation_of, gives_way, tenant_of
+from controllers.api.derived import INCLUDED, derivation_of, gives_way, has_endpoint_label, tenant_of
 from controllers.api.include import COPY_PREFIX, FOLLOWS_ANNOTATION, may_displace_copy, overrides
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.proxy import has_no_proxy, is_proxied, needs_proxy
 from controllers.api.record_set import RecordSet, RecordSetSpec, accepted_reason, is_active, proxy_decision_of
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.routing import ROUTING
+from controllers.api.server_group import group_of_class, group_of_zone
 from controllers.api.translation import translate_spec
 from controllers.api.zone import Zone
+from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_sources import is_private_address
+from controllers.api.zone_tree import Servers, withholds_private_addresses
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, find_missing_part, is_published, items_of
 from controllers.apps.shared.names import hashed_name
 from controllers.generated.derived import DerivedPlan, DerivedRecord, RecordKey, plan_derived
@@ -31,11 +35,17 @@ from zonemodel.records import RecordBodies
 
 @dataclass(frozen=True, slots=True)
 class ZoneState:
-    """A Zone with its RecordSets and ZoneUnits."""
+    """A Zone with its RecordSets and ZoneUnits, and its ZoneClass if that can be read."""
 
     zone: Zone
     record_sets: Mapping[ObjectKey, RecordSet]
     units: Sequence[ZoneUnit]
+    zone_class: ZoneClass | None = None
+
+    @property
+    def servers(self) -> Servers:
+        group = group_of_class(self.zone_class) if self.zone_class is not None else group_of_zone(self.zone)
+        return Servers.of_zone(self.zone, group, self.zone_class)
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,6 +114,7 @@ def plan_include(target: ZoneState, source: ZoneState, tenancy: Tenancy) -> Deri
         )
         return DerivedPlan(problems=[problem])
     local_records = _LocalRecords(target, tenancy)
+    exclusion = _Exclusion(target, source)
     desired: list[DerivedRecord] = []
     undecided: set[RecordKey] = set()
     problems: list[str] = []
@@ -122,12 +133,11 @@ def plan_include(target: ZoneState, source: ZoneState, tenancy: Tenancy) -> Deri
             )
         elif (spec := translate(accepted, target.zone)) is not None:
             choice = claim.meta.annotations.get(PTR_ANNOTATION) if claim is not None else None
-            excluded = _find_excluded(spec, target.zone)
+            excluded = exclusion.find_excluded(spec, claim)
             allowed = _without_addresses(spec, excluded)
             if excluded:
                 outcome = "is left out" if allowed is None else "is included only in part"
-                cause = f"spec.sources.excludeNetworks excludes {format_list(excluded, 3)}"
-                problems.append(f"{original.item.title} {outcome}, because {cause}.")
+                problems.append(f"{original.item.title} {outcome}, because {exclusion.explain(excluded)}.")
             if allowed is not None:
                 desired.append(_build_copy(target.zone, source.zone, allowed, tenant, choice))
         else:
@@ -184,12 +194,36 @@ def _needs_proxy(spec: RecordSetSpec, claim: RecordSet | None) -> bool:
     return any(needs_proxy(each, is_proxied=has_proxy) for each in targets)
 
 
-def _find_excluded(spec: RecordSetSpec, zone: Zone) -> list[str]:
-    """Return the addresses of a record set that are in the networks which a Zone excludes."""
-    sources = zone.spec.sources
-    if sources is None or not sources.exclude_networks:
-        return []
-    return list(filter(sources.excludes, list_addresses(spec)))
+class _Exclusion:
+    """The addresses that the including Zone does not copy, because of `spec.sources.excludeNetworks` or its default."""
+
+    def __init__(self, target: ZoneState, source: ZoneState) -> None:
+        self._sources = target.zone.spec.sources
+        # The addresses of a public zone are no secret, even if they are private.
+        is_secret = not source.servers.is_certainly_public
+        self._is_default = is_secret and withholds_private_addresses(target.zone, target.servers)
+        copies = (each for each in target.record_sets.values() if self._is_default and derivation_of(each) is INCLUDED)
+        # The default decides only about new names. A name that has a private address goes on following its original.
+        self._exempt = {each.spec.name for each in copies if any(map(is_private_address, list_addresses(each.spec)))}
+
+    def find_excluded(self, spec: RecordSetSpec, original: RecordSet | None) -> list[str]:
+        if self._is_default:
+            # The default is for the addresses of sources, and not for RecordSets that a person has written.
+            is_from_source = original is not None and has_endpoint_label(original.meta.labels)
+            return (
+                []
+                if not is_from_source or spec.name in self._exempt
+                else list(filter(is_private_address, list_addresses(spec)))
+            )
+        if self._sources is None or not self._sources.exclude_networks:
+            return []
+        return list(filter(self._sources.excludes, list_addresses(spec)))
+
+    def explain(self, excluded: Sequence[str]) -> str:
+        listed = format_list(excluded, 3)
+        if self._is_default:
+            return f"a public Zone takes the private address {listed} only if its spec.sources.excludeNetworks is []"
+        return f"spec.sources.excludeNetworks excludes {listed}"
 
 
 def _without_addresses(spec: RecordSetSpec, excluded: Sequence[str]) -> RecordSetSpec | None:

@@ -15,6 +15,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import RecordWithdrawal
 from controllers.api.zone import Zone, other_place
 from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import (
     ZoneUnit,
     is_published,
@@ -90,6 +91,13 @@ class AppContext:
     The endpoint controller publishes them here, so that the source controller can emit an Event on the source object.
     """
     backlogs: list[SourceBacklog] = field(default_factory=list)
+
+    def class_of(self, zone: Zone) -> ZoneClass | None:
+        return self.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
+
+    def servers_of(self, zone: Zone) -> Servers:
+        """Return which name servers serve a Zone. The server group is unknown while the Zone's ZoneClass is missing."""
+        return Servers.of_zone_in(zone, self.class_of(zone))
 
     def is_published(self, record_set: RecordSet) -> bool:
         """Return whether a RecordSet has an item in its zone's ZoneUnit.

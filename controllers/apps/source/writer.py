@@ -33,7 +33,6 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.apps.endpoint.budget import Budget
-from controllers.apps.endpoint.status.report import PRIVATE_ADDRESS_EVENT, find_private_addresses
 from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, Hostnames, SkippedHostname, encode_skipped
 from controllers.apps.shared.names import hashed_name
@@ -185,7 +184,7 @@ class EndpointWriter:
             self._warn(owner, SourceWarning("EndpointNotOwned", message))
             return Requeue(REJECTED_RETRY_S)
         key = endpoint_key(self._ref, owner.key)
-        warnings = [*desired.warnings, *_target_warnings(desired, hostnames), *_status_warnings(existing)]
+        warnings = [*desired.warnings, *_target_warnings(desired, hostnames)]
         if (warnings or key in self._awaiting_targets) and self._zones.is_left_out(key, spec, hostnames.requested):
             # Every Zone for these hostnames deliberately leaves the object out, so warnings about it would be noise.
             # The object will not publish its hostnames either, so existing records need not be kept until it has an
@@ -388,16 +387,6 @@ def _target_warnings(desired: DesiredEndpoint, hostnames: Hostnames) -> list[Sou
         if any(each.value == name for each in desired.hostnames[name].targets.valid):
             errors[f"{name} is its own target, so it is published only if another source gives it an address"] = None
     return [SourceWarning("EndpointTargetUnusable", f"{each}.") for each in errors]
-
-
-def _status_warnings(endpoint: EndpointRecordSet | None) -> list[SourceWarning]:
-    """Return the warnings about private addresses from an EndpointRecordSet's status, unless the status is stale.
-
-    The warnings are recorded on the source object, because that is where users look.
-    """
-    if endpoint is None or endpoint.status.observed_generation != endpoint.meta.generation:
-        return []
-    return [SourceWarning(PRIVATE_ADDRESS_EVENT, each) for each in find_private_addresses(endpoint.status)]
 
 
 def _build_spec(hostnames: list[HostnameSpec]) -> EndpointRecordSetSpec:

@@ -18,6 +18,7 @@ from controllers.api.zone_sources import ALL_SOURCES, NO_DEFAULTS, SourceSetting
 from controllers.apps.endpoint.budget import Budget, RequestSize
 from controllers.apps.endpoint.inputs import allowed_zones
 from controllers.apps.endpoint.matching import SourceMetadata, label_selectors, result_key
+from controllers.apps.endpoint.precedent import Precedent
 from controllers.apps.endpoint.selection import (
     MAX_ZONES_PER_DOMAIN,
     SourceRequest,
@@ -78,7 +79,9 @@ class SourceZones:
         gateways = [each.gateway for each in origins if each.gateway]
         results = self.evaluate_selectors([spec.hostname], gateways, selectable, previous)
         request = SourceRequest(source, spec, origins, SourceMetadata(source.namespace, results), is_tls_only=False)
-        return find_replaced_origins(zones, self._of_domain, request)
+        # Without the published records, a private address replaces nothing in a public Zone. That only delays the drop.
+        precedents = [Precedent(each, self._context.servers_of(each)) for each in zones]
+        return find_replaced_origins(precedents, self._of_domain, request)
 
     def evaluate_selectors(
         self, hostnames: Iterable[str], gateways: Iterable[str], selectable: Selectable, previous: Mapping[str, bool]

@@ -16,7 +16,6 @@ from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.condition import AdvisoryType, ConditionType, Reason, is_condition_true
-from controllers.api.delegation import read_dnskeys
 from controllers.api.derived import CHILD_DS, DELEGATION, WILDCARD, derivation_of
 from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.traits import traits_of
@@ -103,10 +102,6 @@ def _has_provider_data(unit: ZoneUnit, field: str) -> bool:
     return field in unit.status.zone_data
 
 
-def _is_signed(unit: ZoneUnit) -> bool:
-    return _has_provider_data(unit, "dnssec") or bool(read_dnskeys(unit.status.zone_data))
-
-
 def _keeps_answering(parent_type: RecordType, child_types: Collection[RecordType]) -> bool:
     """Return whether a name still answers the queries for `parent_type` once the child zone serves the name.
 
@@ -131,14 +126,12 @@ class Handover:
 
         The result is NAMES if the child lacks names of that parent and no user has confirmed the loss. It is DELEGATION
         if that parent is signed and does not delegate to the child yet, because validating resolvers would reject the
-        child's answers. That applies only if the child requests a delegation, or the parent has names in the child's
-        domain. None means that the name servers may load the child.
+        child's answers. None means that the name servers may load the child.
         """
         neighbors = [each for each in self._parents if self._is_neighbor(each) and self._answers(each)]
         if any(map(self._would_lose_names, neighbors)):
             return Awaited.NAMES
-        signed = [each for each in neighbors if _is_signed(each.unit)]
-        if any(self._child.zone.spec.delegation is not None or self._find_covered(each) for each in signed):
+        if any(each.is_signed for each in neighbors):
             return Awaited.DELEGATION
         # An edit of the child Zone can revoke a grant, which the stored items show only after the next composition.
         if neighbors and self._child.units[0].spec.zone.observed_generation != self._child.zone.meta.generation:
@@ -193,7 +186,7 @@ class Handover:
         """
         if not self._child.zone.deleting or not all(map(self._is_neighbor, self._parents)):
             return False
-        return any(_is_signed(each.unit) for each in self._parents) and bool(self.find_returning())
+        return any(each.is_signed for each in self._parents)
 
     def _is_staged_beside(self, parent: Parent) -> bool:
         """Return whether the child's snapshot is published on the parent's name servers, but is not loaded yet.

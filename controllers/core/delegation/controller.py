@@ -21,6 +21,7 @@ from controllers.api.delegation import (
     DELEGATION_EXPIRES_ANNOTATION,
     DELEGATION_FINALIZER,
     DELEGATION_TTL_ANNOTATION,
+    is_signed,
     read_cds,
     read_glue,
 )
@@ -111,7 +112,7 @@ class DelegationReconciler:
                 continue
             if lifetime.expires is not None:
                 waits_s.append((lifetime.expires - utc_now()).total_seconds())
-            if zone.spec.delegation is None or zone.key in leaving:
+            if (zone.spec.delegation is None and zone.key not in plan.requested) or zone.key in leaving:
                 plan.results[zone.key] = _describe_removal(lifetime)
         if not await self._write_records(plan, key.namespace):
             waits_s.append(REJECTED_RETRY_S)
@@ -220,6 +221,8 @@ class DelegationReconciler:
         has_new_glue = is_new_spec and self._glue_of(old) != self._glue_of(new)
         if is_replaced or has_new_glue or zone in self._awaited or _request_of(old) != _request_of(new):
             yield own
+        if has_changed(change, lambda each: is_signed(each.status.zone_data)):
+            yield from self._keys_at(f".{domain}")
         if not is_new_spec or not self._informers.zones.keys_by_index(DOMAIN_INDEX, f".{domain}"):
             return
         if is_replaced and unit.spec.part == 0:
@@ -230,9 +233,11 @@ class DelegationReconciler:
             yield from self._keys_at(f".{name}.{domain}")
 
     def _glue_of(self, unit: ZoneUnit | None) -> list[UnitRecordSet]:
-        """Return the items at the name servers of a Zone that asks for a delegation."""
+        """Return the items at the name servers of a Zone that asks for a delegation, or has one."""
         zone = self._informers.zones.get(unit.spec.zone.ref.key) if unit is not None else None
-        if unit is None or zone is None or zone.spec.delegation is None:
+        if unit is None or zone is None:
+            return []
+        if zone.spec.delegation is None and DELEGATION_FINALIZER not in zone.meta.finalizers:
             return []
         names = {relative_to(Fqdn(each), Fqdn(zone.spec.domain_name)) for each in zone.status.name_servers}
         return [item for item in unit.spec.record_sets if item.name in names]
@@ -300,7 +305,9 @@ def _describe_removal(lifetime: Lifetime) -> ConditionResult:
 
 
 def _revision_of(zone: Zone) -> tuple[object, ...]:
-    return zone.meta.uid, zone.meta.generation, zone.deleting, zone.spec.zone_class_ref
+    """Return what concerns the delegations of a Zone's children too. Its name servers can show that it is public."""
+    reach = zone.status.reachable_from, zone.status.name_servers
+    return zone.meta.uid, zone.meta.generation, zone.deleting, zone.spec.zone_class_ref, reach
 
 
 def _state_of(zone: Zone) -> tuple[object, ...]:
@@ -309,7 +316,6 @@ def _state_of(zone: Zone) -> tuple[object, ...]:
         zone.meta.finalizers,
         zone.meta.annotations,
         is_accepted,
-        zone.status.name_servers,
         zone.status.blocked_change,
         zone.status.removals,
     )

@@ -25,6 +25,7 @@ from controllers.api.derived import CHILD_DS, DELEGATION, source_of
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_live
 from controllers.api.traits import traits_of
 from controllers.api.ttl import minimum_ttl_s
+from controllers.api.zone import covers_child
 from controllers.api.zone_unit import UnitRecordSet, results_of
 from controllers.core.declaration.takeover import Handover
 from controllers.core.state.delegation_records import (
@@ -66,6 +67,7 @@ class DelegationPlan:
         ttls_s: The Zones to which a parent may refer once the changes are written, with the highest TTL of that.
         switching: The Zones to which a parent may still refer, because it has yet to publish an edited RecordSet.
         awaited: The Zones whose records cannot be written or updated until they answer.
+        requested: The Zones that ask for a delegation, or that a signed parent must delegate.
     """
 
     changes: DerivedPlan = field(default_factory=DerivedPlan)
@@ -73,6 +75,7 @@ class DelegationPlan:
     ttls_s: dict[ObjectKey, int] = field(default_factory=dict)
     switching: set[ObjectKey] = field(default_factory=set)
     awaited: set[ObjectKey] = field(default_factory=set)
+    requested: set[ObjectKey] = field(default_factory=set)
 
     def report(self, child: Child, result: ConditionResult) -> None:
         """Record the result in one parent. The worst one becomes the condition."""
@@ -106,7 +109,10 @@ def plan_delegations(
         _add_changes(plan, [], existing)
 
     for child in family.children:
-        if _asks(child) and child.key not in plan.results:
+        has_request = child.zone.spec.delegation is not None
+        if has_request or any(map(child.is_contradicted_by, family.parents)):
+            plan.requested.add(child.key)
+        if has_request and not child.zone.deleting and child.key not in plan.results:
             plan.report(child, _explain_missing_parent(child, family))
     return plan
 
@@ -117,15 +123,19 @@ def _explain_missing_parent(child: Child, family: Family) -> ConditionResult:
     return PUBLIC_PARENT if any(map(child.stays_out_of, family.parents)) else _NO_PARENT
 
 
+def _explain_contradiction(child: Child, parent: Parent) -> ConditionResult:
+    fix = "Add NS records for the zone there, or move the zone to another server group."
+    if covers_child(parent.zone, child.zone):
+        fix = "Turn its spec.sources.coverChildZones off, or move the zone to another server group."
+    message = f"Zone {parent.key} is signed and does not delegate the zone, so validation fails. {fix}"
+    return condition_false(Reason.DELEGATION_FAILED, message)
+
+
 def _add_changes(plan: DelegationPlan, desired: Sequence[DerivedRecord], existing: Sequence[RecordSet]) -> None:
     for derivation in (DELEGATION, CHILD_DS):
         changes = plan_derived(derivation, (each for each in desired if each.derivation is derivation), existing)
         plan.changes.writes.extend(changes.writes)
         plan.changes.deletions.extend(changes.deletions)
-
-
-def _asks(child: Child) -> bool:
-    return child.zone.spec.delegation is not None and not child.zone.deleting
 
 
 def has_records(record_set: RecordSet, spec: RecordSetSpec) -> bool:
@@ -185,6 +195,9 @@ class _ParentPlanner:
             return []
         return [derive(target, parent.key, spec) for spec in (*referral, *self._plan_ds(target, referral))]
 
+    def _asks(self, child: Child) -> bool:
+        return child.asks(self._parent) and not child.zone.deleting
+
     def _find_source(self, record_set: RecordSet | None) -> Child | None:
         if record_set is None:
             return None
@@ -236,7 +249,7 @@ class _ParentPlanner:
 
     def _find_candidates(self) -> list[Child]:
         """Return the Zones that may get the delegation. None can take it from an incumbent that still asks for it."""
-        asking = [child for child in self._children if _asks(child) and child.is_in_view_of(self._parent)]
+        asking = [child for child in self._children if self._asks(child) and child.is_in_view_of(self._parent)]
         return [child for child in asking if child is self._incumbent] or asking
 
     def _keeps_referral(self, incumbent: Child, candidates: Sequence[Child]) -> bool:
@@ -246,7 +259,7 @@ class _ParentPlanner:
         # If a server group is unknown, the Zone may still be in the parent's view.
         is_unknown = None in (incumbent.view, self._parent.servers.group)
         is_staying = is_child and (is_unknown or incumbent.is_in_view_of(self._parent))
-        is_wanted = is_staying and incumbent.zone.spec.delegation is not None
+        is_wanted = is_staying and incumbent.asks(self._parent)
         # A Zone in conflict may be waiting for the incumbent to go, so the incumbent must not wait for it.
         has_successor = any(child.programmed_reason != Reason.PROVIDER_CONFLICT for child in candidates)
         return is_wanted or has_successor
@@ -314,13 +327,13 @@ class _ParentPlanner:
         parent = self._parent
         if child is target:
             return self._evaluate_generated(child)
-        if not _asks(child) and not child.trusts(parent):
+        if not self._asks(child) and not child.trusts(parent):
             return None
         if parent.manual_servers & child.name_servers and self._is_delegated_by_hand:
             return self._evaluate_manual(child)
         if not child.is_in_view_of(parent):
-            return None
-        if _asks(child):
+            return _explain_contradiction(child, parent) if child.is_contradicted_by(parent) else None
+        if self._asks(child):
             return self._evaluate_unmet_request(child, target)
         if parent.is_read_only or parent.is_written_by_hand or not child.name_servers:
             return None  # Nothing is known, or there is nothing to delegate to.

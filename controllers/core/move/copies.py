@@ -136,7 +136,7 @@ def _copy(claim: RecordSet, original: UnitRecordSet, place: ZoneInputs) -> Claim
     if not (result := evaluate_at_place(claim, original.tenant, place)).accepted:
         return _explain_rejection(result, claim, zone.spec.provider)
     body = original.a or original.aaaa
-    is_public = Servers.of_zone_in(zone, place.zone_class).is_public
+    is_public = Servers.of_zone_in(zone, place.zone_class).is_certainly_public
     glue = body.addresses if body is not None and is_generated_delegation(original.record_set_name, None) else ()
     if is_public and (local := find_local_address(glue)):
         fix = "Change the child zone's name servers, or turn its delegation off."

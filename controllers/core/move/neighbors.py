@@ -55,7 +55,9 @@ def _find_undelegated(lookups: Lookups, zones: Iterable[Zone]) -> Iterator[tuple
         if child is None:
             continue
         for parent in filter(child.trusts, family.parents):
-            if not parent.is_read_only and parent.manual_ns is None and parent.generated_ns is None:
+            # A delegation that the child has not asked for lasts only while both zones have the same name servers.
+            is_generated = parent.generated_ns is not None and zone.spec.delegation is not None
+            if not parent.is_read_only and parent.manual_ns is None and not is_generated:
                 yield parent, child
 
 

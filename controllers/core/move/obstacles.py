@@ -184,7 +184,8 @@ def find_private_children(
         if domain not in ancestors(zone.spec.domain_name) or is_revoked_tenant(zone, current.key.namespace):
             continue
         family = read_family(lookups, zone.meta.namespace, zone.spec.domain_name)
-        is_private = any(each.key == zone.key and each.servers.stays_out_of(servers) for each in family.children)
+        own = (each.servers for each in family.children if each.key == zone.key)
+        is_private = any(each.stays_out_of(servers, is_established=True) for each in own)
         is_delegated = any(each.key == current.key and each.generated_ns is not None for each in family.parents)
         if is_private and is_delegated:
             yield (

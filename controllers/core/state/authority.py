@@ -201,8 +201,9 @@ class ZoneDirectory:
         """
         servers = self._servers_of(zone)
         by_domain: dict[str, list[Zone]] = {}
-        for child in filter(self._takes_hostnames, self.zones_at(f".{zone.spec.domain_name}")):
-            by_domain.setdefault(child.spec.domain_name, []).append(child)
+        for child in self.zones_at(f".{zone.spec.domain_name}"):
+            if self._takes_hostnames(child) or self._keeps_hostnames_private(child, servers):
+                by_domain.setdefault(child.spec.domain_name, []).append(child)
 
         found: list[Zone] = []
         private_domains: set[str] = set()
@@ -235,6 +236,13 @@ class ZoneDirectory:
         # hostnames. The exception is a child whose parent has revoked its consent, because the parent's owner wants the
         # names back.
         return self.evaluate(child).result.status is not ConditionStatus.FALSE
+
+    def _keeps_hostnames_private(self, child: Zone, parent: Servers) -> bool:
+        """Return whether a child Zone is terminating, and its hostnames must not go to a public parent yet.
+
+        The deletion can be blocked for days and then be undone, while the parent would have published the names.
+        """
+        return child.deleting and parent.may_be_public and is_cut_off(parent, [(child, self._servers_of(child))])
 
     def _is_admitted_below(self, child: Zone, parent: Zone) -> bool:
         unit = self.unit_of(child)

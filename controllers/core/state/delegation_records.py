@@ -80,8 +80,10 @@ def build_referral(child: Child, parent: Parent) -> list[RecordSetSpec]:
     specs = [
         _build_spec(parent, parent.name, RecordType.NS, ttl_s, {"ns": {"nameServers": sorted(child.name_servers)}})
     ]
+    is_new = parent.generated_ns is None and not child.servers.are_shared_with(parent.servers)
+    is_public = parent.servers.is_public if is_new else parent.servers.is_certainly_public
     for (server, kind), addresses in sorted(_find_glue(child).items()):
-        if parent.servers.is_public and (local := find_local_address(sorted(addresses))):
+        if is_public and (local := find_local_address(sorted(addresses))):
             raise MissingGlueError(
                 f"Zone {parent.key} is public, so it does not get the address {local} of the name server {server}. "
                 "Give that server an address that resolvers can reach, or turn delegation off."

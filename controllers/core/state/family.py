@@ -13,11 +13,11 @@ from functools import partial
 from typing import Any
 
 from controllers.api.condition import ConditionType, Reason, find_condition, is_condition_true
-from controllers.api.delegation import read_cds
+from controllers.api.delegation import is_signed, read_cds
 from controllers.api.derived import CHILD_DS, INCLUDED, derivation_of, is_generated_delegation, source_of
 from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, MOVE_TO
 from controllers.api.provider import Provider
-from controllers.api.record_set import RecordSet
+from controllers.api.record_set import RecordSet, accepted_reason
 from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_class import ZoneClass
@@ -31,7 +31,7 @@ from controllers.api.zone_tree import (
     view_of_delegation,
 )
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, items_of
-from controllers.core.state.inputs import DOMAIN_INDEX, ZONE_INDEX, CoreInformers
+from controllers.core.state.inputs import CUT_INDEX, DOMAIN_INDEX, ZONE_INDEX, CoreInformers
 from kube.objects import ObjectKey
 from zonemodel.name import ancestors
 from zonemodel.records import RecordType
@@ -41,8 +41,8 @@ from zonemodel.records import RecordType
 class Lookups:
     """Functions that look up objects, either in the informer caches or in the simulated cluster of a preview.
 
-    `zones_at` and `units_at` take a domain. `units_of` takes the key of a Zone. The remaining functions take the key of
-    the object to return.
+    `zones_at` and `units_at` take a domain. `units_of` takes the key of a Zone. `cuts_at` returns the NS RecordSets
+    for the key of a Zone and a relative name. The remaining functions take the key of the object to return.
     """
 
     zones_at: Callable[[str], Sequence[Zone]]
@@ -52,6 +52,7 @@ class Lookups:
     zone_class: Callable[[ObjectKey], ZoneClass | None]
     provider: Callable[[ObjectKey], Provider | None]
     record_set: Callable[[ObjectKey], RecordSet | None]
+    cuts_at: Callable[[tuple[ObjectKey, str]], Sequence[RecordSet]] = lambda _: ()
 
     @classmethod
     def from_informers(cls, informers: CoreInformers) -> Lookups:
@@ -63,6 +64,7 @@ class Lookups:
             zone_class=informers.zone_classes.get,
             provider=informers.providers.get,
             record_set=informers.record_sets.get,
+            cuts_at=partial(informers.record_sets.by_index, CUT_INDEX),
         )
 
 
@@ -79,6 +81,7 @@ class Parent:
             overrides such a copy.
         generated_ns: The NS item at `name` that was generated for a child Zone. The item stays here until the provider
             has deleted the records.
+        has_waiting_ns: Whether an NS RecordSet that was not generated waits for the generated one to give up `name`.
     """
 
     unit: ZoneUnit
@@ -89,6 +92,7 @@ class Parent:
     is_ns_included: bool = False
     generated_ns: UnitRecordSet | None = None
     has_manual_ds: bool = False
+    has_waiting_ns: bool = False
 
     @property
     def key(self) -> ObjectKey:
@@ -106,6 +110,10 @@ class Parent:
         """
         item = self.manual_ns
         return frozenset(item.ns.name_servers if item is not None and item.ns is not None else ())
+
+    @property
+    def is_signed(self) -> bool:
+        return is_signed(self.unit.status.zone_data)
 
     @property
     def is_read_only(self) -> bool:
@@ -194,10 +202,28 @@ class Child:
 
     def stays_out_of(self, parent: Parent) -> bool:
         """Return whether this child is private, and `parent` would publish the child's name servers on the Internet."""
+        if parent.generated_ns is not None:
+            return self.servers.stays_out_of(parent.servers, is_established=True)
         # A move to a cloud does not start while the parent delegates a private child. So only a new delegation must be
         # kept from the parent's copy at the cloud, and a refused move does not end an existing delegation.
-        would_be_copied = parent.generated_ns is None and is_moving_to_cloud(parent.zone)
-        return self.servers.stays_out_of(parent.servers) or (self.servers.is_private and would_be_copied)
+        may_become_public = is_moving_to_cloud(parent.zone) or parent.servers.is_undecided
+        return self.servers.stays_out_of(parent.servers) or (self.servers.is_private and may_become_public)
+
+    def asks(self, parent: Parent) -> bool:
+        """Return whether `parent` should generate NS records for this child, if the child is in its view."""
+        return self.zone.spec.delegation is not None or self.is_contradicted_by(parent)
+
+    def is_contradicted_by(self, parent: Parent) -> bool:
+        """Return whether validating resolvers reject this child's answers unless `parent` generates NS records for it.
+
+        Suppose that the same name servers have the signed example.com and lab.example.com. They answer from the child,
+        while the parent's signatures prove that there is no such zone. The NS records reveal nothing that these
+        servers do not answer anyway, so the child need not ask for them. Hand-written NS records take their place.
+        """
+        has_manual_ns = parent.manual_ns is not None and not parent.manual_ns.deletion_requested
+        if has_manual_ns or parent.has_waiting_ns or parent.is_read_only:
+            return False
+        return parent.is_signed and self.servers.are_shared_with(parent.servers)
 
     def is_in_view_of(self, parent: Parent) -> bool:
         """Return whether `parent` may publish NS records for this child.
@@ -207,7 +233,7 @@ class Child:
         """
         if self.stays_out_of(parent) or covers_child(parent.zone, self.zone):
             return False
-        return can_delegate(parent.servers, self.servers, self.view)
+        return can_delegate(parent.servers, self.servers, self.view, has_cut=parent.generated_ns is not None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -307,7 +333,12 @@ def _read_parent(lookups: Lookups, unit: ZoneUnit, name: str) -> Parent | None:
             # name, no controller keeps the DS records up to date.
             has_manual_ds = claim is not None and (derivation is not CHILD_DS or not source_of(claim))
     zone, zone_class = lookups.zone(unit.spec.zone.ref.key), _read_class(lookups, unit)
-    return Parent(unit, zone, zone_class, name, manual_ns, is_ns_included, generated_ns, has_manual_ds)
+    has_waiting_ns = any(map(_is_waiting_by_hand, lookups.cuts_at((unit.spec.zone.ref.key, name))))
+    return Parent(unit, zone, zone_class, name, manual_ns, is_ns_included, generated_ns, has_manual_ds, has_waiting_ns)
+
+
+def _is_waiting_by_hand(cut: RecordSet) -> bool:
+    return derivation_of(cut) is None and not cut.deleting and accepted_reason(cut) == Reason.RECORD_SET_CONFLICT
 
 
 def _read_class(lookups: Lookups, unit: ZoneUnit) -> ZoneClass | None:

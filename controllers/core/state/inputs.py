@@ -37,6 +37,8 @@ DOMAIN_INDEX: Final = "core/domain"
 CLASS_INDEX: Final = "zone_class"
 PROVIDER_INDEX: Final = "provider"
 CHILD_INDEX: Final = "core/child"
+CUT_INDEX: Final = "core/cut"
+"""Index of NS RecordSets by the key of their Zone and their relative name."""
 SETTINGS_INDEX: Final = "core/source-settings"
 """An index of the RecordSets of sources, by the source settings that selected or froze them.
 
@@ -410,6 +412,7 @@ class CoreInformers:
         """Add the lookup indexes. Call this before starting the informers."""
         self.record_sets.add_index(ZONE_INDEX, lambda claim: (zone_key_of(claim),))
         self.record_sets.add_index(CHILD_INDEX, child_keys_of)
+        self.record_sets.add_index(CUT_INDEX, _cut_keys_of)
         self.record_sets.add_index(SETTINGS_INDEX, settings_keys_of)
         self.zone_units.add_index(DOMAIN_INDEX, lambda unit: domain_keys(unit.spec.zone.domain_name))
         self.zones.add_index(DOMAIN_INDEX, lambda zone: domain_keys(zone.spec.domain_name))
@@ -422,6 +425,10 @@ class CoreInformers:
 def zone_key_of(claim: RecordSet | RecordWithdrawal) -> ObjectKey:
     """Return the key of the Zone that a RecordSet or a RecordWithdrawal references."""
     return claim.spec.zone_ref.resolve_key(claim.meta.namespace)
+
+
+def _cut_keys_of(claim: RecordSet) -> list[tuple[ObjectKey, str]]:
+    return [(zone_key_of(claim), claim.spec.name)] if claim.spec.type is RecordType.NS else []
 
 
 def child_keys_of(claim: RecordSet) -> tuple[ObjectKey, ...]:

@@ -65,7 +65,8 @@ def validate_sources(sources: Field, validate_labels: Validator) -> Iterator[Fie
 
     yield from _validate_list(sources.child("select"), MAX_SELECTORS, validate_selector)
     yield from _validate_list(sources.child("fallback"), MAX_SELECTORS, validate_selector)
-    yield from _validate_list(sources.child("excludeNetworks"), MAX_LIST_ITEMS, _validate_network)
+    if sources.child("excludeNetworks").value != []:  # An empty list lets a public Zone have private addresses.
+        yield from _validate_list(sources.child("excludeNetworks"), MAX_LIST_ITEMS, _validate_network)
     yield from _validate_patterns(sources.at("hostnames.include"))
     yield from _validate_patterns(sources.at("hostnames.exclude"))
     yield from _validate_defaults(sources.child("defaults"))

@@ -193,7 +193,7 @@ class OverlapTracker:
             is_terminating = change.new is not None and change.new.deleting
             # The parent Zones freeze the hostnames of a private child, and record that in their status.
             has_new_reach = len({zone.status.reachable_from for zone in (change.old, change.new) if zone}) > 1
-            if is_terminating or has_new_reach:
+            if is_terminating or has_new_reach or change.new is None:
                 yield from (zone.key for zone in self.zones_at(*ancestors(domain)))
 
     def keys_for_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:

@@ -10,7 +10,7 @@ Conditions, `cause` and `provider.data` are copied unchanged; `provider.state` i
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.condition import (
@@ -433,10 +433,11 @@ def project_zone(
         name_servers, provider, ownership = result.name_servers, _public_data(result.provider), result.ownership
     conditions = _with_ownership_tracked(merged, ownership, generation, now)
     group = group_of_class(zone_class) if zone_class is not None else group_of_zone(zone)
+    with_servers = zone.status.model_copy(update={"name_servers": name_servers, "provider": provider})
     status = ZoneStatus(
         observed_generation=generation,
         name_servers=name_servers,
-        reachable_from=Servers.of_zone(zone, group, zone_class).reachable_from,
+        reachable_from=Servers.of_zone(replace(zone, status=with_servers), group, zone_class).reachable_from,
         provider=provider,
         blocked_change=blocked_change,
         source_history=source_history,

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from controllers.api.condition import ConditionResult
 from controllers.api.derived import INCLUDED, REVERSE, WILDCARD, derivation_of
 from controllers.api.record_set import RecordSet, parse_record_set
+from controllers.api.traits import traits_of
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnit
 from controllers.apps.include.plan import Tenancy, ZoneState, find_include_problem, plan_include
@@ -58,7 +59,9 @@ class Followers:
             is_above_change = any(domain in ancestors(each) for each in domains)
             if derives_records and (namespace in namespaces or is_above_change):
                 zones.add(zone.key)
-            if zone.spec.delegation is not None and not domains.isdisjoint((domain, *ancestors(domain))):
+            # A signed parent also delegates a hosted child that does not ask for it.
+            may_be_delegated = zone.spec.delegation is not None or traits_of(zone.spec.provider.name).has_server_groups
+            if may_be_delegated and not domains.isdisjoint((domain, *ancestors(domain))):
                 children.add(ObjectKey(namespace, domain))
         return cls(zones, children)
 
@@ -161,7 +164,7 @@ class _Planner:
 
     def _read(self, zone: Zone) -> ZoneState:
         claims = {each.key: each for each in self._claims.get(zone.key, ())}
-        return ZoneState(zone, claims, self._units.get(zone.key, ()))
+        return ZoneState(zone, claims, self._units.get(zone.key, ()), self._state.zone_classes.get(class_key_of(zone)))
 
     def plan_delegation(self, namespace: str, domain: str, writes: DerivedWrites) -> None:
         """Add the NS and glue records for one namespace's Zones of a domain to `writes`."""

@@ -35,10 +35,12 @@ def find_exposures(consequences: Consequences, entered: Collection[ObjectKey]) -
     old, new = consequences.old, consequences.new
     candidates = (each for each in new.published.values() if each.key not in entered)
     gained = set(_find_private_addresses(new, candidates))
-    known = {record for _, record in _find_private_addresses(old, old.published.values())} if gained else set()
+    before = set(_find_private_addresses(old, old.published.values())) if gained else set()
+    known = {record for zone, record in before if _is_certainly_public(old.state.zones[zone], old.state)}
     by_zone: dict[ObjectKey, list[str]] = defaultdict(list)
     for zone, record in sorted(gained):
-        if record not in known:
+        stays_inferred = (zone, record) in before and not _is_certainly_public(new.state.zones[zone], new.state)
+        if record not in known and not stays_inferred:
             by_zone[zone].append(record)
     warnings = [
         f"the public Zone {zone} gets private addresses, which anyone can then look up: {format_list(records, _MAX_LISTED)}"
@@ -70,15 +72,21 @@ def _find_private_includes(state: ClusterState) -> set[tuple[ObjectKey, ObjectKe
         included = (
             state.zones.get(ObjectKey(zone.meta.namespace, zone.spec.include.name)) if zone.spec.include else None
         )
-        if included is None or _is_public(included, state):
+        if included is None or _is_certainly_public(included, state):
             continue
-        if _is_public(zone, state) or may_widen_audience(_servers_of(zone, state), _servers_of(included, state)):
+        if _is_certainly_public(zone, state) or may_widen_audience(
+            _servers_of(zone, state), _servers_of(included, state)
+        ):
             found.add((zone.key, included.key))
     return found
 
 
 def _is_public(zone: Zone, state: ClusterState) -> bool:
     return _servers_of(zone, state).is_public or is_moving_to_cloud(zone)
+
+
+def _is_certainly_public(zone: Zone, state: ClusterState) -> bool:
+    return _servers_of(zone, state).is_certainly_public or is_moving_to_cloud(zone)
 
 
 def _servers_of(zone: Zone, state: ClusterState) -> Servers:

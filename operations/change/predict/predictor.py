@@ -22,12 +22,13 @@ from dataclasses import replace
 
 from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.zone_sources import is_private_address
+from controllers.api.zone_tree import is_moving_to_cloud
 from kube.errors import Forbidden
 from operations.change.predict.record_edits import predict_changes, with_creation
 from operations.change.predict.result import Prediction
 from operations.change.proposal import Effect, Fate, Proposal
 from operations.change.records import Change
-from operations.read.objects import StoredZone, publishes_to_internet
+from operations.read.objects import StoredZone, publishes_to_internet, servers_of
 from operations.read.reader import Reader
 from operations.read.search import networks_of
 from operations.read.store import ObjectStatus, Record
@@ -63,10 +64,10 @@ def _gives_records_to_public_zone(proposal: Proposal, written: Sequence[StoredZo
     """Return whether a proposal edits the records of a public Zone, or declares an existing Zone to be public."""
     public = {each.key for each in written if publishes_to_internet(each)}
     for effect in proposal.effects:
-        if publishes_to_internet(effect.zone):
-            if effect.changes:
-                return True
-        elif effect.zone.key in public:
+        if effect.changes and publishes_to_internet(effect.zone):
+            return True
+        was_public = servers_of(effect.zone).is_certainly_public or is_moving_to_cloud(effect.zone)
+        if effect.zone.key in public and not was_public:
             return True
     return False
 

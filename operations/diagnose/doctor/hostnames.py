@@ -1,18 +1,18 @@
-"""The check for requested hostnames that are not live."""
+"""The check for requested hostnames that are not live, or that have a private address in a public zone."""
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import AsyncIterator
 from typing import Final
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from kube.objects import ObjectKey
-from kube.text import pluralize
+from kube.text import format_list, pluralize
 from operations.diagnose.doctor.report import failed, ok, warning
 from operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS
 from operations.diagnose.finding import Finding
-from operations.read.hostnames import requested_hostnames
+from operations.read.hostnames import find_private_addresses, requested_hostnames
 from operations.read.manifests import find_invalid_spec
 from operations.read.reader import Reader
 from operations.read.scan import scan_all
@@ -28,6 +28,7 @@ async def check_hostnames(reader: Reader) -> AsyncIterator[Finding]:
     total = 0
     reported = Counter[str]()
     omitted, omitted_needs_action = 0, False
+    private: dict[str, set[str]] = defaultdict(set)
     async for endpoint in scan_all(reader, ENDPOINT_RECORD_SETS, _PAGE_ITEMS):
         if problem := find_invalid_spec(endpoint):
             yield failed(
@@ -35,6 +36,8 @@ async def check_hostnames(reader: Reader) -> AsyncIterator[Finding]:
             )
             continue
         namespace = endpoint["metadata"]["namespace"]
+        for hostname, zone in find_private_addresses(endpoint):
+            private[zone].add(hostname)
         for each in requested_hostnames(endpoint):
             if each.is_left_out:
                 continue
@@ -48,6 +51,11 @@ async def check_hostnames(reader: Reader) -> AsyncIterator[Finding]:
             reported[namespace] += 1
             report = failed if each.needs_action else warning
             yield report("hostnames", f"{each.hostname} ({each.source})", each.summary, each.fix)
+    for zone, hostnames in sorted(private.items()):
+        problem = f"this public Zone has private addresses for {format_list(sorted(hostnames), MAX_REPORTED_OBJECTS)}"
+        command = f"dns-api zone sources {zone} --exclude-network"
+        fix = f"to remove them, run `{command} private`; to keep them after a rebuild too, run `{command} none`"
+        yield warning("privacy", zone, problem, fix)
     if omitted:
         report = failed if omitted_needs_action else warning
         yield report("hostnames", "sources", f"{omitted} more not live", "dns-api get endpointrecordsets -A")

@@ -143,7 +143,10 @@ def _is_kept_private(zone: StoredZone, seen: ZoneObservation, parent: Authority)
         is_unmet = zone.spec.delegation is not None and not parse_conditions(zone.manifest).is_true(
             AdvisoryType.DELEGATED
         )
-        return own.stays_out_of(servers_of(parent.records.zone)) and not is_unmet
+        return (
+            own.stays_out_of(servers_of(parent.records.zone), is_established=bool(seen.delegated_names))
+            and not is_unmet
+        )
     # The parent is not a Zone, so only the addresses that the diagnosis has found can show who reaches the two zones.
     is_private = own.is_private or (own.reachable_from is None and are_private_servers(seen.own.hosts))
     return is_private and not are_private_servers({"": [each.address.host for each in parent.targets]})

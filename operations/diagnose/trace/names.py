@@ -177,7 +177,9 @@ def _is_cut_off(seen: ZoneObservation) -> bool:
     """Return whether a zone is private, and its public parent Zone does not delegate to it."""
     if seen.zone is None or seen.parent is None or seen.parent.records is None or seen.is_delegated:
         return False
-    return servers_of(seen.zone).stays_out_of(servers_of(seen.parent.records.zone))
+    return servers_of(seen.zone).stays_out_of(
+        servers_of(seen.parent.records.zone), is_established=bool(seen.delegated_names)
+    )
 
 
 def _is_resolver_credible(lookup: Lookup) -> bool:

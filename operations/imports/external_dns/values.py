@@ -145,7 +145,10 @@ class Release:
         sources = {"select": [] if is_alone else selectors, **entry.settings.build_zone_settings(zone.domain)}
         sources["defaults"] = zone.defaults | sources.get("defaults", {})
         sources["coverChildZones"] = covers_children
-        fields = {"allowedRecordSets": grants(zone), "sources": without_empty(sources)}
+        sources = without_empty(sources)
+        if zone.has_private_addresses and not zone.found.is_private:
+            sources.setdefault("excludeNetworks", [])  # A public Zone would otherwise refuse these addresses.
+        fields = {"allowedRecordSets": grants(zone), "sources": sources}
         return {"name": zone.domain, "zoneID": zone.found.id, **fields, "takeovers": _build_takeovers(zone)}
 
     def _has_foreign_child(self, zone: MigratedZone) -> bool:

@@ -10,9 +10,10 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Final
 
+from controllers.api.addresses import list_addresses
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import DELEGATING_TYPES
-from controllers.api.zone_sources import HostnameFilter, allows_hostname
+from controllers.api.zone_sources import HostnameFilter, allows_hostname, is_private_address
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.account import Account, AccountZone, ListedZone
 from controllers.providers.shared.lifecycle.holders import Holders
@@ -119,6 +120,8 @@ class MigratedZone:
         requested: The hostnames that sources request.
         is_absent: Returns whether the object of a registry entry is known not to exist. Set by the trial.
         repeat_tokens: Set by the trial if dns-api has managed the zone before.
+        has_private_addresses: Whether the zone has a private address that a source requests. It is assumed
+            until `decide` has run, so that the trial sees every request.
     """
 
     found: AccountZone
@@ -134,6 +137,7 @@ class MigratedZone:
     requested: set[str] = field(default_factory=set)
     is_absent: Callable[[str], bool] = lambda _: False
     repeat_tokens: Sequence[str] = ()
+    has_private_addresses: bool = True
 
     @property
     def domain(self) -> Fqdn:
@@ -164,6 +168,11 @@ class MigratedZone:
         types = {kind for each in self.writers for kind in each.host_types}
         types.update(each.value for each in RecordType if self._is_managed(each))
         return sorted(types - DELEGATING_TYPES)
+
+    def _has_private_address(self, request: Request) -> bool:
+        """Return whether a source requests a private address, and the zone has those addresses already."""
+        is_private = any(map(is_private_address, list_addresses(request.record_set.spec)))
+        return is_private and self.codec.keeps_targets(request.item, request.existing)
 
     def _is_managed(self, kind: str) -> bool:
         return all(kind in each.managed_types for each in self.writers)
@@ -211,6 +220,8 @@ class MigratedZone:
                 Request(each, item, sources[each.key], existing, len(existing) < len(matching))
             )
         self.requested = set(by_hostname)
+        published = (each for requests in by_hostname.values() for each in requests if each.existing)
+        self.has_private_addresses = any(map(self._has_private_address, published))
         registered = self.find_holders(zone_namespace).heirs
         for hostname, requests in by_hostname.items():
             self._assign(hostname, requests, registered, adoptions)

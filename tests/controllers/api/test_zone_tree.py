@@ -27,8 +27,8 @@ from controllers.api.zone_tree import (
     trusts,
 )
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
-from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.status import reach
+from controllers.apps.shared.context import AppContext
 from controllers.core.state.family import Lookups, read_family
 from controllers.core.state.relatives import Relatives
 from controllers.providers.hosted.dnssec.managed_parent import find_managed_parent
@@ -136,11 +136,10 @@ def ask_core(tree: Sequence[Node], child: Node) -> CoreAnswer:
 class EndpointInputs:
     """The part of `HostnameInputs` that shows Zones and ZoneClasses."""
 
-    servers_of = HostnameInputs.servers_of
+    class_of, servers_of = AppContext.class_of, AppContext.servers_of
 
     def __init__(self, tree: Sequence[Node]) -> None:
         self.tree = tree
-        self.context = self
         self.zone_classes = {each.zone_class.key: each.zone_class for each in tree}
 
     def zones_for_domain(self, domain: str) -> list[StoredZone]:
@@ -326,7 +325,15 @@ def find_reach(provider: str, parameters: Any, spec: dict[str, Any], status: str
         ("hosted", {"nameServers": [LAN, {"name": "router.home.arpa"}]}, {}, PRIVATE_NETWORK),
         ("hosted", {"nameServers": [LAN]}, {"delegation": {}}, None),
         ("hosted", {"nameServers": [LAN]}, {"secondary": {"primaries": ["203.0.113.1"]}}, None),
-        ("hosted", {"nameServers": [WAN]}, {}, None),
+        ("hosted", {"nameServers": [WAN]}, {}, INTERNET),
+        ("hosted", {"nameServers": [WAN, {"name": "ns.example.net"}]}, {"delegation": {}}, INTERNET),
+        ("hosted", {"nameServers": [WAN], "serverGroup": "lan"}, {}, None),
+        ("hosted", {"nameServers": [WAN]}, {"secondary": {"primaries": ["203.0.113.1"]}}, None),
+        ("hosted", {"nameServers": [WAN, {"name": "router.home.arpa"}]}, {}, None),
+        ("hosted", {"nameServers": [{"name": "ns.example.net"}]}, {}, None),
+        ("rfc2136", {}, {"delegation": {"skipPublicParents": True}}, PRIVATE_NETWORK),
+        ("rfc2136", {}, {"delegation": {"skipPublicParents": False}}, None),
+        ("hosted", {}, {"delegation": {"skipPublicParents": True}, "reachableFrom": "Internet"}, INTERNET),
         ("hosted", {"nameServers": [LAN, WAN]}, {}, None),
         ("hosted", {"nameServers": [LAN | {"addresses": ["10.0.0.53", "203.0.113.7"]}]}, {}, None),
         ("hosted", {"nameServers": [LAN, {"name": "ns.example.net"}]}, {}, None),
@@ -344,9 +351,10 @@ def test_first_rule_that_fits_says_whether_a_zone_is_public(
 
 def test_status_counts_only_without_the_class_and_only_for_the_default() -> None:
     assert find_reach("hosted", None, {}, "PrivateNetwork") is PRIVATE_NETWORK
-    assert find_reach("hosted", {"nameServers": [WAN]}, {}, "PrivateNetwork") is None
+    assert find_reach("hosted", {"nameServers": [WAN, LAN]}, {}, "PrivateNetwork") is None
     assert find_reach("hosted", None, {"delegation": {}}, "PrivateNetwork") is None
-    assert find_reach("hosted", None, {}, "Internet") is None
+    assert find_reach("hosted", None, {}, "Internet") is INTERNET
+    assert find_reach("webhook", None, {}, "Internet") is None
 
 
 @pytest.mark.parametrize(

@@ -33,4 +33,6 @@ def test_patch_replaces_only_the_given_lists() -> None:
     zone = parsed_zone(sources={"select": [{"labels": {"matchLabels": {"a": "b"}}}], "excludeNetworks": ["private"]})
     assert build_sources_patch(zone, {"select": ["labels=a=b"], "fallback": ["all"]}) == {"sources": {"fallback": [{}]}}
     assert build_sources_patch(zone, {"select": ["none"]}) == {"sources": {"select": None}}
-    assert build_sources_patch(zone, {"select": [], "excludeNetworks": ["none"]}) == {"sources": None}
+    assert build_sources_patch(zone, {"select": [], "excludeNetworks": ["default"]}) == {"sources": None}
+    allowing = build_sources_patch(zone, {"select": [], "excludeNetworks": ["none"]})
+    assert allowing == {"sources": {"select": None, "excludeNetworks": []}}

@@ -24,11 +24,9 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.inputs import OWNER_INDEX, SUFFIX_INDEX, EndpointInformers, is_trusted, owner_key
 from controllers.apps.endpoint.status.report import (
-    PRIVATE_ADDRESS_EVENT,
     HostnameReport,
     adds_only_progress,
     build_status,
-    find_private_addresses,
 )
 from controllers.apps.endpoint.watches import changed_domains, is_managed_by_source_controller, is_same_request
 from controllers.apps.shared.context import AppContext
@@ -168,11 +166,8 @@ class StatusController:
 
     def _emit_events(self, endpoint: EndpointRecordSet, status: EndpointRecordSetStatus) -> None:
         regarding = ObjectReference.from_meta(ENDPOINT_RECORD_SETS, endpoint.meta)
-        known = set(find_private_addresses(endpoint.status))
-        if message := next((each for each in find_private_addresses(status) if each not in known), None):
-            self._context.recorder.event(regarding, EventType.WARNING, PRIVATE_ADDRESS_EVENT, message)
         if is_managed_by_source_controller(endpoint):
-            # The source controller emits the other Events on the Ingress or other source object, and decides which
+            # The source controller emits the Events on the Ingress or other source object, and decides which
             # hostnames deserve an Event.
             return
         is_first_status = find_condition(endpoint.status.conditions, RESOLVED) is None

@@ -8,10 +8,11 @@ NotDelegated. Only parents that are Zones of this installation are checked, and 
 from __future__ import annotations
 
 from controllers.api.condition import AdvisoryType, ConditionStatus, find_condition, find_provider_conflict
+from controllers.api.delegation import is_signed
 from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, is_usable
 from controllers.api.zone_tree import nearest_above, select_on_path
-from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, HostnameInputs
+from controllers.apps.endpoint.inputs import HostnameInputs
 from zonemodel.records import RecordType
 
 
@@ -55,12 +56,25 @@ def find_parents(zone: Zone, inputs: HostnameInputs) -> list[Zone]:
 def _may_lead_to(parent: Zone, child: Zone, inputs: HostnameInputs) -> bool:
     """Return whether resolvers may get from a parent to a child whose Delegated condition is not True."""
     if _may_share_servers(child, parent, inputs):
-        return True
+        return not is_contradicted(child, parent, inputs)
     # If the NS RecordSet for the child reports ProviderConflict, someone else maintains the delegation at the parent's
     # provider. Assume that this delegation leads to the child.
-    cut = child.spec.domain_name.removesuffix(f".{parent.spec.domain_name}")
-    at_cut = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, (parent.key, cut))
+    at_cut = inputs.record_sets_at_name(parent, child.spec.domain_name)
     return any(each.spec.type is RecordType.NS and find_provider_conflict(each.status.conditions) for each in at_cut)
+
+
+def is_contradicted(child: Zone, parent: Zone, inputs: HostnameInputs) -> bool:
+    """Return whether a signed parent on the child's name servers has no NS records for the child.
+
+    Those servers answer from the child, but validating resolvers reject the answers. The NS records of a secondary zone
+    are not RecordSets, so nothing is known about such a parent.
+    """
+    data = parent.status.provider.data if parent.status.provider is not None else None
+    if not is_signed(data) or parent.spec.read_only_reason is not None:
+        return False
+    at_cut = inputs.record_sets_at_name(parent, child.spec.domain_name)
+    has_cut = any(each.spec.type is RecordType.NS and inputs.is_published(each) for each in at_cut)
+    return not has_cut and inputs.servers_of(child).are_shared_with(inputs.servers_of(parent))
 
 
 def _may_share_servers(child: Zone, parent: Zone, inputs: HostnameInputs) -> bool:

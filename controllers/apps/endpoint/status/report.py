@@ -46,10 +46,11 @@ from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet, is_live
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import is_private_address
 from controllers.apps.endpoint.conversion_client import EndpointFailure
+from controllers.apps.endpoint.defaults import defaults_of
 from controllers.apps.endpoint.inputs import HostnameInputs, record_key
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, plan_without_zone, report_unused_targets
+from controllers.apps.endpoint.precedent import Precedent
 from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.selection import Verdict
 from controllers.apps.endpoint.status.state import (
@@ -75,7 +76,6 @@ MAX_STATUS_TARGETS: Final = 2000
 
 The status repeats the addresses for each hostname, so it could otherwise exceed the size limit of an object.
 """
-PRIVATE_ADDRESS_EVENT: Final = "EndpointPrivateAddress"
 MAX_EXPLAINED_PLACEMENTS: Final = 1200
 """The limit on hostnames times Zones, above which the status omits the message and warning for each Zone.
 
@@ -128,13 +128,12 @@ def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameRe
         state = min(unsafe, state, key=worst_first)
     is_planned = plan.desired and plan.resolved
     listed = (*plan.desired, *plan.previous) if is_planned else sorted(own, key=lambda each: each.spec.type)
-    placements = _placement_statuses(source, inputs)
     return HostnameReport(
         state=state,
         failure=plan.failure,
-        message=_resolved_message(plan, placements or (), has_record_sets=bool(listed)),
+        message=_resolved_message(plan, has_record_sets=bool(listed)),
         zone=_zone_status(plan.zone) if plan.zone is not None else None,
-        placements=placements,
+        placements=_placement_statuses(source, inputs),
         record_sets=tuple(_record_set_status(each, source, inputs) for each in listed),
         unprogrammed=tuple(_unprogrammed(plan, inputs)),
     )
@@ -255,8 +254,6 @@ def adds_only_progress(stored: EndpointRecordSetStatus, status: EndpointRecordSe
 
     The controller can delay such a status. If the hostnames become live in the meantime, that saves a write.
     """
-    if not set(find_private_addresses(status)) <= set(find_private_addresses(stored)):
-        return False
     before = {each.hostname: each.publication for each in stored.hostnames}
     if before.keys() - {each.hostname for each in status.hostnames}:
         return False  # A hostname was removed, and the stored status must not go on showing it as live.
@@ -323,33 +320,22 @@ def _placement_statuses(source: EndpointRecordSet, inputs: HostnameInputs) -> tu
                 ref=FullRef(namespace=zone.meta.namespace, name=zone.meta.name),
                 reason=verdict.reason,
                 message=verdict.message if explains else "",
-                warning=_warn_of_private_addresses(zone, verdict, inputs) if explains else None,
+                warning=_note_private_addresses(zone, verdict, inputs) if explains else None,
             )
         )
     has_choice = len(placements) > 1 or any(each.zone.spec.sources is not None for each in placements)
     is_notable = any(each.warning or each.reason is not PlacementReason.DEFAULT for each in found)
-    return tuple(found) if has_choice or is_notable else None
+    is_partial = any(each.verdicts[source.key].exclusion.withheld for each in placements)
+    return tuple(found) if has_choice or is_notable or is_partial else None
 
 
-def _warn_of_private_addresses(zone: Zone, verdict: Verdict, inputs: HostnameInputs) -> str | None:
-    if not inputs.servers_of(zone).is_public:
-        return None
-    addresses = [each.value for each in verdict.targets if each.type is TargetType.IP_ADDRESS]
-    private = list(filter(is_private_address, addresses))
-    if not private:
-        return None
-    return (
-        f"The public Zone {zone.key} gets the private address {format_list(private, 1)}. "
-        "To prevent that, set spec.sources.excludeNetworks to [private] in the Zone."
-    )
-
-
-def find_private_addresses(status: EndpointRecordSetStatus) -> Iterator[str]:
-    """Yield a warning for each hostname that gets a private address in a public Zone."""
-    for entry in status.hostnames:
-        for placement in entry.placements or ():
-            if placement.warning:
-                yield f"{entry.hostname}: {placement.warning}"
+def _note_private_addresses(zone: Zone, verdict: Verdict, inputs: HostnameInputs) -> str | None:
+    """Return a note for `dns-api doctor` if a public Zone has a private address only because it had one before."""
+    addresses = (each.value for each in verdict.targets if each.type is TargetType.IP_ADDRESS)
+    own = (each for each in addresses if each not in (defaults_of(zone).targets or ()))
+    servers = inputs.servers_of(zone)
+    private = Precedent(zone, servers).find_withheld(own) if servers.is_public else []
+    return f"The public Zone {zone.key} has the private address {format_list(private, 1)}." if private else None
 
 
 def _unprogrammed(plan: HostnamePlan, inputs: HostnameInputs) -> Iterator[Condition]:
@@ -370,14 +356,14 @@ def _find_stalled(desired: GeneratedRecordSet) -> Condition | None:
     return find_condition(existing.status.conditions, STALLED)
 
 
-def _resolved_message(plan: HostnamePlan, placements: Sequence[HostnamePlacement], *, has_record_sets: bool) -> str:
+def _resolved_message(plan: HostnamePlan, *, has_record_sets: bool) -> str:
     if plan.failure is not None:
         is_still_updated = plan.failure.reason in _PUBLISHED_FOR_OTHERS or plan.failure.is_partial
         is_retained = has_record_sets and not is_still_updated
         return f"{plan.failure.message} {RECORDS_RETAINED_MESSAGE}" if is_retained else plan.failure.message
     if plan.previous and plan.zone is not None:
         return f"The hostname is moving to Zone {plan.zone.key}. Its old RecordSets are kept until the new ones are Programmed."
-    return next((f"Warning: {each.warning}" for each in placements if each.warning), "")
+    return ""
 
 
 def _record_set_status(

@@ -9,8 +9,10 @@ import pytest
 
 from controllers.api.endpoint import HostnameSpec
 from controllers.api.zone import Zone
+from controllers.api.zone_tree import Servers
 from controllers.apps.endpoint.budget import Budget
 from controllers.apps.endpoint.matching import SourceMetadata
+from controllers.apps.endpoint.precedent import Precedent
 from controllers.apps.endpoint.selection import Placement, SourceRequest, explain_left_out, find_replaced_origins, place
 from kube.objects import ObjectKey
 from tests.controllers.apps.caches import HOSTNAME, NAMESPACE, Caches
@@ -132,7 +134,8 @@ def test_lost_gateway_is_replaced_where_both_are_selected(
     sources: Fields, gateways: list[Fields], expected: list[str]
 ) -> None:
     views = [zone(**sources)]
-    assert [each.gateway for each in find_replaced_origins(views, lambda _: views, route(*gateways))] == expected
+    precedents = [Precedent(each, Servers.of_zone(each, "")) for each in views]
+    assert [each.gateway for each in find_replaced_origins(precedents, lambda _: views, route(*gateways))] == expected
 
 
 @pytest.mark.parametrize(

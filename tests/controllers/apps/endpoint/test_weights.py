@@ -21,7 +21,7 @@ from tests.controllers.apps.endpoint.views import as_targets
 
 Fields = dict[str, Any]
 OWN, OTHER = "192.0.2.1", "192.0.2.2"
-MANY = [f"10.0.0.{each}" for each in range(MAX_CHECKED_VALUES)]
+MANY = [f"198.18.0.{each}" for each in range(MAX_CHECKED_VALUES)]
 OPEN_GRANT = {"namespaces": {"from": "All"}}
 CHECKED: Fields = {"healthChecks": ["http://"]}
 

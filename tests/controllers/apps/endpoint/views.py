@@ -6,7 +6,7 @@ from typing import Any
 
 from controllers.api.endpoint_group import SELECTED_BY_ANNOTATION
 from controllers.api.group import GROUP
-from tests.controllers.apps.caches import Caches
+from tests.controllers.apps.caches import Caches, store
 
 
 def as_targets(*values: str) -> list[dict[str, str]]:
@@ -22,6 +22,12 @@ def provider(name: str) -> dict[str, Any]:
 
 
 class Views(Caches):
+    def __init__(self) -> None:
+        super().__init__()
+        # With a class that lists no name servers, a hosted Zone is neither public nor private.
+        spec = {**provider("hosted"), "controllerName": "any"}
+        store(self.context.zone_classes, "class", {"spec": spec})
+
     def view(self, name: str, zone_status: object = None, **sources: Any) -> None:
         self.zone(name, zone_status, {"sources": sources or None})
 

@@ -23,7 +23,7 @@ from controllers.apps.source.ingress import parse_ingress, plan_ingress
 from controllers.apps.source.plan import KEEP
 from controllers.apps.source.service import ServicePlanner, parse_service
 from controllers.apps.source.traefik import parse_ingress_route, plan_ingress_route
-from controllers.apps.source.writer import EndpointWriter, _owner_labels, _status_warnings, endpoint_key
+from controllers.apps.source.writer import EndpointWriter, _owner_labels, endpoint_key
 from kube.informer import Change
 from kube.objects import ObjectKey
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
@@ -202,11 +202,6 @@ def test_source_is_requeued_only_for_an_edit_or_a_new_state_of_its_endpoint() ->
     assert requeued(None, endpoint) == {SERVICE}
     assert requeued(endpoint, service_endpoint(caches, generation=3)) == {SERVICE}
     assert requeued(endpoint, service_endpoint(caches, "NotSelected")) == {SERVICE}
-
-
-@pytest.mark.parametrize(("generation", "reasons"), [(2, ["EndpointPrivateAddress"]), (3, [])])
-def test_source_repeats_only_the_current_warnings_of_its_endpoint(generation: int, reasons: list[str]) -> None:
-    assert [each.reason for each in _status_warnings(service_endpoint(Caches(), "NotSelected", generation))] == reasons
 
 
 @pytest.mark.parametrize(("record_type", "takes_default"), [("CNAME", True), ("TXT", False)])

@@ -48,7 +48,7 @@ def in_other_views(cluster: Cluster) -> list[str]:
     ("parent", "deleted_at", "has_public_twin", "expected"),
     [
         pytest.param({}, None, False, [OWN_CHILD], id="only internal"),
-        pytest.param({}, build.NOW, False, [], id="terminating"),
+        pytest.param({}, build.NOW, False, [OWN_CHILD], id="terminating"),
         pytest.param({}, None, True, [], id="also public"),
         pytest.param(COVERING, None, False, [], id="covered by the parent"),
     ],

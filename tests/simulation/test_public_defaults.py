@@ -1,0 +1,443 @@
+"""With default settings, a public zone gets nothing private, and loses nothing that it has published."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pytest
+
+from controllers.api.group import RECORD_SETS
+from tests.simulation.public_zones import (
+    EVERYONE,
+    LAN_SERVER,
+    LIVE,
+    NEW,
+    OLD,
+    PRIVATE_NETWORK,
+    PUBLIC_SERVER,
+    SETTLE_S,
+    add_parent,
+    complaints,
+    create_lan_child,
+    expose,
+    published,
+    run,
+    state_of,
+    stored_spec,
+)
+from tests.simulator import faults
+from tests.simulator.cluster import INTERNAL_GROUP, Cluster, Object
+from tests.simulator.resolver import proves_zone_cut
+from tests.simulator.site import OTHER_TEAM, PLATFORM, SHOP, Change, View, manifest, only
+from tests.support.advice import find_commands
+
+pytestmark = pytest.mark.slow
+
+REFUSED = "Refused/PrivateAddress"
+LATER, OTHER_PUBLIC = "192.168.1.21", "198.51.100.21"
+
+
+@contextmanager
+def never_private(cluster: Cluster, provider: str) -> Iterator[None]:
+    """Check after each write of a provider that its zones have no private address."""
+    leaked = set()
+
+    def check() -> None:
+        records = (record for _, each in cluster.backends[provider].zones() for record in each)
+        leaked.update(
+            each for each in records if any(part in each[3] for part in ("192.168.", "10.0.", "127.0.", "fd00:"))
+        )
+
+    with faults.after_provider_write(cluster, provider, check):
+        yield
+    assert leaked == set()
+
+
+def settle(cluster: Cluster) -> None:
+    cluster.world.sleep(SETTLE_S)
+
+
+def prepare_primary(cluster: Cluster, address: str) -> None:
+    """Let the RFC 2136 server have shop.test, with a name server inside the zone."""
+    text = f"$TTL 300\n@ SOA ns1 hostmaster 1 3600 600 86400 60\n@ NS ns1\nns1 A {address}\n"
+    cluster.backends["rfc2136"].backend.add_zone("shop.test", text)
+
+
+def connect_primary(cluster: Cluster, address: str = PUBLIC_SERVER) -> View:
+    prepare_primary(cluster, address)
+    view = View(cluster, "shop", "shop.test", "rfc2136")
+    cluster.apply(view.zone_class(), view.zone(allowedRecordSets=EVERYONE))
+    return view
+
+
+def lan_child(cluster: Cluster, **spec: object) -> Object:
+    child = View(cluster, "home", "home.shop.test")
+    zone_class = child.zone_class()
+    zone_class["spec"]["parameters"]["nameServers"][0]["addresses"] = [LAN_SERVER]
+    zone_class["spec"]["deletionProtection"] = True
+    cluster.apply(zone_class, child.zone(**spec))
+    return child.zone()
+
+
+def endpoint(hostname: str, **settings: object) -> Object:
+    spec = {
+        "hostnames": [hostname],
+        "targets": [{"type": "IPAddress", "value": OLD}],
+        "overrides": [{"hostname": hostname, **settings}],
+    }
+    return manifest("EndpointRecordSet", PLATFORM, hostname, spec, "endpoint.dns.appthrust.io/v1alpha1")
+
+
+# Private addresses of sources
+
+
+@pytest.mark.parametrize("provider", ["cloudflare", "route53", "rfc2136"])
+def test_public_zone_takes_only_the_public_addresses_of_sources_that_are_there_first(provider: str) -> None:
+    with run(provider) as (cluster, _), never_private(cluster, provider):
+        expose(cluster, "nas.shop.test", NEW)
+        expose(cluster, "local.shop.test", "127.0.0.1")
+        expose(cluster, "both.shop.test", OLD, NEW, "fd00::1")
+        settle(cluster)
+        parent = connect_primary(cluster) if provider == "rfc2136" else add_parent(cluster, provider)
+        settle(cluster)
+        assert [state_of(cluster, f"{each}.shop.test") for each in ("nas", "local", "both")] == [REFUSED, REFUSED, LIVE]
+        assert published(parent, "both") == (OLD,)
+
+
+def test_zone_that_is_applied_before_its_class_waits_with_private_addresses() -> None:
+    with run() as (cluster, _):
+        expose(cluster, "nas.shop.test", NEW)
+        view = View(cluster, "shop", "shop.test")
+        cluster.apply(view.zone())
+        settle(cluster)
+        cluster.apply(view.zone_class())
+        settle(cluster)
+        assert (published(view, "nas"), state_of(cluster, "nas.shop.test")) == ((), REFUSED)
+
+
+def test_rfc2136_zone_on_a_lan_takes_private_addresses() -> None:
+    with run("rfc2136") as (cluster, _):
+        expose(cluster, "nas.shop.test", NEW)
+        parent = connect_primary(cluster, LAN_SERVER)
+        settle(cluster)
+        assert published(parent, "nas") == (NEW,)
+
+
+def test_refusal_names_the_value_that_allows_private_addresses() -> None:
+    with run("cloudflare") as (cluster, cli):
+        parent = add_parent(cluster, "cloudflare")
+        expose(cluster, "nas.shop.test", NEW)
+        settle(cluster)
+        (refusal,) = (each for each in complaints(cli) if each["check"] == "hostnames")
+        assert "spec.sources.excludeNetworks to []" in refusal["remedy"]
+        assert "excludeNetworks to []" in cli.ok("get", "events", "-o", "json")
+
+        cli.ok("zone", "sources", "shop", "--exclude-network=none", "--yes")
+        cli.ok("zone", "sources", "shop", "--default=ttl=60", "--yes")
+        cli.ok("zone", "sources", "shop", "--default=none", "--yes")
+        settle(cluster)
+        assert (stored_spec(cluster, "shop")["sources"], published(parent, "nas")) == ({"excludeNetworks": []}, (NEW,))
+        assert [each for each in complaints(cli) if each["check"] in ("hostnames", "privacy")] == []
+
+
+def test_default_leaves_alone_what_the_owner_writes() -> None:
+    with run("cloudflare") as (cluster, cli):
+        parent = add_parent(cluster, "cloudflare", sources={"defaults": {"targets": [NEW]}})
+        expose(cluster, "pending.shop.test")
+        settle(cluster)
+        cli.ok("record", "add", "nas.shop.test", "A", LATER)
+        assert (published(parent, "pending"), published(parent, "nas")) == ((NEW,), (LATER,))
+
+        expose(cluster, "pending.shop.test", LATER)  # The default target is no precedent for the source's own address.
+        settle(cluster)
+        assert (published(parent, "pending"), state_of(cluster, "pending.shop.test")) == ((), REFUSED)
+
+
+def test_backup_addresses_and_hints_stay_private() -> None:
+    with run("route53") as (cluster, _), never_private(cluster, "route53"):
+        parent = add_parent(cluster, "route53")
+        routing = {"healthChecks": ["tcp://:80"], "backup": [{"type": "IPAddress", "value": NEW}]}
+        cluster.apply(endpoint("app.shop.test", options={"routing": routing}))
+        cluster.apply(endpoint("web.shop.test", records=[{"type": "HTTPS", "rdata": [f"1 . ipv4hint={NEW}"]}]))
+        settle(cluster)
+        generated = json.dumps([each["spec"] for each in cluster.list(RECORD_SETS)])
+        assert ("healthCheck" in generated, NEW in generated, published(parent, "web")) == (True, False, (OLD,))
+
+
+@pytest.mark.parametrize("choice", ["private", "none"])
+def test_published_private_address_follows_its_source_and_doctor_lists_it(choice: str) -> None:
+    with run("cloudflare") as (cluster, cli):
+        parent = add_parent(cluster, "cloudflare", sources={"excludeNetworks": []})
+        expose(cluster, "nas.shop.test", NEW)
+        settle(cluster)
+        cli.ok("zone", "sources", "shop", "--exclude-network=default")
+        faults.kill_everything(cluster)
+        cluster.wait_until_healthy()
+        expose(cluster, "nas.shop.test", LATER)
+        expose(cluster, "new.shop.test", LATER)
+        settle(cluster)
+        assert (published(parent, "nas"), state_of(cluster, "nas.shop.test")) == ((LATER,), LIVE)
+        assert (published(parent, "new"), state_of(cluster, "new.shop.test")) == ((), REFUSED)
+
+        (finding,) = (each for each in complaints(cli) if each["check"] == "privacy")
+        assert "nas.shop.test" in finding["message"]
+        cli.ok(*next(each for each in find_commands(finding["remedy"]) if choice in each), "--yes")
+        settle(cluster)
+        assert published(parent, "nas") == (() if choice == "private" else (LATER,))
+        assert [each for each in complaints(cli) if each["check"] == "privacy"] == []
+
+
+def test_zone_that_becomes_public_keeps_its_private_addresses_through_a_split_and_a_handover() -> None:
+    with run() as (cluster, cli):
+        cli.ok("zone", "create", "shop.test", f"--name-server=ns1.shop.test={LAN_SERVER}")
+        cli.ok("zone", "set", "shop.test", "--allow-all-namespaces", "--yes")
+        expose(cluster, "nas.lab.shop.test", NEW)
+        expose(cluster, "tv.shop.test", NEW, namespace=SHOP)
+        settle(cluster)
+        cli.ok("zone", "set", "shop.test", f"--name-server=ns1.shop.test={PUBLIC_SERVER}", "--yes")
+        cli.ok("zone", "create", "lab.shop.test", f"--name-server=ns1.lab.shop.test={PUBLIC_SERVER}", "--yes")
+        expose(cluster, "tv.shop.test", NEW, namespace=OTHER_TEAM)
+        settle(cluster)
+        cluster.delete(manifest("Ingress", SHOP, "tv.shop.test", {}, "networking.k8s.io/v1"))
+        expose(cluster, "nas.lab.shop.test", LATER)
+        settle(cluster)
+        view = View(cluster, "shop.test", "shop.test")
+        assert (view.answers("nas.lab"), view.answers("tv")) == (only(LATER), only(NEW))
+
+
+def test_public_zone_copies_no_new_private_address() -> None:
+    with run("cloudflare") as (cluster, cli):
+        parent = add_parent(cluster, "cloudflare", sources={"select": [{"kinds": ["Service"]}], "excludeNetworks": []})
+        cli.ok(
+            "zone", "create", "shop.test", "--name=lan", "--provider=hosted", f"--name-server=ns.shop.test={LAN_SERVER}"
+        )
+        expose(cluster, "nas.shop.test", NEW)
+        cli.ok("zone", "include", "shop", "lan", "--yes")
+        settle(cluster)
+        cli.ok("zone", "sources", "shop", "--exclude-network=default")
+        expose(cluster, "nas.shop.test", LATER)
+        expose(cluster, "tv.shop.test", LATER)
+        settle(cluster)
+        assert (published(parent, "nas"), published(parent, "tv")) == ((LATER,), ())
+
+
+# Private children
+
+
+@pytest.mark.parametrize("provider", ["cloudflare", "rfc2136"])
+def test_terminating_private_child_keeps_its_names_out_of_the_parent(provider: str) -> None:
+    with run(provider) as (cluster, _):
+        parent = connect_primary(cluster) if provider == "rfc2136" else add_parent(cluster, provider)
+        child = lan_child(cluster)
+        settle(cluster)
+        expose(cluster, "cam.home.shop.test", OLD)  # Its address is public, so only its name is at stake.
+        settle(cluster)
+        cluster.delete(child)
+        expose(cluster, "later.home.shop.test", OLD)
+        settle(cluster)
+        assert (published(parent, "cam.home"), published(parent, "later.home")) == ((), ())
+        assert state_of(cluster, "cam.home.shop.test") == "Frozen/ZoneDeleting"
+
+        confirmation = (cluster.get(child) or {})["status"]["blockedChange"]["confirmation"]
+        cluster.patch(child, {"metadata": {"annotations": {"dns.appthrust.io/confirm-change": confirmation}}})
+        settle(cluster)
+        assert (cluster.get(child), published(parent, "cam.home")) == (None, (OLD,))
+
+
+def test_skip_public_parents_means_a_private_network() -> None:
+    with run("cloudflare") as (cluster, cli):
+        parent = add_parent(cluster, "cloudflare")
+        with never_private(cluster, "cloudflare"):
+            child = lan_child(cluster, delegation={"skipPublicParents": True})
+            settle(cluster)
+            assert (cluster.get(child) or {})["status"]["reachableFrom"] == PRIVATE_NETWORK
+            cli.ok("zone", "set", "home", "--delegation-ttl=1h", "--yes", "--force", "--no-wait")
+            settle(cluster)
+        spec = stored_spec(cluster, "home")
+        assert (spec["delegation"], spec["reachableFrom"]) == ({"ttl": 3600}, PRIVATE_NETWORK)
+
+        assert "gets private addresses" in cli.fails("zone", "set", "home", "--delegate", "--force")
+        cli.ok("zone", "set", "home", "--delegate", "--yes", "--force")
+        assert published(parent, "ns-home.home") == (LAN_SERVER,)
+
+
+def test_zone_with_public_name_servers_keeps_answering_above_a_lan_child() -> None:
+    with run("rfc2136") as (cluster, cli), never_private(cluster, "rfc2136"):
+        parent = connect_primary(cluster)
+        expose(cluster, "tv.home.shop.test", OLD)
+        settle(cluster)
+        cli.ok("record", "add", "vpn.home.shop.test", "A", OLD)
+        internal = (f"--server-group={INTERNAL_GROUP}", "--name-server=ns.shop.test=10.0.0.53")
+        cli.ok("zone", "create", "shop.test", "--name=lan", "--provider=hosted", *internal)
+        assert "is not delegated in the public zone" in create_lan_child(cli)
+        expose(cluster, "tv.home.shop.test", OTHER_PUBLIC)
+        expose(cluster, "new.home.shop.test", OLD)
+        settle(cluster)
+        assert [published(parent, f"{each}.home") for each in ("vpn", "tv", "new")] == [(OLD,), (OTHER_PUBLIC,), ()]
+        assert (published(parent, "home", "NS"), state_of(cluster, "new.home.shop.test")) == ((), LIVE)
+
+
+def test_parent_that_becomes_public_by_default_keeps_its_delegation() -> None:
+    with run("rfc2136") as (cluster, cli):
+        parent = connect_primary(cluster, LAN_SERVER)
+        settle(cluster)
+        create_lan_child(cli)
+        cluster.backends["rfc2136"].set_addresses("shop.test", "ns1.shop.test", PUBLIC_SERVER)
+        cluster.world.sleep(700)
+        assert (cluster.get(parent.zone()) or {})["status"]["reachableFrom"] == "Internet"
+        cli.ok("zone", "set", "home.shop.test", "--name-server=ns1.home.shop.test=192.168.1.54", "--yes")
+        settle(cluster)
+        assert published(parent, "ns1.home") == ("192.168.1.54",)
+
+
+def test_private_child_that_is_there_first_is_not_delegated_while_the_parents_servers_are_unknown() -> None:
+    with run("rfc2136") as (cluster, _), never_private(cluster, "rfc2136"):
+        lan_child(cluster, delegation={}, reachableFrom=PRIVATE_NETWORK)
+        settle(cluster)
+        parent = connect_primary(cluster)
+        settle(cluster)
+        assert published(parent, "home", "NS") == ()
+
+
+def test_unknown_parent_gets_private_glue_only_on_request() -> None:
+    with run("webhook") as (cluster, cli):
+        parent = add_parent(cluster, "webhook")
+        settle(cluster)
+        advice = find_commands(create_lan_child(cli))
+        settle(cluster)
+        assert published(parent, "ns1.home") == ()
+        cli.ok(*next(each for each in advice if "--delegate" in each), "--yes")
+        assert published(parent, "ns1.home") == (LAN_SERVER,)
+
+
+# Second views
+
+
+@pytest.mark.parametrize("way", ["command", "manifest"])
+def test_second_view_does_not_stop_the_names_of_the_first(way: str) -> None:
+    with run("cloudflare") as (cluster, cli), never_private(cluster, "cloudflare"):
+        parent = add_parent(cluster, "cloudflare")
+        expose(cluster, "www.shop.test", OLD, namespace=SHOP)
+        expose(cluster, "nas.shop.test", NEW, namespace=SHOP)
+        settle(cluster)
+        lan = View(cluster, "lan", "shop.test")
+        if way == "command":
+            cli.ok(
+                "zone",
+                "create",
+                "shop.test",
+                "--name=lan",
+                "--provider=hosted",
+                f"--name-server=ns.shop.test={LAN_SERVER}",
+            )
+        else:
+            cluster.apply(lan.zone_class(), lan.zone(allowedRecordSets=EVERYONE))
+        faults.kill_everything(cluster)
+        cluster.wait_until_healthy()
+        expose(cluster, "www.shop.test", OTHER_PUBLIC, namespace=SHOP)
+        expose(cluster, "new.shop.test", OLD, namespace=SHOP)
+        settle(cluster)
+        assert (published(parent, "www"), published(parent, "new")) == ((OTHER_PUBLIC,), (OLD,))
+        assert (state_of(cluster, "www.shop.test"), state_of(cluster, "new.shop.test")) == (LIVE, LIVE)
+        assert lan.answers("nas") == (only(NEW) if way == "command" else only())
+
+
+def test_public_second_view_gets_only_the_sources_that_are_chosen_for_it() -> None:
+    with run("cloudflare") as (cluster, cli):
+        cli.ok(
+            "zone", "create", "shop.test", "--name=lan", "--provider=hosted", f"--name-server=ns.shop.test={LAN_SERVER}"
+        )
+        expose(cluster, "secret.shop.test", OLD)
+        cloud = View(cluster, "cloud", "shop.test", "cloudflare")
+        cluster.apply(cloud.zone_class())
+        (choose,) = find_commands(cli.ok("zone", "create", "shop.test", "--name=cloud", "--zone-class=cloud"))
+        expose(cluster, "www.shop.test", OLD, labels={"dns.appthrust.io/public": "true"})
+        settle(cluster)
+        assert (published(cloud, "secret"), published(cloud, "www")) == ((), (OLD,))
+        assert View(cluster, "lan", "shop.test").answers("www") == only(OLD)
+        cli.ok(*(each.replace("CLASS", "public") for each in choose))
+
+
+def test_views_without_selectors_or_records_publish_nothing() -> None:
+    with run("cloudflare") as (cluster, _):
+        parent = add_parent(cluster, "cloudflare")
+        settle(cluster)
+        lan = View(cluster, "lan", "shop.test")
+        cluster.apply(lan.zone_class(), lan.zone())
+        settle(cluster)
+        expose(cluster, "www.shop.test", OLD)
+        settle(cluster)
+        assert (cluster.list(RECORD_SETS), published(parent, "www")) == ([], ())
+        assert state_of(cluster, "www.shop.test") == "Refused/AmbiguousZone"
+
+
+# Children of a signed parent
+
+
+def signed_parent(cluster: Cluster, **spec: object) -> View:
+    parent = View(cluster, "corp", "corp.test", is_signed=True)
+    cluster.apply(parent.zone_class(), parent.zone(**spec))
+    settle(cluster)
+    return parent
+
+
+def denies_child(cluster: Cluster) -> bool:
+    """Return whether the signed parent proves that lab.corp.test is no zone, which breaks the chain of trust."""
+    return not proves_zone_cut(cluster.query(next(cluster.ready_servers("")), "lab.corp.test", "DS"))
+
+
+@pytest.mark.parametrize("is_parent_first", [True, False], ids=["parent-first", "child-first"])
+def test_signed_parent_delegates_a_child_on_its_name_servers(is_parent_first: bool) -> None:
+    with run("cloudflare") as (cluster, cli):
+        cloud = View(cluster, "cloud", "corp.test", "cloudflare")
+        child = View(cluster, "lab", "lab.corp.test")
+        zone_class = child.zone_class()
+        zone_class["spec"]["parameters"]["nameServers"][0]["addresses"] = [LAN_SERVER]
+        steps = [lambda: signed_parent(cluster), lambda: cluster.apply(zone_class, child.zone())]
+        with never_private(cluster, "cloudflare"):
+            cluster.apply(cloud.zone_class(), cloud.zone())
+            for step in steps if is_parent_first else reversed(steps):
+                step()
+                settle(cluster)
+            expose(cluster, "x.lab.corp.test", NEW)
+            settle(cluster)
+        stored = cluster.get(child.zone()) or {}
+        assert (denies_child(cluster), state_of(cluster, "x.lab.corp.test")) == (False, LIVE)
+        assert ("delegation" in stored["spec"], stored["status"]["reachableFrom"]) == (False, PRIVATE_NETWORK)
+        assert published(cloud, "lab", "NS") == ()
+
+        cli.ok("zone", "delete", "lab", "--yes", "--force", "--with-records", "--timeout=60s")
+        assert [each["spec"]["name"] for each in cluster.list(RECORD_SETS) if each["spec"]["type"] == "NS"] == []
+
+
+def test_hand_written_ns_records_replace_the_signed_parents_own() -> None:
+    with run() as (cluster, _):
+        parent, child = signed_parent(cluster), View(cluster, "lab", "lab.corp.test")
+        cluster.apply(child.zone_class(), child.zone())
+        settle(cluster)
+        denials = []
+        cluster.zone_listeners.append(lambda *_: denials.append(denies_child(cluster)))
+        by_hand = parent.record_set(Change(PLATFORM, "lab", "ns-lab.lab.corp.test", "NS"))
+        cluster.apply(by_hand)
+        cluster.world.sleep(400)
+        assert [each["metadata"]["name"] for each in cluster.list(RECORD_SETS)] == [by_hand["metadata"]["name"]]
+        assert (bool(denials), any(denials)) == (True, False)
+        assert "ManuallyDelegated" in json.dumps(cluster.get(child.zone()))
+
+
+def test_child_that_a_signed_parent_may_not_delegate_is_not_live() -> None:
+    with run() as (cluster, cli):
+        child = View(cluster, "lab", "lab.corp.test", namespace=SHOP)
+        cluster.apply(child.zone_class(), child.zone())
+        expose(cluster, "x.lab.corp.test", OLD, namespace=SHOP)
+        settle(cluster)
+        parent = signed_parent(cluster)
+        assert (denies_child(cluster), state_of(cluster, "x.lab.corp.test")) == (True, "Waiting/NotDelegated")
+        assert "so validation fails" in cli.ok("get", "endpointrecordsets", "-A", "-o", "json")
+
+        grant = {"namespaces": {"from": "All"}, "records": [{"name": {"pattern": "lab"}, "types": ["NS"]}]}
+        cluster.apply(parent.zone(allowedRecordSets=[grant]))
+        settle(cluster)
+        assert (denies_child(cluster), state_of(cluster, "x.lab.corp.test")) == (False, LIVE)
