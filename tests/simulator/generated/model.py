@@ -164,6 +164,7 @@ class Zone:
         reachable_from: Its `spec.reachableFrom`.
         server_addresses: The addresses that its class lists for the name server while it is hosted.
         is_let_in: For each view of its parent, off while it is private and that view is public.
+        kept_by: The parents that delegated it before they were public by default, or before it was private.
     """
 
     name: str
@@ -187,6 +188,7 @@ class Zone:
     reachable_from: str | None = None
     server_addresses: tuple[str, ...] = ()
     is_let_in: dict[Zone, Switch] = field(default_factory=dict)
+    kept_by: set[Zone] = field(default_factory=set)
 
     def __str__(self) -> str:
         return self.name
@@ -198,6 +200,10 @@ class Zone:
         asks = bool(self.is_delegated.target)
         return find_reachability(self.place.provider, self.reachable_from, addresses, asks_for_delegation=asks)
 
+    @property
+    def is_public_by_default(self) -> bool:
+        return self.reachability == INTERNET and self.reachable_from is None and self.place.provider not in CLOUDS
+
     def stays_out_of(self, parent: Zone) -> bool:
         """Return whether this zone is private and the parent is public. Shared name servers answer for both anyway."""
         if self.reachability != PRIVATE_NETWORK:
@@ -206,7 +212,8 @@ class Zone:
         if move is not None and not move.is_cancelled and move.destination.provider in CLOUDS:
             return True  # The cloud gets the parent's records from the start of the move.
         shares_servers = self.place.group is not None and self.place == parent.place
-        return parent.reachability == INTERNET and not shares_servers
+        is_kept = parent.is_public_by_default and parent in self.kept_by
+        return parent.reachability == INTERNET and not shares_servers and not is_kept
 
     def is_delegated_in(self, parent: Zone) -> bool:
         return bool(self.is_delegated.target) and not self.stays_out_of(parent)
@@ -360,7 +367,7 @@ class Model:
         """Note which parents keep which children out, after a change of a declaration, a delegation or a place."""
         for child in self.zones:
             for parent in self.parents_of(child):
-                is_let_in = not child.stays_out_of(parent)
+                is_let_in = _is_let_in(child, parent)
                 switch = child.is_let_in.setdefault(parent, Switch(is_let_in))
                 if not child.exists.target and not child.exists.is_changing:
                     child.is_let_in[parent] = Switch(is_let_in)  # No server can have an earlier state.
@@ -473,6 +480,24 @@ class Model:
                     yield Probe("delegation", place, parent.domain, child.domain, "NS", (layer,), (child, parent))
                     if child.stays_out_of(parent):
                         yield from _of_private_child(child, parent, place, switches)
+
+
+def _is_let_in(child: Zone, parent: Zone) -> bool | None:
+    """Return whether a parent may delegate a child, or None if that depends on whether its NS records were in time.
+
+    A parent that is public only by default keeps the delegation that it has.
+    """
+    child.kept_by.discard(parent)
+    if not child.stays_out_of(parent):
+        return True
+    before = child.is_let_in.get(parent)
+    switches = (parent.exists, child.exists, child.is_delegated, before or Switch(False))
+    if not parent.is_public_by_default or any(each.target is False and not each.is_changing for each in switches):
+        return False
+    child.kept_by.add(parent)
+    if child.stays_out_of(parent):  # The parent is moving to a cloud.
+        return False
+    return None if any(each.is_changing for each in switches) else True
 
 
 def _of_private_child(child: Zone, parent: Zone, place: Place, delegation: tuple[Switch, ...]) -> Iterator[Probe]:

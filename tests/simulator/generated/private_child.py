@@ -1,14 +1,14 @@
-"""Checks that a domain at a cloud gets nothing of a private child Zone that the chart's values have added."""
+"""Checks that a domain at a cloud gets no private address of a source, and nothing of a private child Zone."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from typing import Final
 
-from controllers.api.group import ZONE_CLASSES, ZONES
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from tests.product.harness import condition
 from tests.simulator.cluster import Cluster, Object
-from tests.simulator.generated.reachability import PRIVATE_NETWORK, find_reachability
+from tests.simulator.generated.reachability import PRIVATE_NETWORK, PRIVATE_PREFIXES, find_reachability
 from tests.simulator.generated.values import CHILD, DOMAIN
 from tests.simulator.site import PLATFORM
 
@@ -27,12 +27,16 @@ class PrivateChildMonitor:
         self._backend = cluster.backends.get(provider)
         self._report = report
         self._has_been_delegable = False
+        self._has_allowed_private_addresses = False
         self._undelegated_from: float | None = None
         """The time from which the parent must not have the child's name servers. None unless the child is private."""
         self._later_addresses: dict[str, set[str]] = {}
 
     def read_declarations(self) -> None:
         """Note the state after an upgrade."""
+        for zone in (*self._zones_of(DOMAIN), *self._zones_of(CHILD)):
+            excluded = zone["spec"].get("sources", {}).get("excludeNetworks", ["private"])
+            self._has_allowed_private_addresses |= "private" not in excluded
         children = self._zones_of(CHILD)
         if not children:
             return
@@ -53,14 +57,29 @@ class PrivateChildMonitor:
             self._later_addresses[hostname] = addresses
 
     def check(self, *_cause: object) -> None:
-        if self._backend is None or self._undelegated_from is None:
+        if self._backend is None:
             return
         records = dict(self._backend.zones()).get(DOMAIN, ())
+        for name, rdtype, _, text in sorted(records):
+            is_glue = name.endswith(CHILD) and not name.startswith("app.")
+            if text.startswith(PRIVATE_PREFIXES) and not is_glue and not self._has_allowed_private_addresses:
+                self._report(f"the public {DOMAIN} has the private address {name} {rdtype} {text}")
+        if self._undelegated_from is None:
+            return
         for name, rdtype, _, text in sorted(records):
             is_name_server = (name, rdtype) == (CHILD, "NS") or (name.startswith("ns1.") and name.endswith(CHILD))
             is_overdue = is_name_server and self._cluster.world.now >= self._undelegated_from
             if is_overdue or text in self._later_addresses.get(name, ()):
                 self._report(f"the public {DOMAIN} has {name} {rdtype} {text} of the private {CHILD}")
+
+    def delete_private_child(self) -> bool:
+        """Delete a private child as kubectl would, and return whether there was one. Deletion protection blocks that."""
+        children = self._zones_of(CHILD) if self._backend is not None and self._undelegated_from is not None else []
+        with_records = {each["spec"]["zoneRef"]["name"] for each in self._cluster.list(RECORD_SETS)}
+        if len(children) != 1 or children[0]["metadata"]["name"] not in with_records:
+            return False
+        self._cluster.delete(children[0])
+        return True
 
     def finish(self) -> None:
         """Wait until a delegation that is being removed must be gone, and check for the last time."""

@@ -10,7 +10,7 @@ INTERNET, PRIVATE_NETWORK = "Internet", "PrivateNetwork"
 CLOUDS: Final = ("route53", "cloudflare")
 """The generated runs have no private zones at these providers."""
 PROMISE: Final = "private_child_stays_out_of_public_parent"
-_PRIVATE_PREFIXES: Final = ("10.", "192.168.")
+PRIVATE_PREFIXES: Final = ("10.", "192.168.")
 """The private networks from which the generated runs take addresses."""
 
 
@@ -21,13 +21,14 @@ def find_reachability(
 
     Args:
         declared: The Zone's `spec.reachableFrom`.
-        server_addresses: The addresses that the ZoneClass lists for the name servers.
+        server_addresses: The addresses that the ZoneClass lists for the name servers. Those of a named server group
+            are private in the generated runs.
     """
     if provider in CLOUDS:
         return INTERNET
     if declared is not None:
         return declared
-    if asks_for_delegation or not server_addresses:
-        return None
-    has_only_private_servers = all(each.startswith(_PRIVATE_PREFIXES) for each in server_addresses)
-    return PRIVATE_NETWORK if has_only_private_servers else None
+    is_private = [each.startswith(PRIVATE_PREFIXES) for each in server_addresses]
+    if is_private and not any(is_private):
+        return INTERNET
+    return PRIVATE_NETWORK if is_private and all(is_private) and not asks_for_delegation else None

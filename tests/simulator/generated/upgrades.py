@@ -344,6 +344,8 @@ class Release:
                 servers *= self.installation.has_lan
             else:
                 servers = self.public_servers()
+            if source.ingress_class == INTERNAL_CLASS and _PROVIDER in servers:
+                continue  # A cloud gets its private address only if an edit has allowed that.
             if any(self.resolve(each, source.hostname) != source.addresses(generation) for each in servers):
                 yield source
 
@@ -384,6 +386,7 @@ def edit_and_revert(release: Release, dice: Dice) -> None:
         release.note("  roll back")
         _upgrade_with_restart(release, first, dice.about("rollback"), confirms=True)
         _check_following(release, first)
+        _delete_private_child(release)
     errors = cluster.world.logged_errors().splitlines()
     if not release.installation.has_admission:  # This is how the manager then reports an invalid edit.
         errors = [each for each in errors if "cannot decode object" not in each]
@@ -450,6 +453,15 @@ def _check_following(release: Release, declared: list[Object]) -> None:
         release.report("revert_restores_names", message)
     release.private_child.finish()
     release.check_names()
+
+
+def _delete_private_child(release: Release) -> None:
+    """The parent must not get the addresses of a private child's sources while the child's deletion is blocked."""
+    if release.private_child.delete_private_child():
+        release.note("  delete the private child")
+        release.confirmed.update(each.hostname for each in SOURCES if each.hostname.endswith(CHILD))
+        release.cluster.world.sleep(FOLLOW_S)
+        release.private_child.check()
 
 
 def _confirm_guarded_changes(release: Release) -> None:

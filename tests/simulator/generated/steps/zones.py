@@ -176,7 +176,8 @@ def _publish_in_parent(run: Run, dice: Dice, child: Zone) -> Record | None:
     if parent is None or "home" not in child.features:
         return None
     future = replace(child, is_delegated=Switch(asks_for_delegation_at_first(child)))
-    if not future.stays_out_of(parent):
+    # A parent that is public only by default freezes nothing. tests/simulation/test_public_defaults.py covers that.
+    if not future.stays_out_of(parent) or parent.is_public_by_default:
         return None
     record = parent.add(Record(parent, "tv.home", PLATFORM, "ingress"))
     edits.write(run, dice, record, edits.new_answer(run, record))
@@ -300,7 +301,11 @@ def switch_include(run: Run, dice: Dice) -> None:
     view.is_including.turn(is_wanted)
     arguments = [view.included.name if is_wanted else "none", "--force"]
     # A view that has moved to a provider may be public. The command then asks before it includes a Zone that is not.
-    if is_wanted and view.place.provider != HOSTED and view.included.reachability != INTERNET:
+    if (
+        is_wanted
+        and view.place.provider != HOSTED
+        and (view.included.reachability != INTERNET or view.included.is_public_by_default)
+    ):
         arguments.append("--yes")
     _change_setting(run, dice, view, "zone include", *arguments)
 
@@ -328,8 +333,7 @@ def switch_address_filter(run: Run, dice: Dice) -> None:
 @step(1, "zone set")
 def switch_delegation(run: Run, dice: Dice) -> None:
     children = [each for each in run.open_zones if each.parent is not None]
-    # Without a delegation, a signed parent denies the child, and a signed child loses its DS record.
-    unsigned = [each for each in children if not any("signed" in zone.features for zone in (each, *_needed_by(each)))]
+    unsigned = [each for each in children if not _needs_to_ask(each)]
     resting = [each for each in unsigned if all(map(_is_at_rest(run), (each, *_needed_by(each))))]
     child = dice.pick("child", (each for each in resting if each.is_delegated.target or not _is_declared_out(each)))
     is_wanted = not child.is_delegated.target
@@ -338,8 +342,17 @@ def switch_delegation(run: Run, dice: Dice) -> None:
     _change_setting(run, dice, child, "zone set", "--delegate" if is_wanted else "--no-delegate", "--yes", "--force")
 
 
+def _needs_to_ask(child: Zone) -> bool:
+    """Return whether validation fails unless a child asks for a delegation.
+
+    A signed child would lose its DS record. A signed parent would deny the child, except on the child's own name servers.
+    """
+    apart = (each for each in _needed_by(child) if each.place != PUBLIC or child.place != PUBLIC)
+    return any("signed" in each.features for each in (child, *apart))
+
+
 def _is_declared_out(child: Zone) -> bool:
-    """Return whether a child's own field keeps it out of its parent. `--delegate` does not clear the field, and fails."""
+    """Return whether a child's own field keeps it out of its parent. `--delegate` may then clear the field."""
     return child.parent is not None and child.reachable_from == PRIVATE_NETWORK and child.stays_out_of(child.parent)
 
 
