@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 from typing import Any, Final
 
-from controllers.api.condition import Reason
+from controllers.api.condition import AWAITS_NAME_REASONS
 from controllers.api.endpoint import (
     EndpointProviderCapability,
     EndpointRecordSet,
@@ -464,7 +464,7 @@ def waiting_for(record_set: RecordSet, context: AppContext) -> list[RecordSet]:
 
 
 def has_conflict(record_set: RecordSet) -> bool:
-    return accepted_reason(record_set) == Reason.RECORD_SET_CONFLICT
+    return accepted_reason(record_set) in AWAITS_NAME_REASONS
 
 
 def _requested_hostnames(endpoint: EndpointRecordSet) -> list[str]:

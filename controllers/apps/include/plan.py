@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from controllers.api.addresses import list_addresses
-from controllers.api.condition import ConditionType, Reason, current_condition
+from controllers.api.condition import AWAITS_NAME_REASONS, ConditionType, Reason, current_condition
 from controllers.api.derived import INCLUDED, derivation_of, gives_way, has_endpoint_label, tenant_of
 from controllers.api.include import COPY_PREFIX, FOLLOWS_ANNOTATION, may_displace_copy, overrides
 from controllers.api.meta import NamespacedRef, ProviderRef
@@ -274,7 +274,7 @@ class _LocalRecords:
             if reason == Reason.ACCEPTED:
                 return True  # The cache may not have its item yet.
             may_displace = may_displace_copy(self._tenancy.tenant_of(local), tenant, self._zone.meta.namespace)
-            if reason == Reason.RECORD_SET_CONFLICT and may_displace:
+            if reason in AWAITS_NAME_REASONS and may_displace:
                 return True
         return False
 

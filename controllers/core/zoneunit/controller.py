@@ -916,5 +916,6 @@ def _is_expected(condition: Condition) -> bool:
 
 
 def _event_type(condition: Condition) -> EventType:
-    is_warning = condition.status is ConditionStatus.FALSE or condition.type == AdvisoryType.WARNING
+    is_failure = condition.status is ConditionStatus.FALSE and condition.reason != Reason.FALLBACK
+    is_warning = is_failure or condition.type == AdvisoryType.WARNING
     return EventType.WARNING if is_warning else EventType.NORMAL
