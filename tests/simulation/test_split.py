@@ -102,12 +102,13 @@ def test_command_takes_the_records_along(is_repeated: bool) -> None:
         assert DB.label not in names_in(site.public)
 
 
-def test_child_without_a_cut_stays_out_after_a_restart_and_can_be_deleted() -> None:
+def test_child_that_a_signed_parent_cannot_delegate_stays_out_after_a_restart_and_can_be_deleted() -> None:
     with run_signed_parent() as site:
         cluster, child = site.cluster, child_of(site, PLATFORM)
         record_set = child.record_set(Change(PLATFORM, "db", "192.0.2.99"))
+        cluster.patch(site.public.zone(), {"spec": {"sources": {"coverChildZones": True}}})
         cluster.apply(child.zone_class(), child.zone(), record_set)
-        wait_for_reason(child, "NotDelegated")
+        wait_for_reason(child, "DelegationFailed")
         cluster.world.sleep(5.0)
         faults.kill_everything(cluster)
         cluster.world.sleep(60.0)

@@ -53,8 +53,10 @@ async def check_hostnames(reader: Reader) -> AsyncIterator[Finding]:
             yield report("hostnames", f"{each.hostname} ({each.source})", each.summary, each.fix)
     for zone, hostnames in sorted(private.items()):
         problem = f"this public Zone has private addresses for {format_list(sorted(hostnames), MAX_REPORTED_OBJECTS)}"
-        command = f"dns-api zone sources {zone} --exclude-network"
-        fix = f"to remove them, run `{command} private`; to keep them after a rebuild too, run `{command} none`"
+        fix = (
+            f"to remove them, run `dns-api zone sources {zone} --exclude-network private`; "
+            f"to keep them after a rebuild too, run `dns-api zone sources {zone} --exclude-network none`"
+        )
         yield warning("privacy", zone, problem, fix)
     if omitted:
         report = failed if omitted_needs_action else warning
