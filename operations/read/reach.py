@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Final
 
 from controllers.api.zone import ReachableFrom
-from controllers.api.zone_tree import Servers
+from controllers.api.zone_tree import Servers, declared_reach
 from kube.errors import Forbidden
 from operations.read.objects import StoredZone, servers_of
 from operations.read.reader import Reader
@@ -36,10 +36,13 @@ def format_reach(value: ReachableFrom | None) -> str:
 
 def find_exposed_zones(zones: Sequence[tuple[StoredZone, Servers]]) -> Iterator[tuple[StoredZone, StoredZone]]:
     """Yield each private Zone whose name servers also serve a public Zone, together with one such public Zone."""
-    public = {servers: zone for zone, servers in zones if servers.is_public}
+    certain = {servers: zone for zone, servers in zones if servers.is_certainly_public}
+    public = {servers: zone for zone, servers in zones if servers.is_public} | certain
     for zone, servers in zones:
-        if servers.is_private and servers.group is not None and servers in public:
-            yield zone, public[servers]
+        # If both answers are only defaults, the private Zone is more likely a trial on 127.0.0.1 than a secret.
+        candidates = public if declared_reach(zone) is not None else certain
+        if servers.is_private and servers.group is not None and servers in candidates:
+            yield zone, candidates[servers]
 
 
 def describe_exposed_zone(private: StoredZone, public: StoredZone) -> tuple[str, str]:

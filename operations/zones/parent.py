@@ -259,7 +259,7 @@ async def propose_delegation(
     if reach is not None:
         patch["reachableFrom"] = parse_reach(reach)
     zone_class, notes = await read_zone_class(client, zone), list[str]()
-    is_declared_private = declared_reach(zone) is ReachableFrom.PRIVATE_NETWORK
+    is_declared_private = declared_reach(zone) is not None and servers_of(zone).is_private
     if (
         enabled
         and reach is None

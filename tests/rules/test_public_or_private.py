@@ -15,19 +15,20 @@ INGREDIENTS: Final = {
         # These pass the declared value to zone_tree.
         "controllers.core.declaration.zone_rule",
         "controllers.core.webhook.claims",
-        "operations.move.proposals",
         # These show or write the field.
-        "cli.console.settings",
         "cli.zone.lifecycle_command",
         "cli.zone.settings_command",
         "operations.read.reach",
-        "operations.read.registrar",
         "operations.zones.creation",
-        "operations.zones.settings",
         "operations.zones.parent",
     },
     # These only notice that the status has changed.
-    r"\bstatus\.reachable_from\b": {"controllers.apps.endpoint.watches", "controllers.core.zoneunit.controller"},
+    r"\bstatus\.reachable_from\b": {
+        "controllers.apps.endpoint.watches",
+        "controllers.apps.include.controller",
+        "controllers.core.delegation.controller",
+        "controllers.core.zoneunit.controller",
+    },
     r"(\bis|\bis not|==|!=|\bin) \(?ReachableFrom\.": set(),
     # These ask whether a provider has accounts, or can have two zones on one server.
     r"\.is_cloud\b": {"operations.zones.connection", "controllers.apps.endpoint.status.reach"},

@@ -25,6 +25,7 @@ from tests.simulator.generated.generator import (
     HANDOVER_STEPS,
     IN_USE_STEPS,
     VALUES_STEPS,
+    Report,
     reduce_steps,
     run_seed,
 )
@@ -140,23 +141,30 @@ def test_model_keeps_a_waiting_manifest_after_an_update_deletes_its_name() -> No
     assert "remove Change(author='platform', label='api.shop', value='second', type='TXT')" in transcript
 
 
+def fill_zone() -> Report:
+    """Take the steps of FULL_ZONE_SEED, which was found before the generator had the step `inherit_proxy`."""
+    with patch.dict(EXACT_STEPS):
+        del EXACT_STEPS["inherit_proxy"]
+        return run_seed(FULL_ZONE_SEED, FULL_ZONE_STEPS)
+
+
 @pytest.mark.slow
 def test_snapshot_that_needs_a_further_page_catches_up_after_the_quota() -> None:
     """Step 216 restores a record. Step 219 fills the zone before the snapshot lists that record."""
-    assert run_seed(FULL_ZONE_SEED, FULL_ZONE_STEPS).findings == []
+    assert fill_zone().findings == []
 
 
 @pytest.mark.slow
 def test_runs_catch_a_snapshot_that_lags_at_a_quota_without_a_report() -> None:
     with patch.object(SnapshotSyncer, "_explain_failure", return_value=None):
-        report = run_seed(FULL_ZONE_SEED, FULL_ZONE_STEPS)
+        report = fill_zone()
     assert (report.outcome, report.steps[-1]) == ("snapshot_follows_the_zone", FULL_ZONE_STEPS[-1]), STEPS_HAVE_CHANGED
 
 
 @pytest.mark.slow
 def test_runs_catch_a_snapshot_that_waits_at_a_quota_and_then_adds_no_page() -> None:
     with patch.object(ownership_steps, "_count_pages", return_value=1):
-        findings = run_seed(FULL_ZONE_SEED, FULL_ZONE_STEPS).findings
+        findings = fill_zone().findings
     assert any("a revision that adds no page" in each for each in findings), STEPS_HAVE_CHANGED
 
 

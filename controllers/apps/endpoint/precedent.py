@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from controllers.api.addresses import list_addresses
 from controllers.api.condition import Reason
@@ -24,10 +24,26 @@ from controllers.api.zone import Zone
 from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import Servers, withholds_private_addresses
 from controllers.apps.endpoint.defaults import defaults_of
+from controllers.apps.shared.context import AppContext
 from kube.objects import ObjectKey
 
-if TYPE_CHECKING:
-    from controllers.apps.endpoint.inputs import HostnameInputs
+
+class PublishedRecords(Protocol):
+    """The part of `HostnameInputs` that shows what is published for a hostname."""
+
+    @property
+    def record_sets(self) -> Sequence[RecordSet]: ...
+
+    @property
+    def context(self) -> AppContext: ...
+
+    def zone_for(self, record_set: RecordSet) -> Zone | None: ...
+
+    def is_published(self, record_set: RecordSet) -> bool: ...
+
+    def has_generated_records(self, zone: ObjectKey) -> bool: ...
+
+    def record_sets_at_name(self, zone: Zone) -> list[RecordSet]: ...
 
 
 @dataclass(frozen=True)
@@ -36,7 +52,7 @@ class Precedent:
 
     zone: Zone
     servers: Servers
-    inputs: HostnameInputs | None = None
+    inputs: PublishedRecords | None = None
 
     def find_withheld(self, addresses: Iterable[str]) -> list[str]:
         """Return those of a source's addresses that the default of `excludeNetworks` keeps out of the Zone."""
@@ -73,13 +89,13 @@ class Precedent:
                 return True
         return False
 
-    def _has_same_clients(self, other: Zone, inputs: HostnameInputs) -> bool:
+    def _has_same_clients(self, other: Zone, inputs: PublishedRecords) -> bool:
         """Return whether `other` is this Zone, or a public Zone that the hostname is leaving, as in a split or rename."""
         if other.key == self.zone.key:
             return True
         if other.spec.domain_name == self.zone.spec.domain_name and not other.deleting:
             return False  # Another view. Its owner may have allowed private addresses only there.
-        servers = inputs.servers_of(other)
+        servers = inputs.context.servers_of(other)
         return servers.is_certainly_public or (servers.is_public and servers == self.servers)
 
     @cached_property
@@ -87,12 +103,12 @@ class Precedent:
         """The addresses that any RecordSet publishes for the hostname in the Zone."""
         if self.inputs is None:
             return ()
-        at_name: Sequence[RecordSet] = self.inputs.record_sets_at_name(self.zone)
+        at_name = self.inputs.record_sets_at_name(self.zone)
         published = (each for each in at_name if _has_records(each, self.inputs))
         return {address for each in published for address in list_addresses(each.spec)}
 
 
-def _has_records(record_set: RecordSet, inputs: HostnameInputs) -> bool:
+def _has_records(record_set: RecordSet, inputs: PublishedRecords) -> bool:
     """Return whether a RecordSet is published, or has not been turned away.
 
     The ZoneUnit alone cannot show that, because it is missing for a moment while a zone is restored.
