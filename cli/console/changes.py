@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import Final, NamedTuple
 
 from cli.console.cluster import zone_path
+from cli.console.forms import EditForm
 from cli.console.pages import PAGE_SIZE, paginate, search_records
 from cli.console.review import Dialog, review_change
 from cli.console.routing import read_routing_form, routing_form
@@ -25,7 +26,6 @@ from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid,
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from operations.change.builder import ZoneImportError
-from operations.change.diff import format_values
 from operations.change.proposal import Proposal
 from operations.change.records import ADDRESSES, Change, ZoneEditor
 from operations.change.rejection import rephrase
@@ -94,10 +94,6 @@ def collect_errors(errors: dict[str, str]) -> Iterator[None]:
         errors.update({} if errors else {"": "; ".join(format_api_error(error))})
 
 
-def record_version(record: Record | None) -> str:
-    return f"{record.meta.uid}/{record.meta.generation}" if record else ""
-
-
 def namespace_for_records(request: Request, zone: StoredZone) -> str:
     if zone.meta.namespace in request.cluster.other_namespaces:
         return str(zone.meta.namespace)
@@ -118,14 +114,6 @@ async def _require_write_access(request: Request, namespace: str) -> None:
     raise CommandError(
         f"{request.user} cannot change records in namespace {namespace}; ask the owner for the role edit"
     )
-
-
-def record_lines(record: Record | None) -> list[str]:
-    if record is None:
-        return []
-    comment = [f"; {record.comment}"] if record.comment else []
-    choice = [] if record.ptr_choice == PtrChoice.AUTO else [f"; automatic PTR: {record.ptr_choice}"]
-    return [*format_values(record, omits_comment=True), *comment, *choice]
 
 
 async def create_zone(request: Request) -> Page | Redirect:
@@ -248,14 +236,14 @@ async def edit_record(request: Request) -> Page | Redirect:
         return await _review_records(request, zone, editor.delete(old.name, old.type))
 
     overridden = _find_overridden(request, records)
-    form, errors = _record_form(request, old, overridden), dict[str, str]()
-    conflict = _was_changed_meanwhile(request, old)
-    is_submitted = request.is_post and "back" not in form
-    if is_submitted:
+    form, errors = _record_form(request, old or overridden), dict[str, str]()
+    typed = _with_fixed_fields(form.values, old, overridden)
+    is_gone = "key" in request.form and old is None
+    if form.can_save:
         with collect_errors(errors):
             await _require_write_access(request, namespace)
-    can_parse = is_submitted and not conflict and not errors
-    if can_parse and (fields := _parse_record_form(form, zone, old or overridden, errors)):
+    can_parse = form.can_save and not is_gone and not errors
+    if can_parse and (fields := _parse_record_form(typed, zone, old or overridden, errors)):
         with collect_errors(errors):
             if old and fields.name != old.name:
                 if fields.kind not in (None, old.type):
@@ -265,14 +253,7 @@ async def edit_record(request: Request) -> Page | Redirect:
                 return await _review_rename(request, zone, old, renamed)
             return await _review_records(request, zone, _build_changes(editor, fields, old, overridden))
 
-    shown = {
-        "form": form,
-        "old": old,
-        "overridden": overridden,
-        "version": record_version(old),
-        "conflict": conflict,
-        "current": record_lines(old),
-    }
+    shown = {"form": typed, "old": old, "overridden": overridden, "is_gone": is_gone}
     choices = {
         "types": [*CORE_TYPES, ALIAS, *(each for each in RecordType if each not in CORE_TYPES)],
         "replacing_types": _replacing_types(old),
@@ -280,7 +261,7 @@ async def edit_record(request: Request) -> Page | Redirect:
         "examples": EXAMPLES,
         "ptr_choices": list(PtrChoice),
     }
-    return Page("record", 409 if conflict else None, zone=zone, errors=errors, **choices, **shown)
+    return form.page("record", 409 if is_gone else None, zone=zone, errors=errors, **choices, **shown)
 
 
 def _replacing_types(old: Record | None) -> Sequence[RecordType]:
@@ -307,33 +288,30 @@ def _find_overridden(request: Request, records: Sequence[Record]) -> Record | No
     return next((each for each in derived if str(each.key) == request.field("override")), None)
 
 
-def _record_form(request: Request, old: Record | None, overridden: Record | None) -> dict[str, str]:
-    """Return the values of the form's fields. An override keeps the name and the type of the derived record."""
-    form, shown = {"type": "A", **request.form}, old or overridden
+def _record_form(request: Request, shown: Record | None) -> EditForm:
     if shown is None:
-        return form
-    if request.field("type") not in _replacing_types(old):
+        return EditForm(request, {})
+    stored = {
+        "name": shown.name,
+        "type": ALIAS if shown.alias else shown.type,
+        "ttl": str(shown.ttl or ""),
+        "values": shown.alias or "\n".join(shown.values),
+        "comment": single_line(shown.comment),
+        "ptr": shown.ptr_choice,
+        "proxied": "on" if shown.is_proxied else "",
+        **routing_form(shown.manifest["spec"]),
+    }
+    return EditForm(request, stored, switches=["proxied"])
+
+
+def _with_fixed_fields(values: Mapping[str, str], old: Record | None, overridden: Record | None) -> dict[str, str]:
+    """Reset the fields that cannot be edited. An override keeps the name and the type of the derived record."""
+    form, shown = {"type": "A", **values}, old or overridden
+    if shown and form["type"] not in _replacing_types(old):
         form["type"] = ALIAS if shown.alias else shown.type
-    if old is None or "name" not in form:
+    if shown and old is None:
         form["name"] = shown.name
-    if not request.is_post:
-        form |= {
-            "name": shown.name,
-            "ttl": str(shown.ttl or ""),
-            "values": shown.alias or "\n".join(shown.values),
-            "comment": single_line(shown.comment),
-            "ptr": shown.ptr_choice,
-            **dict.fromkeys(("proxied", "was_proxied"), "on" if shown.is_proxied else ""),
-            **routing_form(shown.manifest["spec"]),
-        }
     return form
-
-
-def _was_changed_meanwhile(request: Request, old: Record | None) -> bool:
-    """Return whether the record changed after the user opened the form, or was deleted before that."""
-    if request.is_post:
-        return request.field("version") != record_version(old)
-    return "key" in request.form and old is None
 
 
 class _RecordFields(NamedTuple):
@@ -385,24 +363,24 @@ def _parse_record_form(
     ptr = next((each for each in PtrChoice if each == form.get("ptr")), None)
     if errors:
         return None
-    proxied = _read_proxy_switch(form)
+    proxied = _read_proxy_switch(form, existing)
     if proxied and existing and ttl == existing.ttl:
         ttl = None  # The form was filled in with this TTL, so the user has not asked for a fixed TTL.
     return _RecordFields(name, kind, values, ttl, form.get("comment"), read_routing_form(form), ptr, proxied)
 
 
-def _read_proxy_switch(form: Mapping[str, str]) -> bool | None:
+def _read_proxy_switch(form: Mapping[str, str], existing: Record | None) -> bool | None:
     """Return the chosen proxy setting, or None to keep the setting of the name.
 
-    A browser sends nothing for a switch that is off. That turns the proxy off only if the form was opened with the
-    switch on, so that adding a value to a proxied name does not publish the origin's addresses. The form
+    A browser sends nothing for a switch that is off. That turns the proxy off only if the form edits a proxied
+    record, so that adding a value to a proxied name does not publish the origin's addresses. The form
     for a new record has a second switch that refuses the proxy.
     """
     if form.get("proxied") and form.get("dns_only"):
         raise InputError("proxied", "a record cannot be both proxied and DNS only", "turn one of the switches off")
     if form.get("proxied"):
         return True
-    return False if form.get("was_proxied") or form.get("dns_only") else None
+    return False if (existing and existing.is_proxied) or form.get("dns_only") else None
 
 
 async def edit_selection(request: Request) -> Page | Redirect:

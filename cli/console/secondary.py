@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cli.console.changes import collect_errors
 from cli.console.cluster import zone_path
+from cli.console.forms import EditForm
 from cli.console.review import LIFE_CYCLE_WAIT_S, WAIT_S, Dialog, review_change
 from cli.console.server import Page, Redirect, Request
 from cli.console.settings import read_own_zone
@@ -11,6 +12,7 @@ from controllers.api.group import ZONES
 from operations.access.name_server import revoke_credential
 from operations.imports.conversion import may_be_outdated, propose_conversion
 from operations.read.name_servers import list_name_servers
+from operations.read.values import InputError
 from operations.read.waiting import wait_for
 from operations.zones.secondary import is_transferred, request_retransfer, set_primaries
 
@@ -19,15 +21,17 @@ async def primaries(request: Request) -> Page | Redirect:
     client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
     if zone.spec.secondary is None:
         return Redirect(zone_path(zone), "This is a primary zone.")
-    if request.is_post:
+    key = zone.manifest["spec"]["secondary"].get("tsigSecretRef", {})
+    version = f"{key.get('name', '')}/{key.get('revision', '')}"
+    form = EditForm(request, {"primaries": "\n".join(zone.primaries)}, secrets={"tsig": version})
+    if form.can_save:
         with collect_errors(errors):
-            changed = await set_primaries(
-                client, zone, request.field("primaries").split(), request.field("tsig") or None
-            )
+            if not form.values["primaries"]:
+                raise InputError("primaries", "enter the address of at least one primary server")
+            changed = await set_primaries(client, zone, form.edits.get("primaries", "").split(), form.edits.get("tsig"))
             await wait_for(client, ZONES, [changed], is_transferred, WAIT_S)
             return Redirect(zone_path(zone), "Saved the primary servers.")
-    form = {"primaries": "\n".join(zone.primaries), **request.form}
-    return Page("primaries", zone=zone, errors=errors, form=form)
+    return form.page("primaries", errors=errors, zone=zone)
 
 
 async def retransfer(request: Request) -> Redirect:

@@ -8,6 +8,7 @@ from aiohttp import web
 
 from cli.console.changes import collect_errors
 from cli.console.cluster import zone_path
+from cli.console.forms import EditForm
 from cli.console.review import LIFE_CYCLE_WAIT_S, Dialog, Download, review_change
 from cli.console.server import Page, Redirect, Request
 from controllers.api.zone_tree import declared_reach
@@ -18,7 +19,7 @@ from operations.output.errors import CommandError
 from operations.read import reach
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, fetch_zone
-from operations.read.setting import DNSSEC, SETTINGS, Edits, normalize, settings_of
+from operations.read.setting import DNSSEC, Edits, normalize, settings_of
 from operations.read.store import describe_delegation
 from operations.zones import sharing
 from operations.zones.deletion import Deletion, Erasure, propose_deletion
@@ -43,28 +44,20 @@ async def read_own_zone(request: Request) -> StoredZone:
 
 async def settings(request: Request) -> Page | Redirect:
     client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
-    if request.is_post and "back" not in request.form:
-        with collect_errors(errors):
-            return await review_settings(request, zone, _read_edits(request), f"{zone_path(zone)}/settings")
     try:
         zone_class = await read_class(client, zone)
     except CommandError as error:
-        return Page("settings", zone=zone, unreadable=error.plain)
+        return Page("settings", 422 if request.is_post else None, zone=zone, unreadable=error.plain)
     spec, shown = normalize(zone_class["spec"]), settings_of(zone)
-    current = {name: "\n".join(each.shown(spec) if each.choices else each.texts(spec)) for name, each in shown.items()}
-    form = current | {f"was-{name}": text for name, text in current.items()} | dict(request.form)
+    stored = {name: "\n".join(each.shown(spec) if each.choices else each.texts(spec)) for name, each in shown.items()}
+    form = EditForm(request, stored)
+    if form.can_save:
+        with collect_errors(errors):
+            edits = {name: text.split() if shown[name].is_list else [text] for name, text in form.edits.items()}
+            return await review_settings(request, zone, edits, f"{zone_path(zone)}/settings")
     others = await read_shared_domains(client, zone, zone_class)
     inherited = await read_inherited_settings(client, zone)
-    return Page("settings", zone=zone, errors=errors, form=form, settings=shown, others=others, inherited=inherited)
-
-
-def _read_edits(request: Request) -> Edits:
-    """Return the fields that the user changed, so that saving does not undo what someone else changed meanwhile."""
-    edits = {}
-    for name, setting in SETTINGS.items():
-        if name in request.form and request.field(name) != request.field(f"was-{name}"):
-            edits[name] = request.field(name).split() if setting.is_list else [request.field(name)]
-    return edits
+    return form.page("settings", errors=errors, zone=zone, settings=shown, others=others, inherited=inherited)
 
 
 async def review_settings(request: Request, zone: StoredZone, edits: Edits, destination: str) -> Page | Redirect:
@@ -82,49 +75,42 @@ async def review_settings(request: Request, zone: StoredZone, edits: Edits, dest
 
 async def delegation(request: Request) -> Page | Redirect:
     client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
-    if request.is_post:
+    automatic = zone.spec.delegation
+    stored = {
+        "delegation": "off" if automatic is None else "on",
+        TTL_FIELD: str((automatic and automatic.ttl) or ""),
+        reach.FIELD: reach.format_reach(declared_reach(zone)),
+    }
+    form = EditForm(request, stored)
+    if form.can_save:
         with collect_errors(errors):
-            enabled = request.field("delegation") == "on"
-            ttl = request.field(TTL_FIELD) if enabled else None
-            # A user who changes only another field must not get the warnings and errors of turning delegation on or off.
-            is_unchanged = enabled == (zone.spec.delegation is not None)
-            proposal = await propose_delegation(
-                client,
-                zone,
-                enabled=None if is_unchanged else enabled,
-                ttl=ttl,
-                reach=request.field(reach.FIELD) or None,
-                force=False,
-            )
+            edits = form.edits
+            enabled = edits["delegation"] == "on" if "delegation" in edits else None
+            ttl = None if enabled is False else edits.get(TTL_FIELD)
+            # Turning the delegation on would otherwise reset a reach that the form shows.
+            new_reach = form.values[reach.FIELD] if enabled else edits.get(reach.FIELD)
+            proposal = await propose_delegation(client, zone, enabled=enabled, ttl=ttl, reach=new_reach, force=False)
             done = Redirect(f"{zone_path(zone)}/delegation", "Saved. The parent zone follows within a few seconds.")
-            has_new_reach = request.field(reach.FIELD) not in ("", reach.format_reach(declared_reach(zone)))
-            return await review_change(request, proposal, Dialog(done, zone, always_asks=has_new_reach, wait_s=0))
-    stored = zone.manifest["spec"].get("delegation")
-    current = {"delegation": "off" if stored is None else "on", TTL_FIELD: str((stored or {}).get("ttl", ""))}
-    current[reach.FIELD] = reach.format_reach(declared_reach(zone))
-    shown = {"form": request.form if errors else current, "state": describe_delegation(zone)}
-    return Page("delegation", zone=zone, errors=errors, **shown)
+            dialog = Dialog(done, zone, always_asks=reach.FIELD in edits, wait_s=0)
+            return await review_change(request, proposal, dialog)
+    return form.page("delegation", errors=errors, zone=zone, state=describe_delegation(zone))
 
 
 async def share(request: Request) -> Page | Redirect:
     client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
-    if request.is_post:
+    form = EditForm(request, {sharing.FIELD: "on" if sharing.allows_all_namespaces(zone) else "off"})
+    if form.can_save:
         with collect_errors(errors):
             done = Redirect(f"{zone_path(zone)}/sharing", "Saved.")
             if sharing.TAKEOVER_FIELD in request.form:
                 values, remove = [request.field(sharing.TAKEOVER_FIELD)], "remove" in request.form
                 proposal = await sharing.propose_takeovers(client, zone, values, remove=remove, force=False)
                 return await review_change(request, proposal, Dialog(done, zone, always_asks=not remove))
-            is_allowed = request.field(sharing.FIELD) == "on"
+            is_allowed = form.values[sharing.FIELD] == "on"
             proposal = await sharing.propose_sharing(client, zone, allowed=is_allowed, force=False)
             return await review_change(request, proposal, Dialog(done, zone, always_asks=False))
-    current = {sharing.FIELD: "on" if sharing.allows_all_namespaces(zone) else "off"}
-    shown = {
-        "form": {**current, **request.form} if errors else current,
-        "state": sharing.describe_sharing(zone),
-        "takeovers": sharing.describe_takeovers(zone),
-    }
-    return Page("sharing", zone=zone, errors=errors, **shown)
+    shown = {"state": sharing.describe_sharing(zone), "takeovers": sharing.describe_takeovers(zone)}
+    return form.page("sharing", errors=errors, zone=zone, **shown)
 
 
 async def release(request: Request) -> Page | Redirect:

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from cli.console.changes import collect_errors
 from cli.console.cluster import zone_path
+from cli.console.forms import EditForm
 from cli.console.review import Dialog, review_change
 from cli.console.server import Page, Redirect, Request
 from controllers.api.switches import source_switch
 from controllers.apps.registry import SOURCES
+from kube.client import Client
 from kube.objects import Manifest
 from operations.change.steps import PatchZone
 from operations.output.errors import CommandError
@@ -29,24 +33,22 @@ async def sources(request: Request) -> Page | Redirect:
     if not zone.is_readable:
         raise CommandError(f"you cannot read Zone {zone.key}; ask its owner")
     included = zone.included_name
-    if request.is_post:
+    stored = {name: "\n".join(entries) for name, entries in format_sources(zone).items()}
+    form = EditForm(request, stored | {"include": included, REVERSE_FIELD: "\n".join(format_forward_zones(zone))})
+    if form.can_save:
         with collect_errors(errors):
-            spec = await _read_patch(request, zone, included)
+            spec = await _build_patch(client, zone, form.edits)
             proposal = await propose_sources(request.cluster, await PatchZone.build(client, zone, spec, force=False))
             done = Redirect(f"{zone_path(zone)}/sources", "Saved. The records follow within a few seconds.")
             deletes_records = bool(proposal.steps_of(ConfirmRemoval))
             return await review_change(request, proposal, Dialog(done, zone, always_asks=deletes_records))
-    stored = {name: "\n".join(entries) for name, entries in format_sources(zone).items()} | {"include": included}
-    stored[REVERSE_FIELD] = "\n".join(format_forward_zones(zone))
-    values = request.form if errors else stored
     others = [each.meta.name for each in await list_other_views(client, zone)]
     choices = sorted({*others, included} - {""})
     switches = await read_switches(client, request.cluster.system_namespace)
-    return Page(
+    return form.page(
         "sources",
         zone=zone,
         errors=errors,
-        form=values,
         others=choices,
         is_reverse=is_reverse_domain(zone.domain),
         owner=find_owner(zone.manifest),
@@ -54,14 +56,11 @@ async def sources(request: Request) -> Page | Redirect:
     )
 
 
-async def _read_patch(request: Request, zone: StoredZone, included: str) -> Manifest:
-    """Return a spec patch with only the fields that the user has changed."""
-    client = request.cluster.client
-    lines = {name: request.field(name).splitlines() for name in SOURCE_FIELDS}
+async def _build_patch(client: Client, zone: StoredZone, edits: Mapping[str, str]) -> Manifest:
+    lines = {name: edits[name].splitlines() for name in SOURCE_FIELDS if name in edits}
     spec = build_sources_patch(zone, {name: [*filter(None, map(str.strip, each))] for name, each in lines.items()})
-    if request.field("include") != included:
-        spec |= await build_include_patch(client, zone, request.field("include") or None)
-    selected = request.field(REVERSE_FIELD).split()
-    if REVERSE_FIELD in request.form and selected != format_forward_zones(zone):
-        spec |= await build_reverse_patch(client, zone, selected)
+    if "include" in edits:
+        spec |= await build_include_patch(client, zone, edits["include"] or None)
+    if REVERSE_FIELD in edits:
+        spec |= await build_reverse_patch(client, zone, edits[REVERSE_FIELD].split())
     return spec

@@ -44,7 +44,6 @@ async def rename(view: View, record_set: Object, name: str, values: str = ADDRES
     assert stored is not None
     form = {
         "key": "{namespace}/{name}".format_map(stored["metadata"]),
-        "version": "{uid}/{generation}".format_map(stored["metadata"]),
         "name": name,
         "values": values,
     }

@@ -91,7 +91,7 @@ async def test_edit_conflict_trace_delete_and_rollback(user: User, cli: Cli) -> 
     await user.sees("Review the plan")
     await run(cli, "record", "set", f"www.{user.domain}", "A", "192.0.2.2")
     await user.click("Apply")
-    await user.sees("someone else changed this record")
+    await user.sees("someone else changed the same field")
     await user.resolves("www", "192.0.2.2")
     await user.click("Preview", "Apply")
     await user.resolves("www", "192.0.2.3")

@@ -235,7 +235,7 @@ async def test_alias_comment_and_warnings(url: str, cli: Cli, namespace: str, se
         key = f"{namespace}/apex-a.zone"
         _, page = await session.send(f"{path}?key={key}")
         assert 'value="ALIAS"' in page
-        await save({"key": key, "version": form_value(page, "version"), "values": "www", "comment": ""})
+        await save({"key": key, "values": "www", "comment": ""})
         _, plan = await session.send(path, {"type": "TXT", "values": "v=spf1 a\nv=spf1 mx"})
         assert "several SPF policies" in plan
     listed = await asyncio.to_thread(cli.ok, "record", "list", served_zone, "ALIAS")

@@ -101,7 +101,7 @@ OPERATIONS = {
         "edit",
         "record set {name}.z.test {type} {value} --force",
         "/record",
-        FIELDS | {"key": "own/it", "version": "{version}"},
+        FIELDS | {"key": "own/it"},
     ),
     "delete": Operation(
         "remove", "record delete {name}.z.test {type} --force", "/record", {"key": "own/it", "delete": ""}
@@ -330,7 +330,6 @@ class Site:
         if situation.old:
             fields = situation.old | {"provider": situation.provider}
             existing = store(self.api, record_set(key, fields, held | situation.meta, LIVE))
-            self.values["version"] = "{uid}/{generation}".format_map(existing[0]["metadata"])
         published = unit(*existing)
         published["spec"]["zone"]["controllerName"] = zone_class(provider=situation.provider)["spec"]["controllerName"]
         published["spec"]["provider"] = situation.provider

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from cli.console.changes import record_lines
 from operations.change.diff import compare_changes, format_rows
 from operations.change.records import Change
 from operations.read.store import Record
@@ -34,7 +33,3 @@ def record(published: str | None = None, local: str | None = None) -> Record:
 )
 def test_plan_shows_each_comment_once(old: Record, new: Record, expected: list[str]) -> None:
     assert format_rows(compare_changes([Change(old, new)])) == expected
-
-
-def test_console_shows_the_current_comment_once() -> None:
-    assert record_lines(record("shop")) == ["300 192.0.2.1", "; shop"]
