@@ -137,6 +137,6 @@ class ServerConfig:
     transfer: TransferConfig = field(default_factory=TransferConfig)
     minimal_responses: bool = False
     rotate_addresses: bool = False
-    follow_cnames: bool = False
+    follow_cnames: bool = True
     update_gateway: Gateway | None = None
     process_metrics: Callable[[], Awaitable[bytes]] | None = None

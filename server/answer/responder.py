@@ -32,7 +32,7 @@ from server.protocol.wire import HEADER_BYTES, NOTIFY, QUERY, UPDATE, DeferredRe
 from server.zone.catalog import Catalog
 from server.zone.dnssec import DnssecProofs
 from server.zone.encode import TRUNCATED, Answer, encode_headers, encode_reply
-from server.zone.lookup import SERVICE_TARGET_OFFSETS, LookupResult, resolve
+from server.zone.lookup import SERVICE_TARGET_OFFSETS, LookupResult, join_parts, resolve
 from server.zone.version import Zone
 from zonemodel import rdtype
 from zonemodel.name import WireName
@@ -66,7 +66,7 @@ class AnswerPolicy:
     delegate: QueryDelegate | None = None
     minimal_responses: bool = False
     rotate_addresses: bool = False
-    follow_cnames: bool = False
+    follow_cnames: bool = True
     forwarder: UpdateForwarder | None = None
 
 
@@ -162,16 +162,24 @@ class Responder:
         # A forwarder sets RD, and hands our answer to its client as it is. A resolver clears RD, and would discard the
         # records of other zones anyway (RFC 2181 section 5.4.1).
         crosses_zones = self._policy.follow_cnames and _recursion_desired(query.packet)
-        while crosses_zones and (name := reply.next_name) is not None:
-            apex = self._catalog.find(name, question.qtype)
-            if apex is None or apex not in self._catalog.zones or not self._catalog.may_follow(zone.index.origin, apex):
-                break
-            zone = self._catalog.zones[apex]
-            rest = self._look_up(query, zone, name, question.qtype, max_octets, reply.chain)
-            if not rest.chain:
-                break  # The chain is a loop, or too long.
-            reply.extend(rest)
+        if crosses_zones and reply.next_name is not None:
+            reply = self._follow_chain(query, question.qtype, zone, reply, max_octets)
         return encode_reply(reply, question.name, max_octets)
+
+    def _follow_chain(self, query: Query, qtype: int, zone: Zone, part: LookupResult, max_octets: int) -> LookupResult:
+        """Continue a chain whose first `part` leaves `zone`, for as long as the other served zones may answer."""
+        parts, visited = [(zone.index.origin, part)], list(part.chain)
+        while (name := part.next_name) is not None:
+            apex = self._catalog.find(name, qtype)
+            target = None if apex is None else self._catalog.zones.get(apex)
+            if target is None or not self._catalog.may_follow(zone.index.origin, target.index.origin):
+                break
+            zone, part = target, self._look_up(query, target, name, qtype, max_octets, visited)
+            if not part.chain:
+                break  # The chain is a loop, or too long.
+            parts.append((zone.index.origin, part))
+            visited += part.chain
+        return join_parts(parts, qtype)
 
     def _look_up(
         self, query: Query, zone: Zone, name: WireName, qtype: int, max_octets: int, visited: Sequence[WireName] = ()

@@ -82,7 +82,7 @@ class NativeCatalog(Catalog):
         *,
         minimal_responses: bool = False,
         rotate_addresses: bool = False,
-        follow_cnames: bool = False,
+        follow_cnames: bool = True,
     ) -> None:
         self.native = Tables(
             payload_bytes,
@@ -125,13 +125,13 @@ class NativeCatalog(Catalog):
     def prepare(self, zone: Zone) -> None:
         zone.index = NativeIndex.convert(zone.index)
 
-    def _put(self, apex: WireName, zone: Zone | None, /) -> None:
+    def _put(self, apex: WireName, zone: Zone | None, namespace: str | None = None, /) -> None:
         if zone is None:
             self.native.put(apex, None)
         else:
             zone.index = index = NativeIndex.convert(zone.index)
-            self.native.put(apex, index.bulk, self._convert_weights(apex, zone.weights))
-        super()._put(apex, zone)
+            self.native.put(apex, index.bulk, self._convert_weights(apex, zone.weights), namespace)
+        super()._put(apex, zone, namespace)
 
     def _convert_weights(self, apex: WireName, weights: Weights) -> ZoneWeights | None:
         """Copy a zone's weights to native memory, unless they are those of its previous version."""

@@ -50,7 +50,7 @@ class Catalog:
         """Add or replace a zone, along with any transfer settings and namespace from its source."""
         apex = zone.index.origin
         before = self.zones.get(apex)
-        self._put(apex, zone)
+        self._put(apex, zone, namespace)
         self.zones[apex] = zone
         if transfer is None:
             self.transfers.pop(apex, None)
@@ -87,7 +87,7 @@ class Catalog:
             for change in deferred:
                 self._notify_handlers(*change)
 
-    def _put(self, apex: WireName, _zone: Zone | None, /) -> None:
+    def _put(self, apex: WireName, _zone: Zone | None, _namespace: str | None = None, /) -> None:
         self.query_counts.setdefault(apex, new_qtype_counts())
 
     def _notify_handlers(self, apex: WireName, before: Zone | None, after: Zone | None) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import groupby
 from typing import Final
 
@@ -65,15 +65,18 @@ class LookupResult:
     def is_referral(self) -> bool:
         return bool(self.authority) and not self.denial
 
-    def extend(self, rest: LookupResult) -> None:
-        """Append the result for `next_name`. The end of a chain determines the RCODE (RFC 6604 section 3)."""
-        self.rcode, self.denial, self.next_name = rest.rcode, rest.denial, rest.next_name
-        self.chain += rest.chain
-        self.final_rrsets = rest.final_rrsets
-        # A chain that returns to a zone can meet the same DNAME or wildcard proof again.
-        self.answer += [each for each in rest.answer if each not in self.answer]
-        self.authority = rest.authority + [each for each in self.authority if each not in rest.authority]
-        self.glue, self.additional = rest.glue, rest.additional
+
+def join_parts(parts: Sequence[tuple[WireName, LookupResult]], qtype: int) -> LookupResult:
+    """Join the results for a chain, each with the apex of its zone. The end determines the RCODE (RFC 6604 section 3)."""
+    last = parts[-1][1]
+    earlier = [rrset for _, part in parts[:-1] for rrset in part.answer]
+    if qtype == rdtype.RRSIG and qtype in last.final_rrsets:
+        # The chain can end at the owner of one of its DNAMEs, and the last part has all signatures of that name.
+        earlier = [rrset for rrset in earlier if (rrset.owner, rrset.rdtype) != (last.chain[-1], qtype)]
+    # A chain that returns to a zone can meet the same DNAME or wildcard proof again.
+    answer = list(dict.fromkeys([*earlier, *last.answer]))
+    authority = dict.fromkeys((apex, rrset) for apex, part in reversed(parts) for rrset in part.authority)
+    return replace(last, authoritative=True, answer=answer, authority=[rrset for _, rrset in authority])
 
 
 def resolve(

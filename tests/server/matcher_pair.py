@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 from server.answer.matcher import Matcher
 from server.answer.responder import AnswerPolicy
@@ -24,21 +25,22 @@ PAYLOAD_BYTES = 1232
 class MatcherPair:
     """A Python matcher and a native matcher that serve the same zones."""
 
-    def __init__(self, payload_bytes: int = PAYLOAD_BYTES) -> None:
+    def __init__(self, payload_bytes: int = PAYLOAD_BYTES, **settings: Any) -> None:
         self.cookies = ServerCookies()
-        policy = AnswerPolicy(payload_bytes, OptionHandler(self.cookies))
-        self.python, self.native = Catalog(), NativeCatalog(payload_bytes, 1)
+        policy = AnswerPolicy(payload_bytes, OptionHandler(self.cookies), **settings)
+        self.python, self.native = Catalog(), NativeCatalog(payload_bytes, 1, **settings)
         self._matchers = Matcher(self.python, policy), Matcher(self.native, policy)
         self.cookies.subscribe(self.native.native.set_cookie_secrets)
         self.native_responses = 0
 
-    def replace(self, zone: Zone) -> None:
-        self.python.replace(zone)
-        self.native.replace(Zone(zone.index))  # A copy, so that the reference keeps its Python index.
+    def replace(self, zone: Zone, namespace: str | None = None) -> None:
+        self.python.replace(zone, namespace=namespace)
+        # A copy, so that the reference keeps its Python index.
+        self.native.replace(Zone(zone.index, weights=zone.weights), namespace=namespace)
 
     def edit(self, apex: WireName, changes: ZoneChanges) -> None:
         for catalog in (self.python, self.native):
-            catalog.replace(Zone(catalog.zones[apex].index.with_changes(changes)))
+            catalog.replace(Zone(catalog.zones[apex].index.with_changes(changes)), None, catalog.namespaces.get(apex))
 
     def assert_native_response(self, packet: bytes) -> None:
         before = self.native_responses

@@ -17,7 +17,7 @@ ADDRESS = "192.0.2.66"
     [(PLATFORM, "cloud.test", True), (OUTSIDER, "cloud.test", False)],
 )
 def test_cname_is_not_followed_into_the_zone_of_a_stranger(namespace: str, domain: str, is_followed: bool) -> None:
-    with run_cluster(Features(follow_cnames=True)) as cluster:
+    with run_cluster(Features()) as cluster:
         create_namespaces(cluster)
         site = Site(cluster, "example")
         site.create()

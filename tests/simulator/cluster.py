@@ -109,7 +109,6 @@ class Features:
     second_gateway: bool = False
     conversion_apis: bool = True
     admission: bool = True
-    follow_cnames: bool = False
 
     @property
     def managers(self) -> Sequence[str]:
@@ -423,7 +422,6 @@ class Cluster:
                 group=group,
                 peers=tuple(Address(ADDRESSES[each], DNS_PORT) for each in NAME_SERVERS if NAME_SERVERS[each] == group),
                 cache_dir=self.folder / name,
-                follow_cnames=self.features.follow_cnames,
                 update_gateway=partial(exchange, gateway, group=group) if self.features.gateway else None,
             )
             server = self._servers[name] = NameServer(config)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Callable
 from itertools import product
 from pathlib import Path
 from random import Random
@@ -26,11 +25,12 @@ from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.conftest import ZONES
 from tests.server.fuzzing import queries
+from tests.server.plane.inputs import DO_OPTS, OPTS, make_query, with_dnssec
 from tests.server.zone_strategy import zones_near_limit
 from tests.support.requirements import require_native
 from tests.support.wire_names import from_labels
 from zonemodel.name import WireName
-from zonemodel.rdtype import ANY, COUNTED_TYPES, NSEC, NSEC3, NSEC3PARAM, RRSIG
+from zonemodel.rdtype import ANY, COUNTED_TYPES, NSEC, NSEC3, RRSIG
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import read_zone_file
 
@@ -44,15 +44,6 @@ from tests.server.zone.versions import with_changes
 
 NATIVE_SOURCES = Path(__file__).parents[3] / "server/native/src"
 QTYPES = (1, 2, 5, 6, 12, 15, 16, 28, 39, 43, 46, 255, 65280)
-OPTS = (
-    b"",
-    b"\0\0\x29\x04\xd0\0\0\0\0\0\0",
-    b"\0\0\x29\x02\x00\0\0\x80\0\0\0",
-    b"\0\0\x29\x00\x00\0\0\0\0\0\0",
-    b"\0\0\x29\xff\xff\0\0\x80\0\0\0",
-    b"\0\0\x29\x04\xd0\0\0\0\0\0\x0c\0\x0a\0\x08cookie!!",
-)
-DO_OPTS = (OPTS[2], OPTS[4])
 FAST_PATH_OPTIONS = (
     b"\0\x0a\0\x08cookie!!",
     b"\0\x0a\0\x10cookie!!another!",
@@ -62,11 +53,6 @@ FAST_PATH_OPTIONS = (
     b"\0\x0a\0\x08cookie!!\0\x0a\0\x01x",
 )
 SLOW_PATH_OPTIONS = (b"\0\x0a\0\x07cookie!", b"\0\x0a\0\x08cook", b"\0\x0a", b"\0\x03\0\0")
-
-
-def make_query(name: bytes, qtype: int, opt: bytes = b"", flags: bytes = b"\x01\x00") -> bytes:
-    counts = b"\0\1\0\0\0\0\0" + bytes((1 if opt else 0,))
-    return b"\xab\xcd" + flags + counts + name + qtype.to_bytes(2, "big") + b"\0\1" + opt
 
 
 @pytest.fixture(scope="module")
@@ -87,19 +73,6 @@ def test_all_names_and_types_in_fixture_zones_are_answered_natively(loaded_pair:
         for number, qtype in enumerate(sorted({*index.rrsets_at(name), *QTYPES}) if len(name) <= 255 else ()):
             opt = opts[(number + len(name)) % len(opts)]
             loaded_pair.assert_native_response(make_query(name.upper() if number % 2 else name, qtype, opt))
-
-
-def with_dnssec(zone: ZoneData, denial: int, keep: Callable[[], bool] = lambda: True) -> ZoneData:
-    """Add placeholder signatures, and NSEC or NSEC3 records for the names that `keep` selects."""
-    parameters, rrsets = b"\1\0\0\2\1\xab", list(zone.rrsets)
-    for name in sorted(ZoneIndex.from_zone(zone).children):
-        label = dns.dnssec.nsec3_hash(dns.name.from_wire(name, 0)[0], b"\xab", 2, 1).lower().encode()
-        owner = WireName(b"\x20" + label + zone.origin) if denial == NSEC3 else name
-        rrsets += [RRset(owner, denial, 30, (parameters,))] if keep() else []
-    rrsets += [RRset(zone.origin, NSEC3PARAM, 0, (parameters,))] if denial == NSEC3 else []
-    for owner, sets in ZoneIndex.from_zone(ZoneData(zone.origin, tuple(rrsets))).sets.items():
-        rrsets.append(RRset(owner, RRSIG, 5, tuple(type_.to_bytes(2, "big") + bytes(60) for type_ in sets)))
-    return ZoneData(zone.origin, tuple(rrsets))
 
 
 @settings(deadline=None, max_examples=effort(20, full=300))

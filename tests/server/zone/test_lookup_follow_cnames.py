@@ -66,7 +66,7 @@ def files(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mo
 
 @pytest.fixture
 def server(files: tuple[ZoneFile, ...]) -> Iterator[ThreadedServer]:
-    with run_in_thread(config(zone_files=files, follow_cnames=True)) as running:
+    with run_in_thread(config(zone_files=files)) as running:
         yield running
 
 
@@ -98,9 +98,9 @@ def test_query_without_recursion_gets_only_its_zone(server: ThreadedServer) -> N
     assert ask(server, "child A", recursion=False) == ask(server, "gone A", recursion=False) == "NOERROR CNAME"
 
 
-def test_chain_ends_at_the_zone_by_default(files: tuple[ZoneFile, ...]) -> None:
-    with run_in_thread(config(zone_files=files)) as default:
-        assert ask(default, "child A") == ask(default, "gone A") == "NOERROR CNAME"
+def test_chain_ends_at_the_zone_if_following_is_turned_off(files: tuple[ZoneFile, ...]) -> None:
+    with run_in_thread(config(zone_files=files, follow_cnames=False)) as server:
+        assert ask(server, "child A") == ask(server, "gone A") == "NOERROR CNAME"
 
 
 def test_query_is_counted_once(server: ThreadedServer) -> None:

@@ -42,7 +42,7 @@ impl Tables {
     #[new]
     #[pyo3(signature = (
         payload_bytes, meta_types, counted_types, not_authoritative, not_ready, not_implemented, threads,
-        *, minimal_responses = false, rotate_addresses = false, follow_cnames = false
+        *, minimal_responses = false, rotate_addresses = false, follow_cnames = true
     ))]
     #[allow(clippy::too_many_arguments)]
     fn new(
@@ -89,13 +89,14 @@ impl Tables {
     }
 
     /// Publishes a zone version. Without content, the zone answers SERVFAIL.
-    #[pyo3(signature = (apex, content, weights = None))]
+    #[pyo3(signature = (apex, content, weights = None, namespace = None))]
     fn put(
         &self,
         py: Python<'_>,
         apex: &[u8],
         content: Option<&BulkZone>,
         weights: Option<&ZoneWeights>,
+        namespace: Option<&str>,
     ) -> PyResult<()> {
         self.publish(py, |catalog| {
             let counters = catalog.get(apex).map_or_else(
@@ -104,7 +105,8 @@ impl Tables {
             );
             let content = content.map(|zone| Arc::clone(&zone.0));
             let weights = weights.map(|weights| Arc::clone(&weights.0));
-            catalog.set(apex, Some(ServedZone { apex: apex.into(), content, weights, counters }));
+            let namespace = namespace.map(Arc::from);
+            catalog.set(apex, Some(ServedZone { apex: apex.into(), content, weights, counters, namespace }));
         })
     }
 

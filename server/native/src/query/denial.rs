@@ -1,6 +1,8 @@
 //! Selection of NSEC and NSEC3 proofs (RFC 4035 section 3.1.3, RFC 5155 section 7.2). Mirrors `server/zone/dnssec.py`.
 #![forbid(unsafe_code)]
 
+use std::ptr;
+
 use crate::name::{descend, is_same, parent, suffixes, wildcard};
 use crate::query::lookup::{Match, Step};
 use crate::record::{DS, NSEC, NSEC3};
@@ -11,21 +13,32 @@ use crate::table::zone::Zone;
 /// Cache lines in a typical NSEC3 record and its signature.
 const PROOF_LINES: usize = 4;
 
+/// Returns the type of the records with which a zone proves denials.
+pub fn proof_type(zone: &Zone) -> u16 {
+    if zone.parameters.is_empty() {
+        NSEC
+    } else {
+        NSEC3
+    }
+}
+
 /// The distinct owners of a response's proofs. Methods return `None` if the zone lacks a record.
 pub struct Proofs<'a> {
+    /// The zone of the step that is being proved.
     zone: &'a Zone,
-    pub rdtype: u16,
-    pub nodes: Vec<Node<'a>>,
+    /// A parent and its child each have an NSEC record at the cut, so the name alone does not identify a proof.
+    pub nodes: Vec<(&'a Zone, Node<'a>)>,
 }
 
 impl<'a> Proofs<'a> {
     pub fn new(zone: &'a Zone) -> Self {
-        Proofs { zone, rdtype: if zone.parameters.is_empty() { NSEC } else { NSEC3 }, nodes: Vec::new() }
+        Proofs { zone, nodes: Vec::new() }
     }
 
     /// Adds the proofs that one step needs, if any.
-    pub fn prove(&mut self, step: &Step<'_>) -> Option<()> {
-        let (name, node, is_nsec) = (&*step.name, step.node, self.rdtype == NSEC);
+    pub fn prove(&mut self, step: &Step<'a>) -> Option<()> {
+        self.zone = step.zone.is_signed.then_some(step.zone)?;
+        let (name, node, is_nsec) = (&*step.name, step.node, proof_type(self.zone) == NSEC);
         match (step.kind, step.rrset) {
             (Match::Cut, _) if node.has(DS) => Some(()),
             // Without a matching NSEC3 record, the name is covered by opt-out (RFC 5155 section 7.2.4).
@@ -48,10 +61,10 @@ impl<'a> Proofs<'a> {
     /// Adds the record that matches the name or, unless `exact`, covers it.
     fn add(&mut self, name: &[u8], exact: bool) -> Option<()> {
         let (owner, _) = self.zone.proof_owner(name).filter(|(_, is_match)| *is_match || !exact)?;
-        if self.nodes.iter().all(|node| !is_same(node.name, owner)) {
+        if self.nodes.iter().all(|(zone, node)| !(is_same(node.name, owner) && ptr::eq(*zone, self.zone))) {
             let node = self.zone.nodes.get(owner)?;
             prefetch(node.data, PROOF_LINES);
-            self.nodes.push(node);
+            self.nodes.push((self.zone, node));
         }
         Some(())
     }

@@ -4,16 +4,16 @@
 #![forbid(unsafe_code)]
 
 use std::borrow::Cow;
-use std::iter;
+use std::{iter, ptr};
 
 use crate::name::{descend, is_within, lowercase, suffixes, wildcard, MAX_NAME_LEN};
-use crate::query::denial::Proofs;
+use crate::query::denial::{proof_type, Proofs};
 use crate::query::writer::{Section, Writer};
 use crate::record::{service_target, A, AAAA, ANY, CNAME, DNAME, DS, HTTPS, MX, NS, NSEC, RRSIG, SOA, SRV, SVCB};
 use crate::table::nodes::{u32_at, Node, RRset};
 use crate::table::weights::{Random, Weights};
 use crate::table::zone::Zone;
-use crate::table::Catalog;
+use crate::table::{Catalog, ServedZone};
 
 pub const TRUNCATED: u16 = 0x0200;
 const AUTHORITATIVE: u16 = 0x0400;
@@ -36,6 +36,7 @@ pub enum Match {
 
 /// One name in a chain of CNAME and DNAME records.
 pub struct Step<'a> {
+    pub zone: &'a Zone,
     pub name: Cow<'a, [u8]>,
     pub kind: Match,
     pub node: Node<'a>,
@@ -75,12 +76,13 @@ fn any_rank(rrset: &RRset<'_>) -> (bool, bool, usize) {
 }
 
 pub struct Lookup<'a> {
+    /// The zone that the chain has reached, and its content.
+    pub served: &'a ServedZone,
     pub zone: &'a Zone,
-    pub weights: Option<&'a Weights>,
     pub random: &'a mut Random,
     pub writer: &'a mut Writer,
     pub qtype: u16,
-    pub dnssec: bool,
+    pub dnssec_ok: bool,
     pub stream: bool,
     pub minimal_responses: bool,
     /// Whether a chain continues in the other served zones.
@@ -89,19 +91,12 @@ pub struct Lookup<'a> {
 
 impl<'a> Lookup<'a> {
     /// Writes the records for a lowercase name and returns the header flags. With TC, they must be discarded.
-    ///
-    /// Returns `None`, and writes nothing, for a chain that continues in another zone. Python joins those.
-    pub fn run(mut self, catalog: &Catalog, qname: &'a [u8]) -> Option<u16> {
+    pub fn run(mut self, catalog: &'a Catalog, qname: &'a [u8]) -> u16 {
         let (mut aliases, mut last) = (Vec::new(), self.step(qname.into()));
         while let Some(next) = self.alias_target(&last) {
-            let served = catalog.find(&next, self.qtype);
-            let is_local = served.is_some_and(|served| served.apex == self.zone.apex);
-            if self.cross_zones && served.is_some() && !is_local {
-                return None;
-            }
-            if !is_local
-                || aliases.len() + 1 == MAX_CHAIN
+            if aliases.len() + 1 == MAX_CHAIN
                 || aliases.iter().chain([&last]).any(|step| step.name == next)
+                || self.enter_zone(catalog, &next).is_none()
             {
                 break;
             }
@@ -114,10 +109,25 @@ impl<'a> Lookup<'a> {
             _ => AUTHORITATIVE,
         };
         if self.put_answer(&aliases, &last).and_then(|()| self.put_authority_and_glue(&aliases, &last)).is_none() {
-            return Some(flags | TRUNCATED);
+            return flags | TRUNCATED;
         }
         self.put_optional(&last);
-        Some(flags)
+        flags
+    }
+
+    /// Moves to the zone that has the next name of a chain. Returns `None` if the chain ends before that name.
+    fn enter_zone(&mut self, catalog: &'a Catalog, name: &[u8]) -> Option<()> {
+        let target = catalog.find(name, self.qtype)?;
+        if !ptr::eq(target, self.served) {
+            self.zone = target.content.as_deref().filter(|_| self.cross_zones && self.served.may_follow(target))?;
+            self.served = target;
+        }
+        Some(())
+    }
+
+    /// Returns whether the records of the zone at the end of the chain get signatures.
+    fn is_signed(&self) -> bool {
+        self.dnssec_ok && self.zone.is_signed
     }
 
     fn step(&mut self, name: Cow<'a, [u8]>) -> Step<'a> {
@@ -128,9 +138,10 @@ impl<'a> Lookup<'a> {
             _ if self.qtype == ANY => node.rrsets().min_by_key(any_rank),
             _ => node.get(self.qtype).or_else(|| node.get(CNAME)),
         };
-        match self.weights.and_then(|weights| self.choose_variant(weights, node, rrset?)) {
-            Some((node, rrset)) => Step { name, kind, node, rrset: Some(rrset) },
-            None => Step { name, kind, node, rrset },
+        let zone = self.zone;
+        match self.served.weights.as_deref().and_then(|weights| self.choose_variant(weights, node, rrset?)) {
+            Some((node, rrset)) => Step { zone, name, kind, node, rrset: Some(rrset) },
+            None => Step { zone, name, kind, node, rrset },
         }
     }
 
@@ -175,7 +186,7 @@ impl<'a> Lookup<'a> {
             // A chain can pass through one DNAME repeatedly, or end at its owner.
             let is_same_dname = |earlier: &Step<'_>| earlier.kind == Match::Dname && earlier.node.name == owner;
             if rrset.rdtype != DNAME || !aliases[..index].iter().any(is_same_dname) {
-                let signed = self.dnssec && !(ends_in_signatures && last.name == owner);
+                let signed = self.dnssec_ok && step.zone.is_signed && !(ends_in_signatures && last.name == owner);
                 self.put(Section::Answer, owner, step.node, rrset, signed)?;
             }
             if let Some(target) = (step.kind == Match::Dname).then(|| step.substitute()).flatten() {
@@ -191,7 +202,7 @@ impl<'a> Lookup<'a> {
             rrset.ttl_s = rrset.ttl_s.min(u32_at(rrset.first(), rrset.first().len() - 4));
             // RFC 2308 section 3
         }
-        self.put(Section::Authority, node.name, node, rrset, self.dnssec)
+        self.put(Section::Authority, node.name, node, rrset, self.is_signed())
     }
 
     fn put_authority_and_glue(&mut self, aliases: &[Step<'a>], last: &Step<'a>) -> Option<()> {
@@ -201,13 +212,11 @@ impl<'a> Lookup<'a> {
         } else if last.rrset.is_none() {
             self.put_authority(self.zone.apex_node(), SOA)?;
         }
-        if self.dnssec {
-            if is_referral {
-                self.put_authority(last.node, DS)?;
-            }
-            let mut proofs = Proofs::new(self.zone);
-            aliases.iter().chain([last]).for_each(|step| _ = proofs.prove(step));
-            proofs.nodes.iter().try_for_each(|node| self.put_authority(*node, proofs.rdtype))?;
+        if is_referral && self.is_signed() {
+            self.put_authority(last.node, DS)?;
+        }
+        if self.is_signed() || (self.dnssec_ok && !aliases.is_empty()) {
+            self.put_proofs(aliases, last)?;
         }
         if is_referral {
             // In-domain glue is required (RFC 9471).
@@ -215,6 +224,20 @@ impl<'a> Lookup<'a> {
             glue.try_for_each(|name| self.put_addresses(&name, false))?;
         }
         Some(())
+    }
+
+    /// Writes the proofs of each zone's part of the chain, starting with the last part.
+    fn put_proofs(&mut self, aliases: &[Step<'a>], last: &Step<'a>) -> Option<()> {
+        let last_part = aliases.iter().rposition(|step| !ptr::eq(step.zone, last.zone)).map_or(0, |index| index + 1);
+        let mut proofs = Proofs::new(last.zone);
+        aliases[last_part..].iter().chain([last]).for_each(|step| _ = proofs.prove(step));
+        for part in aliases[..last_part].chunk_by(|a, b| ptr::eq(a.zone, b.zone)).rev() {
+            part.iter().for_each(|step| _ = proofs.prove(step));
+        }
+        proofs.nodes.iter().try_for_each(|(zone, node)| {
+            let Some(rrset) = node.get(proof_type(zone)) else { return Some(()) };
+            self.put(Section::Authority, node.name, *node, rrset, true)
+        })
     }
 
     /// Writes as many addresses of name servers and service targets as fit.
@@ -228,14 +251,14 @@ impl<'a> Lookup<'a> {
                     .rdatas()
                     .map(lowercase)
                     .filter(is_optional)
-                    .try_for_each(|name| self.put_addresses(&name, self.dnssec))?;
+                    .try_for_each(|name| self.put_addresses(&name, self.is_signed()))?;
             }
             MX | SRV | SVCB | HTTPS if !self.minimal_responses && rrset.rdatas().count() <= MAX_SERVICE_RECORDS => {
                 let mut seen = Vec::new();
                 for name in rrset.rdatas().filter_map(|rdata| service_target(&last.name, rrset.rdtype, rdata)) {
                     let name = lowercase(name);
                     if is_within(&name, &self.zone.apex) && !seen.contains(&name) && self.is_authoritative(&name) {
-                        self.put_addresses(&name, self.dnssec)?;
+                        self.put_addresses(&name, self.is_signed())?;
                         seen.push(name);
                     }
                 }

@@ -223,21 +223,19 @@ impl Matcher {
             return None;
         }
         let counters = &served.map_or(&policy.out_of_zone, |zone| &zone.counters)[self.thread];
-        let Some(zone) = served.and_then(|zone| zone.content.as_deref()) else {
-            policy.qtypes.add(counters, qtype);
+        policy.qtypes.add(counters, qtype);
+        let Some((served, zone)) = served.and_then(|served| Some((served, served.content.as_deref()?))) else {
             let error =
                 if catalog.complete && served.is_none() { &policy.not_authoritative } else { &policy.not_ready };
             let length = self.put_error(buffer, &query, error, policy);
             return Some(Response { length, query });
         };
-        let (writer, dnssec) = (&mut self.writer, query.dnssec_ok && zone.is_signed);
+        let (writer, random, dnssec_ok) = (&mut self.writer, &mut self.random, query.dnssec_ok);
         writer.begin(name, query.remaining(0).max(0) as usize);
-        let (weights, random) = (served.and_then(|zone| zone.weights.as_deref()), &mut self.random);
         let minimal_responses = policy.minimal_responses;
         let cross_zones = policy.follow_cnames && query.recursion_desired;
-        let lookup = Lookup { zone, weights, random, writer, qtype, dnssec, stream, minimal_responses, cross_zones };
-        let flags = lookup.run(catalog, name)?;
-        policy.qtypes.add(counters, qtype); // Python counts the queries that it answers.
+        let lookup = Lookup { served, zone, random, writer, qtype, dnssec_ok, stream, minimal_responses, cross_zones };
+        let flags = lookup.run(catalog, name);
         let (body, counts) = if flags & TRUNCATED == 0 { (&*writer.body, writer.counts) } else { Default::default() };
         put_header(buffer, &query, flags, &counts);
         let end = query.end + body.len();

@@ -11,7 +11,7 @@ pub mod zone;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
-use crate::name::{hash, is_same, suffixes, MAX_NAME_LEN};
+use crate::name::{hash, is_same, is_within, suffixes, MAX_NAME_LEN};
 use crate::query::cookie::Cookies;
 use crate::record::DS;
 use crate::table::nodes::Buckets;
@@ -59,6 +59,15 @@ pub struct ServedZone {
     pub content: Option<Arc<Zone>>,
     pub weights: Option<Arc<Weights>>,
     pub counters: ThreadCounters,
+    /// The namespace of the zone's HostedZone, or `None` for a zone of the operator.
+    pub namespace: Option<Arc<str>>,
+}
+
+impl ServedZone {
+    /// Returns whether a CNAME in this zone may be resolved from `target`. Mirrors `Catalog.may_follow` in Python.
+    pub fn may_follow(&self, target: &ServedZone) -> bool {
+        target.namespace.is_none() || target.namespace == self.namespace || is_within(&target.apex, &self.apex)
+    }
 }
 
 /// A snapshot of all served zones. Copying it takes constant time.
