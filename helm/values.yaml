@@ -89,8 +89,8 @@ providers:
       minimalResponses: false
       # Vary the order of A and AAAA records between answers.
       rotateAddresses: false
-      # Follow CNAMEs into the group's other zones. Forwarders such as CoreDNS and dnsmasq need this, because they do not follow them.
-      followCnames: false
+      # Follow CNAMEs into the owner's other zones in the group. Forwarders such as CoreDNS and dnsmasq need this, because they do not follow them.
+      followCnames: true
       # Response rate limit: similar UDP responses per second to one client network. 0 disables the limit.
       rateLimit: 1000
       # Over the limit, one response in this many is truncated and the rest are dropped. With 1, every resolver can retry over TCP.

@@ -184,14 +184,14 @@ def test_tenant_learns_nothing_of_other_namespaces(
     cluster_cli.ok("zone", "delete", other, "--with-records", "--yes")
 
 
-def test_cname_into_a_child_zone_does_not_work_behind_a_forwarder(
+def test_cname_into_a_child_zone_works_behind_a_forwarder(
     cli: Cli, domain: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cli.ok("zone", "create", domain)
     cli.ok("zone", "create", f"lab.{domain}")
     cli.ok("record", "add", f"pi.lab.{domain}", "A", "10.0.0.9")
     cli.ok("record", "add", f"rpi.{domain}", "CNAME", f"pi.lab.{domain}.")
-    assert "but a forwarder such as dnsmasq or CoreDNS gets only a CNAME" in conclusion(cli, f"rpi.{domain}")
+    assert "only a CNAME" not in conclusion(cli, f"rpi.{domain}")
     query, forwarder = DiagnosticClient.query, "127.0.9.99"
 
     async def forward(client: DiagnosticClient, server: Address, question: Question, *args: Any, **kwargs: Any) -> Any:
@@ -200,7 +200,7 @@ def test_cname_into_a_child_zone_does_not_work_behind_a_forwarder(
         return await query(client, server, question, *args, **kwargs)
 
     monkeypatch.setattr(DiagnosticClient, "query", forward)
-    assert "--follow-cnames" in conclusion(cli, f"rpi.{domain}", f"--resolver={forwarder}", code=1)
+    assert "get A 10.0.0.9" in conclusion(cli, f"rpi.{domain}", f"--resolver={forwarder}")
     assert "get A 10.0.0.9" in conclusion(cli, f"pi.lab.{domain}", f"--resolver={forwarder}")
 
 

@@ -97,6 +97,10 @@ def test_rendered_objects_are_consistent(row: tuple[str, ...]) -> None:
         ),
         ((f"{SERVER}.extraArgs={{--http=:1}}",), f"{SERVER}.extraArgs: --http is managed by the chart"),
         (
+            (f"{SERVER}.followCnames=false", f"{SERVER}.extraArgs={{--follow-cnames}}"),
+            f"{SERVER}.extraArgs: --follow-cnames is managed by the chart",
+        ),
+        (
             ("manager.extraEnv[0].name=POD_NAMESPACE", "manager.extraEnv[0].value=x"),
             "manager.extraEnv: POD_NAMESPACE is managed by the chart",
         ),

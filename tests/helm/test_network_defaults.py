@@ -34,17 +34,35 @@ def test_private_networks_are_not_exempt_behind_source_nat(settings: list[str], 
 @pytest.mark.parametrize(
     ("value", "flag"),
     [
-        ("minimalResponses", "--minimal-responses"),
-        ("rotateAddresses", "--rotate-addresses"),
-        ("followCnames", "--follow-cnames"),
+        ("minimalResponses=true", "--minimal-responses"),
+        ("rotateAddresses=true", "--rotate-addresses"),
+        ("followCnames=false", "--no-follow-cnames"),
     ],
 )
 def test_answer_values_set_only_their_own_flag(value: str, flag: str) -> None:
-    manifests = render("providers.hosted.enabled=true", f"providers.hosted.server.{value}=true")
+    manifests = render("providers.hosted.enabled=true", f"providers.hosted.server.{value}")
 
-    assert {"--minimal-responses", "--rotate-addresses", "--follow-cnames"} & {
+    assert {"--minimal-responses", "--rotate-addresses", "--no-follow-cnames"} & {
         *container(manifests, "server")["args"]
     } == {flag}
+
+
+@pytest.mark.parametrize(
+    ("values", "turned_off"),
+    [
+        (["serverGroups.lan.replicas=1"], set()),
+        (["serverGroups.lan.followCnames=false"], {"dns-api-server-lan"}),
+        (["server.followCnames=false", "serverGroups.lan.followCnames=true"], {"dns-api-server"}),
+    ],
+)
+def test_each_group_follows_cnames_unless_it_is_turned_off(values: list[str], turned_off: set[str]) -> None:
+    manifests = render("providers.hosted.enabled=true", *(f"providers.hosted.{each}" for each in values))
+    pods = {
+        name: find_object(manifests, "Deployment", name)["spec"]["template"]["spec"]
+        for name in ("dns-api-server", "dns-api-server-lan")
+    }
+
+    assert {name for name, pod in pods.items() if "--no-follow-cnames" in pod["containers"][0]["args"]} == turned_off
 
 
 def test_the_grace_period_covers_the_drain_delay() -> None:

@@ -46,20 +46,13 @@ def test_home_lab_resolves_a_cname_into_a_child_zone_through_dnsmasq(network: Ne
         network.cli("zone create lab.home.example --name-server ns1.home.example")
         network.cli("record add pi.lab.home.example A 10.0.0.9")
         network.cli(f"record add {name} CNAME pi.lab.home.example.")
-        assert network.getent(ROUTER, name) == []
-        code, conclusion = network.trace(name, ROUTER)
-        assert (code, "does not follow CNAMEs" in conclusion, "--follow-cnames" in conclusion) == (1, True, True)
-
-    # The option is as the tutorial's configuration file has it.
-    (file := network.folder / "config.toml").write_text(documented("tutorials/home-lab.md", "follow-cnames"))
-    with network.up(f"{listen} --config {file}", ROUTER), network.dnsmasq(ROUTER, recipe):
-        poll_until(lambda: network.machine.dig(HOME_SERVER, "pi.lab.home.example") != [], "the zones", TIMEOUT_S)
         assert network.getent(ROUTER, name) == ["10.0.0.9"]
         poll_until(lambda: network.trace(name, ROUTER)[0] == 0, "a good trace", TIMEOUT_S)
 
 
 def test_only_the_chosen_group_follows_cnames_and_only_in_its_own_zones(network: Network) -> None:
-    options = f"--dns {HOME_SERVER}:53 --server-group internal={INTERNAL_SERVER}:53 --follow-cnames-in internal"
+    options = f"--dns {HOME_SERVER}:53 --server-group internal={INTERNAL_SERVER}:53 "
+    options += "--no-follow-cnames --follow-cnames-in internal"
     with network.up(options, ROUTER):
         for zone, group in (("in1", "internal"), ("in2", "internal"), ("out1", ""), ("out2", "")):
             network.cli(
@@ -95,7 +88,7 @@ def test_pods_resolve_child_zones_and_load_balancers_through_coredns(network: Ne
 
     with (
         network.dnsmasq(UPSTREAM, f"local=/example.org/\nhost-record={BALANCER},{BALANCER_ADDRESS}\n"),
-        network.up(f"--dns {CLUSTER_SERVER}:53 --follow-cnames", CLUSTER_DNS),
+        network.up(f"--dns {CLUSTER_SERVER}:53", CLUSTER_DNS),
     ):
         with network.coredns(block):
             for zone in ("apps.example.com", "team.apps.example.com"):

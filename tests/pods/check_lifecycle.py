@@ -118,7 +118,6 @@ class Platform:
         features = ("providers.hosted.enabled", "providers.rfc2136.enabled", "endpoint.ingressSource.enabled")
         values = [f"--values={CHART / 'values-recommended.yaml'}", *(f"--set={each}=true" for each in features)]
         server = (
-            "followCnames=true",
             f"service.clusterIP={SERVICE_ADDRESS}",
             f"service.externalIPs={{{node.ADDRESS}}}",
         )

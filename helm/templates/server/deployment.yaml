@@ -17,8 +17,8 @@
 {{- if $server.rotateAddresses }}
 - --rotate-addresses
 {{- end }}
-{{- if $server.followCnames }}
-- --follow-cnames
+{{- if eq (toString $server.followCnames) "false" }}
+- --no-follow-cnames
 {{- end }}
 - --rate-limit={{ $server.rateLimit }}
 - --rate-limit-slip={{ $server.rateLimitSlip }}

@@ -3,21 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
 
 from controllers.api.zone_sources import is_private_address
-from controllers.api.zone_tree import Servers
 from controllers.probe.address import Address
 from controllers.probe.answer import Answer, AnswerKind
 from controllers.providers.external.comparison import format_values
-from operations.diagnose.directory import ZoneRecords, advise
+from operations.diagnose.directory import advise
 from operations.diagnose.finding import Finding, Status
 from operations.diagnose.observation import ClientAnswers, Lookup
 from operations.diagnose.rules.answers import has_fixed_values, summarize
 from operations.read.apex import is_hosted
-from operations.read.objects import servers_of
 from zonemodel.chain import ADDRESS_TYPES
-from zonemodel.name import is_at_or_below
 
 
 def resolver_agrees_with_servers(seen: ClientAnswers) -> Iterator[Finding]:
@@ -96,7 +92,7 @@ def _report_unfinished_chain(resolver: Address, answer: Answer, seen: ClientAnsw
         fix = f"have it forward the zone of {last} too, or flush its cache"
         yield Finding(Status.PROBLEM, f"{message}, because it does not find that name", fix=fix)
         return
-    if all(each.authority == seen.authority for each in chain):  # The zone's servers have sent the whole chain.
+    if _servers_send_whole_chain(seen):
         yield Finding(Status.PROBLEM, message, fix=f"{_advise_private_addresses(seen)}; otherwise flush its cache")
         return
     message += ", as a forwarder such as dnsmasq or CoreDNS does, which does not follow CNAMEs"
@@ -106,27 +102,22 @@ def _report_unfinished_chain(resolver: Address, answer: Answer, seen: ClientAnsw
     yield Finding(Status.PROBLEM, message, fix=fix)
 
 
+def _servers_send_whole_chain(seen: ClientAnswers) -> bool:
+    if seen.forwarded and all(each.values for each in seen.forwarded):
+        return True
+    return all(each.authority == seen.authority for each in seen.chain.lookups)
+
+
 def _stops_early(answer: Answer, start: Lookup) -> bool:
     """Return whether an answer has the CNAME that the servers have at `start`, but no records at the end of the chain."""
     return answer.outcome is AnswerKind.ALIAS and not answer.values and answer.chain[0] == start.target
 
 
-def _is_followed(source: ZoneRecords | None, target: ZoneRecords | None, servers: Servers) -> bool:
-    """Return whether one of `servers` that follows CNAMEs continues from one zone in the other."""
-    if source is None or target is None or not servers.are_shared_with(servers_of(target.zone)):
-        return False
-    is_subdomain = is_at_or_below(target.domain, source.domain)
-    return is_subdomain or target.key.namespace == source.key.namespace
-
-
 def _advise_forwarder(chain: Sequence[Lookup]) -> str:
     """Say how to get the end of a chain into the answer that a forwarder receives."""
-    first, zones = chain[0], [each.zone for each in chain]
+    first = chain[0]
     if first.zone is None or not is_hosted(first.zone.zone):
         return "use a recursive resolver for this zone, or replace the CNAME with addresses"
-    servers = servers_of(first.zone.zone)
-    if all(_is_followed(source, target, servers) for source, target in pairwise(zones)):
-        return "start the zone's name servers with --follow-cnames (in the chart, followCnames: true)"
     record = first.find("CNAME")
     if record is None or not set(chain[-1].data) & set(ADDRESS_TYPES):
         return "use a recursive resolver for this zone"

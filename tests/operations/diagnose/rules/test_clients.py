@@ -39,12 +39,13 @@ def observe(reply: Answer | None, zone: Authority = HOME, kind: str = "A", value
     return ClientAnswers(chain, zone, kind, False, resolved, (), (RESOLVER,))
 
 
-def find_for_bare_cname(target_zone: Authority, address: str) -> Finding:
+def find_for_bare_cname(target_zone: Authority, address: str, forwarded: tuple[Answer, ...] = ()) -> Finding:
     """Return the finding about a resolver that gives the CNAME of www.home.arpa without the target's address."""
     end = observe(None, target_zone, value=address).chain.end
     cname = Answer(AnswerKind.ALIAS, "NOERROR", chain=(end.name,))
     start = Lookup("www.home.arpa", HOME, (), ("A",), answers={"A": cname})
-    (finding,) = evaluate(replace(observe(cname), chain=Chain(start.name, (start, end), ("A",), None, ())))
+    chain = Chain(start.name, (start, end), ("A",), None, ())
+    (finding,) = evaluate(replace(observe(cname), chain=chain, forwarded=forwarded))
     return finding
 
 
@@ -88,6 +89,12 @@ def test_private_addresses_do_not_explain_a_missing_text_record() -> None:
 def test_cname_within_a_zone_is_not_blamed_on_a_forwarder() -> None:
     finding = find_for_bare_cname(HOME, "192.168.1.5")
     assert "`private-domain: home.arpa`" in finding.fix
+    assert "does not follow" not in finding.message
+
+
+def test_cname_that_the_servers_follow_is_not_blamed_on_a_forwarder() -> None:
+    finding = find_for_bare_cname(LAB, "192.168.1.5", forwarded=(data("192.168.1.5"),))
+    assert "`private-domain: lab.example`" in finding.fix
     assert "does not follow" not in finding.message
 
 
