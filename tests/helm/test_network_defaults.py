@@ -51,7 +51,7 @@ def test_answer_values_set_only_their_own_flag(value: str, flag: str) -> None:
     ("values", "turned_off"),
     [
         (["serverGroups.lan.replicas=1"], set()),
-        (["serverGroups.lan.followCnames=false"], {"dns-api-server-lan"}),
+        (["serverGroups.lan.followCnames=false"], {"dns-api-server-group-lan"}),
         (["server.followCnames=false", "serverGroups.lan.followCnames=true"], {"dns-api-server"}),
     ],
 )
@@ -59,7 +59,7 @@ def test_each_group_follows_cnames_unless_it_is_turned_off(values: list[str], tu
     manifests = render("providers.hosted.enabled=true", *(f"providers.hosted.{each}" for each in values))
     pods = {
         name: find_object(manifests, "Deployment", name)["spec"]["template"]["spec"]
-        for name in ("dns-api-server", "dns-api-server-lan")
+        for name in ("dns-api-server", "dns-api-server-group-lan")
     }
 
     assert {name for name, pod in pods.items() if "--no-follow-cnames" in pod["containers"][0]["args"]} == turned_off

@@ -9,6 +9,7 @@ import typer
 
 from cli.run.up_dns import _parse_dns_options, _parse_server_groups
 from server.config import Address
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 
 @pytest.mark.parametrize(
@@ -30,10 +31,10 @@ def test_server_group_needs_a_name_and_its_own_address(texts: list[str]) -> None
 @pytest.mark.parametrize(
     ("flags", "setting", "following"),
     [
-        ("", "", {"default", "lan"}),
-        ("--follow-cnames", "", {"default", "lan"}),
-        ("--follow-cnames-in lan", "", {"default", "lan"}),
-        ("", "follow-cnames = true", {"default", "lan"}),
+        ("", "", {DEFAULT_SERVER_GROUP, "lan"}),
+        ("--follow-cnames", "", {DEFAULT_SERVER_GROUP, "lan"}),
+        ("--follow-cnames-in lan", "", {DEFAULT_SERVER_GROUP, "lan"}),
+        ("", "follow-cnames = true", {DEFAULT_SERVER_GROUP, "lan"}),
         ("", "follow-cnames = false", set()),
         ("--no-follow-cnames", "", set()),
         ("--no-follow-cnames --follow-cnames-in lan", "", {"lan"}),

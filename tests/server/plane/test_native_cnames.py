@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 from itertools import product
 from random import Random
 from unittest.mock import Mock
@@ -240,8 +241,8 @@ def slow_path(monkeypatch: pytest.MonkeyPatch) -> Mock:
 
 
 def serve_zones(server: ThreadedServer) -> None:
-    zones = [build(parse(origin, text)) for origin, text in ZONES.items()]
-    server.read(lambda: [server.server.catalog.replace(zone, namespace="team") for zone in zones])
+    for origin, text in ZONES.items():
+        server.read(partial(server.server.catalog.replace, build(parse(origin, text)), namespace="team"))
 
 
 def test_no_chain_reaches_the_slow_path_and_each_is_counted_once(slow_path: Mock) -> None:
