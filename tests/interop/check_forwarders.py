@@ -16,7 +16,7 @@ from tests.interop.machines import DNS_API, TIMEOUT_S, two_machines
 from tests.interop.recipes import CLUSTER_DNS, CLUSTER_SERVER, UPSTREAM, documented
 from tools.polling import poll_until
 
-HOME_SERVER, INTERNAL_SERVER, ROUTER = "192.0.2.53", "192.0.2.54", "192.0.2.1"
+HOME_SERVER, INTERNAL_SERVER, ROUTER = "192.168.1.53", "192.0.2.54", "192.0.2.1"
 BALANCER, BALANCER_ADDRESS = "lb.example.org", "10.20.0.7"
 LAN_SERVER = "10.0.0.53"
 LAN_RECORDS = {
