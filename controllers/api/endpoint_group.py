@@ -25,6 +25,8 @@ HOSTNAME_ANNOTATION: Final = f"{ENDPOINT_GROUP}/hostname"
 """The annotation of a generated RecordSet with the hostname that the RecordSet was generated for."""
 HTTP_ANNOTATION: Final = f"{ENDPOINT_GROUP}/http"
 """The annotation of a generated RecordSet whose source serves HTTP, so that a new name inherits a wildcard's proxy."""
+WAS_PROXIED_ANNOTATION: Final = f"{ENDPOINT_GROUP}/was-proxied"
+"""The annotation of a generated RecordSet whose hostname was proxied in the Zone from which it has come."""
 SELECTED_ANNOTATION: Final = f"{ENDPOINT_GROUP}/selected"
 """The annotation of a generated RecordSet that names an EndpointRecordSet whose targets the RecordSet publishes.
 

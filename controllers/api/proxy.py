@@ -22,6 +22,8 @@ _DISCARD_ADDRESS: Final = "100::"  # RFC 6666
 _PLACEHOLDERS: Final = frozenset({"192.0.2.0", "192.0.2.1"})
 """Documentation addresses that Cloudflare suggests, like `100::`, for a Worker or redirect that has no origin server.
 """
+PROXIED_OPTIONS: Final = {"proxied": True, "ttl": "Auto"}
+"""The `spec.options` that turn the proxy on. Such a RecordSet has no `spec.ttl`."""
 PROXY: Final = "proxy"
 """The key of the `ProxyDecision` in a RecordSet's `status.provider.data`."""
 

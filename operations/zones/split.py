@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.group import DESCRIPTION, RECORD_SETS
+from controllers.api.proxy import PROXIED_OPTIONS
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.server_group import group_in
 from controllers.api.translation import PORTABLE_TTLS_S
@@ -178,7 +179,10 @@ def _build_copy(original: Record, child: StoredZone) -> Record | None:
     if name is None or original.owner is not None or original.key.namespace != child.key.namespace:
         return None
     # If the parent has moved, the RecordSet may name another provider than its Zone.
-    has_foreign_options = bool(original.options) and original.manifest["spec"]["provider"] != child.spec.provider.dump()
+    has_foreign_options = (
+        bool(original.options or original.is_proxied)
+        and original.manifest["spec"]["provider"] != child.spec.provider.dump()
+    )
     if has_foreign_options or (name, original.type) == (APEX, RecordType.CNAME):
         return None
     metadata = {
@@ -189,5 +193,8 @@ def _build_copy(original: Record, child: StoredZone) -> Record | None:
     }
     spec = {key: value for key, value in original.manifest["spec"].items() if key != "adoption"}
     spec |= {"zoneRef": {"name": child.key.name}, "provider": child.spec.provider.dump(), "name": name}
+    if original.is_proxied:  # The child's provider cannot see that the name has inherited or kept the proxy.
+        spec.pop("ttl", None)
+        spec["options"] = {**original.options, **PROXIED_OPTIONS}
     manifest = {"apiVersion": RECORD_SETS.api_version, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": spec}
     return Record(manifest, child.domain)

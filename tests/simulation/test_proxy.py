@@ -18,6 +18,7 @@ from controllers.runtime.recorder import EVENTS
 from tests.simulation.console_pages import request
 from tests.simulation.hostnames import events
 from tests.simulation.orphans import SETTLE_S, rebuild, run_tracked_zone
+from tests.simulation.public_zones import expose as expose_ingress
 from tests.simulation.tracked_zones import check_drift, expose, list_entries, publications
 from tests.simulator.backends import CloudflareBackend
 from tests.simulator.cluster import Object
@@ -332,3 +333,23 @@ def test_restore_of_a_deleted_zone_keeps_the_proxy(cloudflare: Cloudflare) -> No
     assert restored.code == 0, restored.stderr
     cloudflare.settle()
     assert (cloudflare.at("app"), cloudflare.exposed) == ({(ORIGIN, True)}, set())
+
+
+def test_name_keeps_its_inherited_proxy_in_a_new_child_zone(cloudflare: Cloudflare) -> None:
+    site, cluster = cloudflare.site, cloudflare.site.cluster
+    cloudflare.add_by_hand("*", ORIGIN)
+    expose_ingress(cluster, f"app.eu.{site.domain}", ORIGIN)
+    cloudflare.run("record", "add", f"pay.eu.{site.domain}", "A", ORIGIN)
+    cloudflare.settle()
+
+    child = f"eu.{site.domain}"
+    cloudflare.run("zone", "create", child, f"--zone-class={site.public.name}", "--yes", "--timeout=600s")
+    cloudflare.settle()
+    expose_ingress(cluster, f"app.{child}", OTHER)
+    cloudflare.settle()
+    in_child = cloudflare.backend._state.records[cloudflare.backend._zone_id(child)].values()
+    assert {(each["content"], each["proxied"]) for each in in_child if each["type"] == "A"} == {
+        (ORIGIN, True),
+        (OTHER, True),
+    }
+    assert (cloudflare.at("app.eu"), cloudflare.exposed) == (set(), set())

@@ -46,6 +46,7 @@ from controllers.api.endpoint_group import (
     RETIREMENT_ANNOTATION,
     SELECTED_ANNOTATION,
     SELECTED_BY_ANNOTATION,
+    WAS_PROXIED_ANNOTATION,
 )
 from controllers.api.group import RECORD_SETS
 from controllers.api.meta import ProviderRef
@@ -71,7 +72,7 @@ from controllers.apps.endpoint.inputs import (
     owner_key,
     record_key,
 )
-from controllers.apps.endpoint.proxy import http_annotation, without_idle_refusal
+from controllers.apps.endpoint.proxy import http_annotation, was_proxied_elsewhere, with_proxy, without_idle_refusal
 from controllers.apps.endpoint.selection import MAX_LISTED, MAX_ZONES_PER_DOMAIN, PUBLISHED, Placement, candidate_zones
 from controllers.apps.shared.names import hashed_name
 from kube.objects import ObjectKey, ResourceRef
@@ -81,7 +82,7 @@ from zonemodel.records import RecordType
 
 ALTERNATE_NAMES: Final = 8
 COPIED_ANNOTATIONS: Final = (RETIREMENT_ANNOTATION, PTR_ANNOTATION)
-OPTIONAL_ANNOTATIONS: Final = (*COPIED_ANNOTATIONS, LEAVING_ANNOTATION, SELECTED_ANNOTATION)
+OPTIONAL_ANNOTATIONS: Final = (*COPIED_ANNOTATIONS, LEAVING_ANNOTATION, SELECTED_ANNOTATION, WAS_PROXIED_ANNOTATION)
 """The annotations that the controller removes from an existing RecordSet when the desired RecordSet lacks them."""
 
 
@@ -557,7 +558,9 @@ def _build_record_set(
         "provider": zone.spec.provider.dump(),
         "adoption": _adoption(zone, fragment, inputs),
     }
-    spec = without_idle_refusal(zone, RecordSetSpec.model_validate(fields), inputs)
+    spec = RecordSetSpec.model_validate(fields)
+    was_proxied = was_proxied_elsewhere(zone, spec, inputs)
+    spec = with_proxy(spec) if was_proxied else without_idle_refusal(zone, spec, inputs)
     if (editable := _find_editable(zone, spec, inputs)) is not None:
         name = editable.meta.name
         spec = restate(spec, editable.spec) or spec
@@ -574,6 +577,7 @@ def _build_record_set(
         annotations={
             HOSTNAME_ANNOTATION: inputs.hostname,
             **http_annotation(zone, spec, inputs.record_set(name), inputs),
+            **({WAS_PROXIED_ANNOTATION: "true"} if was_proxied else {}),
             **_selected_annotation(inputs.placement(zone), owner.key),
             **{each: owner.annotations[each] for each in COPIED_ANNOTATIONS if each in owner.annotations},
         },

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Final
 
 from controllers.api.condition import ConditionType, is_condition_true
-from controllers.api.endpoint_group import HTTP_ANNOTATION
-from controllers.api.proxy import leaves_proxy_open
+from controllers.api.endpoint_group import HTTP_ANNOTATION, WAS_PROXIED_ANNOTATION
+from controllers.api.proxy import PROXIED_OPTIONS, is_proxied, leaves_proxy_open
 from controllers.api.record_set import RecordSet, RecordSetSpec, proxy_decision_of
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import SourceKind
+from controllers.api.zone_sources import SourceKind, is_private_address
 from controllers.apps.endpoint.inputs import HostnameInputs, record_key
 from controllers.apps.endpoint.selection import PUBLISHED
 
@@ -38,6 +38,32 @@ def http_annotation(
     published = (each for each in inputs.placer.requests if verdicts[each.endpoint].reason in PUBLISHED)
     is_http = any(origin.kind in _HTTP_KINDS for each in published for origin in each.origins)
     return {HTTP_ANNOTATION: "true"} if is_http else {}
+
+
+def was_proxied_elsewhere(zone: Zone, spec: RecordSetSpec, inputs: HostnameInputs) -> bool:
+    """Return whether a hostname must get the proxy in a Zone, because it had the proxy in a parent or child Zone.
+
+    Suppose that `app.eu` has inherited the proxy in example.com, and that the Zone eu.example.com is created. The
+    provider sees a new name in a zone without a wildcard, and would publish the origin.
+    """
+    if not leaves_proxy_open(zone.spec.provider.name, spec.type, spec.options):
+        return False
+    if here := [each for each in inputs.record_sets if record_key(each)[0] == zone.key]:
+        return any(WAS_PROXIED_ANNOTATION in each.meta.annotations for each in here)
+    for each in inputs.record_sets:
+        other = inputs.zone_for(each)
+        is_other_view = other is not None and other.spec.domain_name == zone.spec.domain_name and not other.deleting
+        if not is_other_view and is_proxied(each.spec.options, proxy_decision_of(each)):
+            return True
+    return False
+
+
+def with_proxy(spec: RecordSetSpec) -> RecordSetSpec:
+    """Return `spec` with the proxy turned on, unless it has only private addresses, which Cloudflare cannot proxy."""
+    body = spec.a or spec.aaaa
+    if body is not None and all(map(is_private_address, body.addresses)):
+        return spec
+    return spec.model_copy(update={"ttl": None, "options": {**(spec.options or {}), **PROXIED_OPTIONS}})
 
 
 def without_idle_refusal(zone: Zone, spec: RecordSetSpec, inputs: HostnameInputs) -> RecordSetSpec:
