@@ -19,17 +19,16 @@ from operations.access.update_keys import (
     NEEDS_ADOPTION,
     KeyRequest,
     create_key,
-    delete_key,
     describe_locked_records,
     find_server,
     is_dynamic,
     list_covered_records,
-    list_parts,
     read_credentials,
-    read_key,
 )
+from operations.change.revocation import delete_key
 from operations.output.escaping import escape_line
 from operations.output.table import TableWriter
+from operations.read.credentials import find_missing_zones, list_parts, read_key
 from operations.read.installation import find_up_address
 from operations.read.objects import parse_each
 from operations.read.store import format_keys, short_name
@@ -61,7 +60,9 @@ def create_command(
     names: Annotated[
         list[str] | None,
         typer.Option(
-            "--name", metavar="PATTERN", help="Allowed relative name, such as @ or *.lan. Repeatable. Default: all."
+            "--name",
+            metavar="PATTERN",
+            help="Allowed relative name, such as @ or *.lan. Repeatable. Default: all, or all challenges.",
         ),
     ] = None,
     types: Annotated[
@@ -69,7 +70,7 @@ def create_command(
         typer.Option(
             "--type",
             metavar="TYPE",
-            help="Allowed record type. Repeatable. Default: all, or those that dyndns2 or Kea needs.",
+            help="Allowed record type. Repeatable. Default: those that the client in --output needs.",
         ),
     ] = None,
     adopt: Annotated[
@@ -93,14 +94,17 @@ def create_command(
             "--output",
             "-o",
             "--format",
-            help="Output format: the client to configure. powerdns adds an API key. Default: nsupdate, or dyndns.",
+            help="Output format: the client to configure, which also limits the key. Default: nsupdate, or dyndns.",
         ),
     ] = None,
     server: ServerOption = None,
     *,
     flags: ConnectionFlags,
 ) -> None:
-    """Create an UpdateKey and its Secret, and print the client's configuration."""
+    """Create an UpdateKey and its Secret, and print the client's configuration.
+
+    A key for certbot, acme.sh, lego or cert-manager can change only ACME challenges, as with --acme, unless you set --type.
+    """
     if acme and (types or dyndns):
         raise typer.BadParameter("cannot be combined with --acme", param_hint="--type" if types else "--dyndns")
     if output is KeyFormat.DYNDNS and not dyndns:
@@ -119,9 +123,8 @@ def create_command(
         acme=acme,
         adopt=adopt,
         dyndns=dyndns,
-        powerdns=chosen is KeyFormat.POWERDNS,
+        client=chosen,
         respond_when=respond_when.capitalize() if respond_when else None,
-        dhcp=chosen is KeyFormat.KEA,
         reverse_zones=reverse_zones or (),
     )
 
@@ -136,9 +139,7 @@ async def _create_and_print(client: Client, request: KeyRequest, output: KeyForm
     created = await create_key(client, request)
     credentials = created.credentials
     for each in (credentials.main, *credentials.parts):
-        names, types = ",".join(each.key.spec.names), ",".join(each.key.spec.types)
-        scope = f"names {names} and types {types} in {each.domain}"
-        typer.echo(f"created UpdateKey {short_name(each.key.key)} for {scope}", err=True)
+        typer.echo(f"created UpdateKey {short_name(each.key.key)} for {each.scope}", err=True)
     for warning in created.warnings:
         typer.echo(_format_warning(warning), err=True)
     if not await find_up_address(client):
@@ -182,14 +183,14 @@ def list_command(
         if output is not OutputFormat.TABLE:
             print_objects(listing.items, output)
             return
-        for key in parse_each(parse_update_key, listing.items):
-            spec = key.spec
-            scope = (
-                format_keys([spec.zone_ref.resolve_key(key.meta.namespace)], key.meta.namespace)[0],
-                ",".join(spec.names),
-                ",".join(spec.types),
+        keys = parse_each(parse_update_key, listing.items)
+        zones = [each.spec.zone_ref.resolve_key(each.meta.namespace) for each in keys]
+        missing = await find_missing_zones(client, zones)
+        for key, zone in zip(keys, zones, strict=True):
+            scope = format_keys([zone], key.meta.namespace)[0], ",".join(key.spec.names), ",".join(key.spec.types)
+            rows.append(
+                (key.meta.name, tsig_name(key.key), *scope, "ZoneNotFound" if zone in missing else _status(key))
             )
-            rows.append((key.meta.name, tsig_name(key.key), *scope, _status(key)))
         typer.echo("\n".join(TableWriter().format_rows(rows)))
 
     flags.run(show, all_namespaces=all_namespaces)
@@ -221,7 +222,7 @@ def show_command(
             typer.echo("\n".join(await _describe(client, await read_key(client, key))))
         else:
             credentials = await read_credentials(client, key)
-            for warning in await find_key_warnings(client, http=output in (KeyFormat.DYNDNS, KeyFormat.POWERDNS)):
+            for warning in await find_key_warnings(client, http=output is KeyFormat.DYNDNS or output.uses_powerdns_api):
                 typer.echo(_format_warning(warning), err=True)
             zone = str(credentials.main.key.spec.zone_ref.resolve_key(key.namespace))
             typer.echo(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Annotated, Any
 
 import typer
@@ -9,8 +10,10 @@ import typer
 from cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, print_data
 from kube.client import Client
+from kube.objects import ObjectKey
 from operations.access.tokens import TokenRequest, create_token, revoke_token
 from operations.output.table import TableWriter
+from operations.read.credentials import find_missing_zones
 from operations.read.tokens import list_tokens
 from standalone.tokens import Role, Token
 
@@ -20,7 +23,7 @@ NameArgument = Annotated[str, typer.Argument(metavar="NAME", help="Name of the t
 def create_command(
     name: NameArgument,
     role: Annotated[Role, typer.Option(help="view reads, edit also changes records, and admin also changes Zones.")],
-    zone: Annotated[str, typer.Option("--zone", metavar="ZONE", help="Limit the token to this zone.")] = "",
+    zone: Annotated[str | None, typer.Option("--zone", metavar="ZONE", help="Limit the token to this zone.")] = None,
     namespace: Annotated[
         str,
         typer.Option("--namespace", "-n", metavar="NAME", help="Its namespace. Default: the zone's, or `default`."),
@@ -42,7 +45,9 @@ def create_command(
 
     Example: `dns-api token create alice --role edit --zone example.com > alice.kubeconfig`
     """
-    request = TokenRequest(name, role, namespace, zone, expires, group, api)
+    if zone == "":  # An unset variable in a script must not widen the token.
+        raise typer.BadParameter("is empty; leave it out for all zones of the namespace", param_hint="--zone")
+    request = TokenRequest(name, role, namespace, zone or "", expires, group, api)
 
     async def create(client: Client) -> None:
         created = await create_token(client, request)
@@ -68,17 +73,19 @@ def list_command(
         if output is not OutputFormat.TABLE:
             print_data({"items": list(map(_to_json, tokens))}, output)
         elif tokens:
+            missing = await find_missing_zones(client, (each.binding.zone for each in tokens))
             header = "NAME", "ROLE", "NAMESPACE", "ZONE", "GROUP", "EXPIRES"
-            typer.echo("\n".join(TableWriter().format_rows([header, *map(_to_row, tokens)])))
+            typer.echo("\n".join(TableWriter().format_rows([header, *(_to_row(each, missing) for each in tokens)])))
         else:
             typer.echo("No tokens found.", err=True)
 
     run_with_client(connect(kubeconfig, context), show)
 
 
-def _to_row(token: Token) -> tuple[str, ...]:
+def _to_row(token: Token, missing_zones: Collection[ObjectKey]) -> tuple[str, ...]:
     binding, expires = token.binding, "expired" if token.is_expired else token.expires or "never"
-    return token.name, binding.role, binding.namespace, str(binding.zone or "all"), token.group or "-", expires
+    zone = f"{binding.zone} (deleted)" if binding.zone in missing_zones else str(binding.zone or "all")
+    return token.name, binding.role, binding.namespace, zone, token.group or "-", expires
 
 
 def _to_json(token: Token) -> dict[str, Any]:

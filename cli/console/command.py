@@ -34,6 +34,7 @@ _ZONE: Final = "/zones/{namespace:[a-z0-9-]+}/{zone:[a-z0-9][a-z0-9.-]*}"
 VIEWS: Final[dict[str, View]] = {
     "/": pages.zones,
     "/doctor": diagnostics.diagnostics,
+    "/keys": keys.all_keys,
     "/search": search.search,
     "/servers": secondary.name_servers,
     "/tokens": tokens.tokens,

@@ -1,4 +1,4 @@
-"""The page for a zone's update keys. A secret is shown only in the response that creates it."""
+"""The pages for update keys. A secret is shown only in the response that creates it."""
 
 from __future__ import annotations
 
@@ -13,8 +13,11 @@ from controllers.core.providercontract.field import is_subdomain
 from kube.errors import AlreadyExists
 from kube.objects import Manifest, ObjectKey
 from operations.access.key_formats import KeyFormat, format_key
-from operations.access.update_keys import KeyRequest, create_key, delete_key, find_server
+from operations.access.update_keys import KeyRequest, create_key, find_server
+from operations.change.revocation import delete_key
 from operations.output.errors import CommandError
+from operations.output.notices import Notice, listen
+from operations.read.credentials import find_missing_zones
 from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone
 from operations.read.switches import find_key_warnings
@@ -30,9 +33,7 @@ async def keys(request: Request) -> Page | Redirect:
         with collect_errors(errors):
             if "revoke" not in request.form:
                 return await _create(request, zone)
-            if revoked:
-                await delete_key(request.cluster.client, ObjectKey.parse(revoked))
-            return Redirect(f"{zone_path(zone)}/keys", "Revoked the key. Its records are kept.")
+            return await _revoke(request, revoked, f"{zone_path(zone)}/keys")
     has_http = any(uses_http(each["spec"]) for each in found.values())
     off = await find_key_warnings(request.cluster.client, http=has_http)
     shown = {
@@ -43,6 +44,30 @@ async def keys(request: Request) -> Page | Redirect:
         "formats": list(KeyFormat),
     }
     return Page("keys", zone=zone, errors=errors, **shown)
+
+
+async def all_keys(request: Request) -> Page | Redirect:
+    """List the keys of all zones. The key of a deleted zone has no other page."""
+    listed, errors = await request.cluster.list_visible(UPDATE_KEYS), dict[str, str]()
+    found = {str(ObjectKey.parse(each)): each for each in listed}
+    revoked = found.get(request.field("revoke"))
+    if request.is_post:
+        with collect_errors(errors):
+            return await _revoke(request, revoked, "/keys")
+    zones = {name: ObjectKey(*zone_ref_key(each)) for name, each in found.items()}
+    missing = await find_missing_zones(request.cluster.client, zones.values())
+    shown = {"keys": found, "zones": zones, "missing_zones": missing, "other_zones": _find_other_zones(listed)}
+    return Page("all_keys", errors=errors, revoked=revoked, **shown)
+
+
+async def _revoke(request: Request, key: Manifest | None, path: str) -> Redirect:
+    if key is None:
+        return Redirect(path, f"Nothing was revoked, because this page has no key {request.field('revoke')}.", True)
+    notices: list[Notice] = []
+    with listen(notices.append):
+        await delete_key(request.cluster.client, ObjectKey.parse(key))
+    warnings = [f"Warning: {each.text}." for each in notices if each.is_warning]
+    return Redirect(path, " ".join(["Revoked the key. Its records are kept.", *warnings]), bool(warnings))
 
 
 def _find_other_zones(listed: Sequence[Manifest]) -> dict[str, list[str]]:
@@ -65,6 +90,8 @@ async def _create(request: Request, zone: StoredZone) -> Page:
         raise InputError("client", "select a client from the list") from None
     if "acme" in request.form and request.field("types"):
         raise InputError("types", "a key for certificates can change only TXT records; leave this empty")
+    if "acme" in request.form and output is KeyFormat.DYNDNS:
+        raise InputError("client", "a router cannot use a key that is only for certificates")
     wanted = KeyRequest(
         ObjectKey(namespace_for_records(request, zone), name),
         [str(zone.key), *_split(request.field("zones"))],
@@ -73,8 +100,7 @@ async def _create(request: Request, zone: StoredZone) -> Page:
         acme="acme" in request.form,
         adopt="adopt" in request.form,
         dyndns=output is KeyFormat.DYNDNS,
-        powerdns=output is KeyFormat.POWERDNS,
-        dhcp=output is KeyFormat.KEA,
+        client=output,
         reverse_zones=_split(request.field("reverse")),
     )
     server = None
@@ -89,7 +115,9 @@ async def _create(request: Request, zone: StoredZone) -> Page:
             "name", f"namespace {wanted.key.namespace} already has this key; choose another name"
         ) from None
     configuration = format_key(output, created.credentials, server if output.needs_server else None)
-    return Page("key_created", zone=zone, configuration=configuration, warnings=created.warnings, address=server)
+    scopes = [each.scope for each in (created.credentials.main, *created.credentials.parts)]
+    shown = {"configuration": configuration, "scopes": scopes, "warnings": created.warnings, "address": server}
+    return Page("key_created", zone=zone, **shown)
 
 
 def _split(text: str) -> list[str]:

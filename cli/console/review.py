@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Final
 
 from cli.console.server import Page, Redirect, Request
@@ -41,6 +41,7 @@ class Dialog:
             follow.
         wait_s: How long to wait for the effect, if not WAIT_S. 0 is for a page that shows the progress itself.
         backup: The backup to offer, if the change deletes the `zone`.
+        choices: The labels of the checkboxes next to the confirming button, by field name.
     """
 
     done: Redirect
@@ -51,6 +52,7 @@ class Dialog:
     always_asks: bool = True
     wait_s: float | None = None
     backup: Download | None = None
+    choices: Mapping[str, str] = field(default_factory=dict)
 
 
 async def review_change(request: Request, proposal: Proposal, dialog: Dialog) -> Page | Redirect:

@@ -15,6 +15,7 @@ from controllers.api.zone_tree import declared_reach
 from kube.text import pluralize
 from operations.backup.archive import encode_backup
 from operations.backup.zone_backup import backup_name, collect_zone_backup, describe_secrets
+from operations.change.revocation import Revocation
 from operations.output.errors import CommandError
 from operations.read import reach
 from operations.read.objects import StoredZone
@@ -22,7 +23,7 @@ from operations.read.reader import Reader, fetch_zone
 from operations.read.setting import DNSSEC, Edits, normalize, settings_of
 from operations.read.store import describe_delegation
 from operations.zones import sharing
-from operations.zones.deletion import Deletion, Erasure, propose_deletion
+from operations.zones.deletion import Deletion, Erasure, kept_credentials, propose_deletion
 from operations.zones.parent import TTL_FIELD, propose_delegation
 from operations.zones.settings import (
     edit_classes,
@@ -125,13 +126,24 @@ async def delete(request: Request, *, keep_records: bool = False) -> Page | Redi
     if deletion.can_keep_zone and deletion.erasure is not Erasure.NOTHING:
         hint = 'To only stop managing the zone, choose "Delete, but keep the records" in its settings.'
         proposal = replace(proposal, notes=[*proposal.notes, hint])
-    done = Redirect("/", f"Deleted {deletion.subject}.")
-    heading = f"Delete {deletion.subject}"
+    if "revoke" in request.form:  # The checkbox is next to the plan, so the text of the plan must not depend on it.
+        proposal = replace(proposal, steps=[*proposal.steps, Revocation(deletion.revocable)])
+    is_slow = proposal.delay_s >= LIFE_CYCLE_WAIT_S
+    sentences = [f"The deletion of {deletion.subject} has started." if is_slow else f"Deleted {deletion.subject}."]
+    kept = kept_credentials(proposal)
+    for each in deletion.credentials:
+        page = "Keys" if each.key else "Tokens"
+        sentences.append(f"Kept {each}, which you can revoke under {page}." if each in kept else f"Revoked {each}.")
     path = f"{zone_path(zone)}/backup?erasure={deletion.erasure}"
-    download = Download(backup_name(zone), path, await describe_secrets(client, zone))
-    dialog = Dialog(done, zone, heading, "Delete zone", wait_s=LIFE_CYCLE_WAIT_S, backup=download)
-    if proposal.delay_s >= LIFE_CYCLE_WAIT_S:
-        dialog = replace(dialog, done=Redirect("/", f"The deletion of {deletion.subject} has started."), wait_s=0)
+    dialog = Dialog(
+        Redirect("/", " ".join(sentences)),
+        zone,
+        f"Delete {deletion.subject}",
+        "Delete zone",
+        wait_s=0 if is_slow else LIFE_CYCLE_WAIT_S,
+        backup=Download(backup_name(zone), path, await describe_secrets(client, zone)),
+        choices={"revoke": f"Also revoke {', '.join(map(str, deletion.revocable))}"} if deletion.revocable else {},
+    )
     return await review_change(request, proposal, dialog)
 
 

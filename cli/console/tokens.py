@@ -5,6 +5,7 @@ from __future__ import annotations
 from cli.console.changes import collect_errors
 from cli.console.server import Page, Redirect, Request
 from operations.access.tokens import TokenRequest, create_token, revoke_token
+from operations.read.credentials import find_missing_zones
 from operations.read.tokens import list_tokens
 from operations.read.values import InputError
 from standalone.tokens import Role
@@ -20,7 +21,8 @@ async def tokens(request: Request) -> Page | Redirect:
                 return await _create(request)
             await revoke_token(client, request.field("revoke"))
             return Redirect("/tokens", f"Revoked {request.field('revoke')}. Its records are kept.")
-    return Page("tokens", tokens=listed, revoked=revoked, roles=list(Role), errors=errors)
+    missing = await find_missing_zones(client, (each.binding.zone for each in listed))
+    return Page("tokens", tokens=listed, missing_zones=missing, revoked=revoked, roles=list(Role), errors=errors)
 
 
 async def _create(request: Request) -> Page:

@@ -24,17 +24,42 @@ _KEA_TIMEOUT_MS: Final = 2000
 class KeyFormat(StrEnum):
     NSUPDATE = "nsupdate"
     CERTBOT = "certbot"
+    ACME_SH = "acme.sh"
     LEGO = "lego"
     CERT_MANAGER = "cert-manager"
     KEA = "kea"
     TERRAFORM = "terraform"
     DYNDNS = "dyndns"
     POWERDNS = "powerdns"
+    EXTERNAL_DNS = "external-dns"
 
     @property
     def needs_server(self) -> bool:
         """Whether the configuration contains the address that accepts dynamic updates."""
-        return self not in (KeyFormat.NSUPDATE, KeyFormat.DYNDNS, KeyFormat.POWERDNS)
+        return self not in (KeyFormat.NSUPDATE, KeyFormat.DYNDNS) and not self.uses_powerdns_api
+
+    @property
+    def uses_powerdns_api(self) -> bool:
+        return self in (KeyFormat.POWERDNS, KeyFormat.EXTERNAL_DNS)
+
+    @property
+    def is_acme_client(self) -> bool:
+        return self in (KeyFormat.CERTBOT, KeyFormat.ACME_SH, KeyFormat.LEGO, KeyFormat.CERT_MANAGER)
+
+    @property
+    def needed_types(self) -> list[str]:
+        """The record types that the client writes. A tool for any kind of record, such as Terraform, needs all."""
+        match self:
+            case KeyFormat.CERTBOT | KeyFormat.ACME_SH | KeyFormat.LEGO | KeyFormat.CERT_MANAGER:
+                return ["TXT"]
+            case KeyFormat.KEA:
+                return ["A", "AAAA", "DHCID"]
+            case KeyFormat.DYNDNS:
+                return ["A", "AAAA"]
+            case KeyFormat.EXTERNAL_DNS:  # Its default --managed-record-types, and its registry.
+                return ["A", "AAAA", "CNAME", "TXT"]
+            case KeyFormat.NSUPDATE | KeyFormat.TERRAFORM | KeyFormat.POWERDNS:
+                return ["*"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +72,10 @@ class ZoneKey:
     @property
     def name(self) -> str:
         return tsig_name(self.key.key)
+
+    @property
+    def scope(self) -> str:
+        return f"names {','.join(self.key.spec.names)} and types {','.join(self.key.spec.types)} in {self.domain}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,10 +113,14 @@ def format_key(output: KeyFormat, credentials: Credentials, server: Address | No
     algorithm = key.spec.algorithm
     host, port = server or ("", 0)
     address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    key_file = f'key "{name}" {{\n\talgorithm {algorithm};\n\tsecret "{secret}";\n}};'
     values: dict[str, Any]
     match output:
         case KeyFormat.NSUPDATE:
-            return f'key "{name}" {{\n\talgorithm {algorithm};\n\tsecret "{secret}";\n}};'
+            return key_file
+        case KeyFormat.ACME_SH:
+            variables = f"NSUPDATE_SERVER={host} NSUPDATE_SERVER_PORT={port}"
+            return f"# For --dns dns_nsupdate, export {variables}, and NSUPDATE_KEY with this file's path.\n{key_file}"
         case KeyFormat.CERTBOT:
             values = {"server": host, "port": port, "name": name, "secret": secret, "algorithm": algorithm.upper()}
             values["sign_query"] = "true"
@@ -108,8 +141,8 @@ def format_key(output: KeyFormat, credentials: Credentials, server: Address | No
             return _format_kea(credentials, host, port)
         case KeyFormat.DYNDNS:
             return _format_dyndns(credentials, address if server else credentials.url.partition("https://")[2])
-        case KeyFormat.POWERDNS:
-            return _format_powerdns(credentials, f"https://{address}" if server else credentials.url)
+        case KeyFormat.POWERDNS | KeyFormat.EXTERNAL_DNS:
+            return _format_powerdns(output, credentials, f"https://{address}" if server else credentials.url)
         case _:
             assert_never(output)
 
@@ -149,13 +182,16 @@ def _format_kea(credentials: Credentials, host: str, port: int) -> str:
     return json.dumps({"DhcpDdns": settings}, indent=2)
 
 
-def _format_powerdns(credentials: Credentials, url: str) -> str:
-    """Return shell variables with the names that lego and Traefik read."""
+def _format_powerdns(output: KeyFormat, credentials: Credentials, url: str) -> str:
+    """Return shell variables with the names that external-dns reads, or else lego and Traefik."""
     main = credentials.main
     if not credentials.api_password:
-        raise CommandError(f"UpdateKey {main.key.key} has no API key", cli_fix="create a key with --output powerdns")
-    values = {"URL": url or "https://HOST", "KEY": f"{main.name}:{credentials.api_password}"}
-    lines = [f"export PDNS_API_{name}={shlex.quote(value)}" for name, value in values.items()]
+        raise CommandError(f"UpdateKey {main.key.key} has no API key", cli_fix=f"create a key with --output {output}")
+    names = "PDNS_API_URL", "PDNS_API_KEY"
+    if output is KeyFormat.EXTERNAL_DNS:
+        names = "EXTERNAL_DNS_PDNS_SERVER", "EXTERNAL_DNS_PDNS_API_KEY"
+    values = url or "https://HOST", f"{main.name}:{credentials.api_password}"
+    lines = [f"export {name}={shlex.quote(value)}" for name, value in zip(names, values, strict=True)]
     if not url:
         lines.insert(0, "# Replace HOST with the address of the listener for dyndns2 and the PowerDNS API.")
     return "\n".join(lines)

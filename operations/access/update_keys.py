@@ -16,20 +16,19 @@ from controllers.api.update_key import (
     MAX_KEY_ZONES,
     UPDATE_KEYS,
     UpdateKey,
-    is_part_of,
     parse_update_key,
     tsig_name,
 )
 from kube import system
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, NotFound
-from kube.objects import Manifest, ObjectKey, ObjectMeta
-from operations.access.key_formats import Address, Credentials, ZoneKey, require_kea_reverse_zone
+from kube.objects import Manifest, ObjectKey
+from operations.access.key_formats import Address, Credentials, KeyFormat, ZoneKey, require_kea_reverse_zone
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.read.classless import reverse_zones
+from operations.read.credentials import list_parts, read_key
 from operations.read.installation import find_up_address
-from operations.read.objects import parse_each, parse_required
 from operations.read.reader import Reader, fetch_zone
 from operations.read.store import ObjectStatus, Record, get_zone, list_records, require_writable
 from operations.read.switches import find_key_warnings, read_switches
@@ -45,24 +44,36 @@ _HEADER: Final = {"apiVersion": API_VERSION, "kind": UPDATE_KEYS.kind}
 
 @dataclass(frozen=True, slots=True)
 class KeyRequest:
-    """The key to create. Zones are given as on the command line, and empty `names` or `types` allow all.
+    """The key to create. Zones are given as on the command line. Without `types`, it gets what its `client` needs.
 
-    With `acme`, `names` are those of the certificates. Each zone gets an UpdateKey, and the later ones are part of
-    the first. Those of `reverse_zones` allow only PTR and DHCID.
-    `dyndns` and `dhcp` narrow the default types to those that such a client needs. `powerdns` adds an API key.
+    For a key that `is_for_challenges`, `names` are those of the certificates. Each zone gets an UpdateKey, and the
+    later ones are part of the first. Those of `reverse_zones` allow only PTR and DHCID. `dyndns` adds a password.
     """
 
     key: ObjectKey
     zones: Sequence[str]
     names: Sequence[str] = ()
     types: Sequence[str] = ()
+    client: KeyFormat = KeyFormat.NSUPDATE
     acme: bool = False
     adopt: bool = False
     dyndns: bool = False
-    powerdns: bool = False
-    dhcp: bool = False
     respond_when: str | None = None
     reverse_zones: Sequence[str] = ()
+
+    @property
+    def powerdns(self) -> bool:
+        return self.client.uses_powerdns_api
+
+    @property
+    def dhcp(self) -> bool:
+        return self.client is KeyFormat.KEA
+
+    @property
+    def is_for_challenges(self) -> bool:
+        """Whether the key gets only ACME challenges. To follow a CNAME to another name, give that name and TXT."""
+        repeats_default = [each.upper() for each in self.types] == ["TXT"] and not self.names
+        return self.acme or (self.client.is_acme_client and not self.dyndns and (not self.types or repeats_default))
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,18 +145,28 @@ async def _plan_reverse_keys(client: Client, request: KeyRequest, warnings: list
 
 
 def _build_scope(request: KeyRequest, domain: str) -> dict[str, Any]:
-    if request.acme and domain.partition(".")[0] == CHALLENGE_LABEL:  # The challenge name is delegated to this zone.
-        if set(request.names) - {APEX}:
+    if request.is_for_challenges:
+        return {"names": _challenge_names(request.names, domain), "types": ["TXT"]}
+    client = KeyFormat.DYNDNS if request.dyndns else request.client
+    types = [each.upper() for each in request.types] or client.needed_types
+    return {"names": list(request.names or ["*"]), "types": types} | ({"dyndns": {}} if request.dyndns else {})
+
+
+def _challenge_names(names: Sequence[str], domain: str) -> list[str]:
+    """Return the patterns for the challenges of certificates with these names."""
+    if domain.partition(".")[0] == CHALLENGE_LABEL:  # The challenge name is delegated to this zone.
+        if set(names) - {APEX}:
             raise CommandError(f"{domain} holds only the challenges of its parent domain", "give no names")
-        return {"names": [APEX], "types": ["TXT"]}
-    if request.acme:
-        names = [f"{CHALLENGE_LABEL}.{each}".removesuffix(".@") for each in request.names or (APEX, "*")]
-        return {"names": names, "types": ["TXT"]}
-    types = [each.upper() for each in request.types]
-    if request.dyndns:
-        return {"names": list(request.names or ["*"]), "types": types or ["A", "AAAA"], "dyndns": {}}
-    default_types = ["A", "AAAA", "DHCID"] if request.dhcp else ["*"]
-    return {"names": list(request.names or ["*"]), "types": types or default_types}
+        return [APEX]
+    patterns = []
+    for name in names or ["*"]:
+        if name.startswith(CHALLENGE_LABEL):
+            patterns.append(name)
+            continue
+        if name.partition(".")[0] == "*":  # The challenge for *.lan is at _acme-challenge.lan (RFC 8555 section 7.1.3).
+            patterns.append(CHALLENGE_LABEL + name.removeprefix("*"))
+        patterns.append(f"{CHALLENGE_LABEL}.{name}".removesuffix(".@"))
+    return list(dict.fromkeys(patterns))
 
 
 def _expand_network(text: str) -> list[str]:
@@ -268,16 +289,6 @@ def _find_lock(record: Record, key: UpdateKey) -> str | None:
     return None if key.spec.adopt else NEEDS_ADOPTION
 
 
-async def read_key(client: Client, key: ObjectKey) -> UpdateKey:
-    return parse_required(parse_update_key, await client.get(UPDATE_KEYS, namespace=key.namespace, name=key.name))
-
-
-async def list_parts(client: Client, key: UpdateKey) -> list[UpdateKey]:
-    """Return the keys for other zones that a key's credential covers."""
-    keys = parse_each(parse_update_key, (await client.list(UPDATE_KEYS, namespace=key.meta.namespace)).items)
-    return [each for each in keys if is_part_of(each, key)]
-
-
 async def read_credentials(client: Client, name: ObjectKey) -> Credentials:
     """Read a key and its Secret. Raises CommandError or KubeError."""
     key = await read_key(client, name)
@@ -310,19 +321,6 @@ async def _find_domains(client: Client, keys: Sequence[UpdateKey]) -> list[ZoneK
     if len(errors) == len(keys):
         raise errors[0]
     return found
-
-
-async def delete_key(client: Client, name: ObjectKey) -> list[ObjectKey]:
-    """Delete a key, its parts and its Secret if it owns it. Return the deleted keys."""
-    key = await read_key(client, name)
-    keys = [*await list_parts(client, key), key]
-    for each in keys:
-        await client.delete(UPDATE_KEYS, namespace=name.namespace, name=each.meta.name, uid=each.meta.uid)
-    with suppress(NotFound, Forbidden):  # Garbage collection would be too late for an immediate `key create`.
-        secret = ObjectMeta.parse(await client.get(SECRETS, namespace=name.namespace, name=key.spec.secret_ref.name))
-        if key.meta.uid in secret.owner_uids:
-            await client.delete(SECRETS, namespace=name.namespace, name=secret.name, uid=secret.uid)
-    return [each.key for each in keys]
 
 
 async def find_server(client: Client, zone: str = "", namespace: str = "") -> Address:

@@ -32,6 +32,7 @@ from operations.change.proxy_warnings import find_proxy_warnings
 from operations.change.records import ADDRESSES, Change, split_replacements
 from operations.read.apex import is_hosted, read_copied_records
 from operations.read.classless import is_private_reverse_zone
+from operations.read.credentials import list_credentials
 from operations.read.glue import read_standby_class, read_zone_class, retains_records
 from operations.read.objects import StoredZone, parse_each, servers_of
 from operations.read.reach import warn_of_exposed_zones
@@ -468,6 +469,14 @@ async def private_data(evidence: Evidence) -> AsyncIterator[Concern]:
         yield Concern("the preview is partial: you cannot list all related Zones, whose records may change too")
 
 
+async def earlier_credentials(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Name the keys and tokens that get access to a new Zone, because they were made for an earlier one of its name."""
+    created = {each.zone.key for each in evidence.having(Fate.CREATED)}
+    for each in (await list_credentials(evidence.reader, created)).found:
+        problem = f"{each} already exists for Zone {each.zone}, and gets access to the new zone"
+        yield Concern(f"{problem}; if it should not, run `{each.revoke_command}`")
+
+
 CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     retained_records,
     name_server_addresses,
@@ -485,6 +494,7 @@ CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     rejected_records,
     guarded_zones,
     private_data,
+    earlier_credentials,
 )
 
 

@@ -13,6 +13,7 @@ from dataclasses import replace
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.managed_by import find_tool
 from controllers.api.server_group import group_of_class
+from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from kube.client import Client
 from kube.errors import Forbidden, KubeError
@@ -24,6 +25,7 @@ from operations.change.predict.result import Prediction
 from operations.change.proposal import Effect, Fate
 from operations.change.records import Change
 from operations.output.errors import CommandError
+from operations.read.credentials import list_credentials
 from operations.read.glue import read_zone_class
 from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone, parse_each
@@ -43,6 +45,8 @@ async def check_writes(reader: Reader, writes: Sequence[Write], prediction: Pred
     try:
         effects = await _read_effects(reader, writes)
         concerns = await run_checks(Evidence(reader, effects, prediction, is_linted=False, is_declared=is_declared))
+        deleted = {each.zone.key for each in effects if each.fate is Fate.DELETED}
+        concerns += (Concern(each.after_deletion) for each in (await list_credentials(reader, deleted)).found)
     except Forbidden:
         return []
     except (KubeError, CommandError, ValueError, KeyError) as error:
@@ -76,11 +80,11 @@ async def check_deletions(
 
 
 class _ReaderBeforeWrites(CachingReader):
-    """A reader that lists Zones and RecordSets as they were before `writes`, even if the writes are already stored."""
+    """A reader that lists Zones, RecordSets and UpdateKeys as they were before `writes`, even if those are stored."""
 
     def __init__(self, client: Client, namespace: str, writes: Sequence[Write]) -> None:
         super().__init__(client, namespace)
-        self._writes = {ref: _select(writes, ref) for ref in (RECORD_SETS, ZONES)}
+        self._writes = {ref: _select(writes, ref) for ref in (RECORD_SETS, UPDATE_KEYS, ZONES)}
 
     async def list_objects(
         self, ref: ResourceRef, namespace: str = "", where: Selection = EVERYTHING

@@ -14,7 +14,6 @@ from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, PROVIDERS, RECOR
 from controllers.api.provider import parse_provider
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.traits import traits_of
-from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_class import ZoneClass
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, NotFound, ResourceNotServed
@@ -24,9 +23,11 @@ from operations.change.checks import describe_override
 from operations.change.diff import Section, compare_changes
 from operations.change.proposal import Effect, Fate, Proposal, Step, Wait, WriteContext
 from operations.change.records import Change, apply_changes
+from operations.change.revocation import Revocation
 from operations.change.waiting import as_wait
 from operations.output.errors import CommandError
 from operations.read.conditions import DeletionGoal, WaitState
+from operations.read.credentials import Credential, find_missing_zones, list_credentials, list_parts, read_key
 from operations.read.glue import read_zone_class, retains_records
 from operations.read.location import describe_location
 from operations.read.manifests import zone_ref_key
@@ -68,6 +69,10 @@ class Deletion(Step):
     erasure: Erasure = Erasure.RECORDS
     withdrawals: Sequence[ObjectKey] = ()
     """The RecordWithdrawals that the Zone waits for. They are evidence, so only their owners delete them."""
+    credentials: Sequence[Credential] = ()
+    """The zone's update keys and tokens. This step keeps them."""
+    revocable: Sequence[Credential] = ()
+    """The `credentials` that no other zone depends on."""
 
     @property
     def withdrawal_note(self) -> str:
@@ -161,16 +166,28 @@ class Deletion(Step):
 
 
 async def propose_deletion(
-    client: Client, zone: StoredZone, records: Sequence[Record], *, keep_records: bool = False, force: bool = False
+    client: Client,
+    zone: StoredZone,
+    records: Sequence[Record],
+    *,
+    keep_records: bool = False,
+    force: bool = False,
+    revoke: bool = False,
 ) -> Proposal:
-    """Propose one `Deletion`. Raises CommandError if something else manages a part of it, unless `force` is set."""
+    """Propose one `Deletion`, and with `revoke` a `Revocation` of the zone's keys and tokens.
+
+    Raises CommandError if something else manages a part of the zone, unless `force` is set.
+    """
     views: list[StoredZone] = []
     with suppress(Forbidden):
         views = await list_other_views(client, zone)
     withdrawals = await _list_withdrawals(client, zone)
     zone_class = await read_zone_class(client, zone)
     erasure = _find_erasure(zone, zone_class, keep_records=keep_records)
-    deletion = Deletion(zone, records, bool(views), keep_records, erasure, withdrawals)
+    credentials = await list_credentials(Reader(client, zone.key.namespace), [zone.key])
+    shared = await _find_shared_keys(client, credentials.found)
+    revocable = [each for each in credentials.found if each not in shared]
+    deletion = Deletion(zone, records, bool(views), keep_records, erasure, withdrawals, credentials.found, revocable)
 
     effect = await describe_effect(client, zone, zone_class, keep_records=keep_records)
     if keep_records and not deletion.can_keep_zone:
@@ -181,13 +198,22 @@ async def propose_deletion(
     if keep_records and withdrawals and not force:
         raise CommandError(deletion.withdrawal_note, _REMOVE_WITHDRAWALS)
 
-    warnings = [*_find_dependents(zone, views, await _list_keys(client, zone)), *_find_delegation_warnings(deletion)]
+    notes = [effect]
+    if credentials.hides_tokens:
+        notes.append("Any tokens for this zone are kept. Only the owner of the installation can list and revoke them.")
+    if revoke:
+        notes += [f"This revokes {each}, which the backup does not restore." for each in revocable]
+    kept = [] if revoke else [each.after_deletion for each in revocable]
+    for each, zones in shared.items():
+        kept.append(f"{each} is kept, because it also covers {zones}; it works again if you create the zone again")
+    warnings = [*_find_dependents(zone, views, kept), *_find_delegation_warnings(deletion)]
     if withdrawals:
         warnings.append(f"{deletion.withdrawal_note}; {_REMOVE_WITHDRAWALS}")
-    return Proposal([deletion], notes=[effect], warnings=warnings, delay_s=removal_wait_s(zone))
+    steps = [deletion, Revocation(revocable)] if revoke else [deletion]
+    return Proposal(steps, notes=notes, warnings=warnings, delay_s=removal_wait_s(zone))
 
 
-def _find_dependents(zone: StoredZone, views: Sequence[StoredZone], keys: Sequence[ObjectKey]) -> Iterator[str]:
+def _find_dependents(zone: StoredZone, views: Sequence[StoredZone], of_credentials: Sequence[str]) -> Iterator[str]:
     """Yield a warning for everything that relies on a zone and outlives it."""
     if owner := find_owner(zone.manifest):
         yield describe_override(f"zone {zone.domain}", owner)
@@ -197,18 +223,28 @@ def _find_dependents(zone: StoredZone, views: Sequence[StoredZone], keys: Sequen
         yield "the zones that this catalog lists lose its transfer rules, so secondaries may stop serving them"
     if dnssec_status(zone.manifest).get("ds"):
         yield "the zone is signed; if other servers take it over, first remove its DS records from the parent"
-    for key in keys:
-        yield f"the update key {key} is kept, and works again if you create the zone again"
+    yield from of_credentials
     for view in views:
         if view.spec.include and view.spec.include.name == zone.key.name:
             yield f"Zone {view.key} keeps serving the included records until `dns-api zone include {view.key} none`"
 
 
-async def _list_keys(client: Client, zone: StoredZone) -> list[ObjectKey]:
-    with suppress(Forbidden, ResourceNotServed):
-        keys = await Reader(client, zone.key.namespace).list_visible(UPDATE_KEYS, where=in_zones([zone.key]))
-        return [ObjectKey.parse(each) for each in keys if zone_ref_key(each) == zone.key]
-    return []
+async def _find_shared_keys(client: Client, credentials: Sequence[Credential]) -> dict[Credential, str]:
+    """Return the keys that have parts in existing Zones, with those Zones. Revoking such a key would revoke its parts."""
+    shared = {}
+    for each in credentials:
+        with suppress(CommandError, Forbidden, NotFound):
+            parts = await list_parts(client, await read_key(client, each.key)) if each.key else []
+            zones = {part.spec.zone_ref.resolve_key(part.meta.namespace) for part in parts} - {each.zone}
+            if existing := zones - await find_missing_zones(client, zones):
+                shared[each] = ", ".join(f"Zone {key}" for key in sorted(existing))
+    return shared
+
+
+def kept_credentials(proposal: Proposal) -> list[Credential]:
+    """Return the keys and tokens that outlive the deletion of a zone."""
+    revoked = [each for step in proposal.steps_of(Revocation) for each in step.credentials]
+    return [each for step in proposal.steps_of(Deletion) for each in step.credentials if each not in revoked]
 
 
 async def _list_withdrawals(client: Client, zone: StoredZone) -> list[ObjectKey]:

@@ -224,6 +224,8 @@ class FakeApi:
                 return answer
         if request.path.endswith("/selfsubjectreviews"):
             return web.json_response({"status": {"userInfo": {"username": "tester"}}}, status=201)
+        if request.path == "/version":
+            return web.json_response({"gitVersion": "v1.33.0"})
         collection, namespace, name = _split_path(request.path)
         if request.is_watch:
             return await self._watch(raw, request, collection)

@@ -127,6 +127,7 @@ async def test_deletion_names_the_view_and_those_that_include_it(
     view["spec"] |= other
     client = Mock(list=AsyncMock(side_effect=lambda ref, **_: Mock(items=[ZONE, view] if ref == ZONES else [])))
     client.create, client.get = AsyncMock(), AsyncMock(side_effect=NotFound("no class", code=404))
+    client.get_raw = AsyncMock(return_value={})
     proposal = await propose_deletion(cast("Any", client), StoredZone.parse(ZONE), [])
     (deletion,) = proposal.steps_of(Deletion)
     assert (deletion.subject, len(proposal.warnings)) == (subject, warnings)

@@ -131,6 +131,7 @@ ROWS: Final = (
     Row(_OTHER_CLASS, _FILLED),
     Row("zone move {zone} --cancel --yes", (*_FILLED, f"{_OTHER_CLASS} --no-wait")),
     Row("zone delete {zone} --with-records", _FILLED),
+    Row("zone delete {zone} --with-records --revoke", (*_FILLED, _KEY)),
     Row("zone delete {zone} --keep-records --yes", _FILLED),
     Row("zone undelete lab.{zone}", (*_CHILD, "zone delete lab.{zone} --with-records --no-wait")),
     Row("zone undelete {zone}", (*_FILLED, "delete zone {zone} --no-wait")),

@@ -43,6 +43,7 @@ TABLE: Final = {
     "/doctor": Row(changes="edit", form={"cause": "Loop", "namespace": "{namespace}", "name": "classified"}),
     "/trace": Row(),
     "/traffic": Row("owner"),
+    "/keys": Row(),
     "/servers": Row("owner"),
     "/tokens": Row("owner", "owner", {"name": "from-the-console", "role": "view"}),
     "/search": Row(changes="edit", form={"value": "192.0.2.1", "new": "192.0.2.2"}),

@@ -54,6 +54,7 @@ from tests.operations.objects import (
     SECONDARY_HEAD,
     SERVED,
     blocked,
+    build,
     content,
     record,
     record_set,
@@ -194,6 +195,7 @@ PUBLIC_VIEW = [
     PUBLIC_CLASS | {"spec": PUBLIC_CLASS["spec"] | {"identityRef": {"name": "aws"}, "parameters": {}}, "status": LIVE},
 ]
 GUARD = {"changeGuard": {"maxPercent": 1, "minRecords": 0}}
+OLD_KEYS = [build("UpdateKey", name, {"zoneRef": {"name": name}}) for name in ("z", "z.test")]
 SITUATIONS = [
     Situation(
         "remove",
@@ -273,6 +275,7 @@ SITUATIONS = [
         new=content("nas", "10.0.0.5"),
         others=PUBLIC_VIEW,
     ),
+    Situation("create", checks.earlier_credentials, "gets access to the new zone", others=OLD_KEYS),
     Situation("edit", checks.guarded_zones, "change guard will block", WWW, MOVED, class_spec=GUARD),
     Situation("remove", checks.guarded_zones, "change guard will block", WWW, class_spec=GUARD),
 ]

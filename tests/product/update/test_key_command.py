@@ -31,8 +31,8 @@ async def test_acme_key_works_with_nsupdate_until_it_is_deleted(product: Up, har
 
     await harness.set_up()
     await opt_in(harness)
-    create = ("create", "acme", "--zone", harness.domain, "--acme")
-    (tmp_path / "key").write_text(await run(*create))
+    create = ("create", "acme", "--zone", harness.domain)
+    (tmp_path / "key").write_text(await run(*create, "--output=acme.sh"))  # acme.sh passes this file to nsupdate.
     await harness.until_condition(UPDATE_KEYS, "acme", "Accepted", "True", "Accepted")
     add("_acme-challenge.www")
     with pytest.raises(AssertionError, match="REFUSED"):
