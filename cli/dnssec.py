@@ -100,7 +100,7 @@ def rollover_command(
     """Start a key rollover ahead of schedule. The zone stays valid throughout."""
 
     async def start(client: Client, namespace: str) -> None:
-        signed = await _get_signed(client, zone, namespace, flags)
+        signed = await _get_signed(client, zone, namespace, flags, destructive=True)
         tag = await start_rollover(client, zone, dnssec_status(signed.manifest), role)
         typer.echo(f"requested a rollover of {role} {tag}; follow it with `dns-api dnssec status {signed.key}`")
 
@@ -111,7 +111,7 @@ def reset_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags
     """Give up lost keys. The zone gets new ones after the parent's DS records are removed and have expired."""
 
     async def reset(client: Client, namespace: str) -> None:
-        signed = await _get_signed(client, zone, namespace, flags)
+        signed = await _get_signed(client, zone, namespace, flags, destructive=True)
         status = dnssec_status(signed.manifest)
         if RESTORE_HINT not in status["nextAction"] or not status["keys"] or "/" not in status["secret"]:
             fix = f"to replace them, run `dns-api dnssec rollover {signed.key}`"
@@ -129,7 +129,7 @@ def confirm_no_ds_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: Connect
     """
 
     async def confirm(client: Client, namespace: str) -> None:
-        signed = await _get_signed(client, zone, namespace, flags)
+        signed = await _get_signed(client, zone, namespace, flags, destructive=True)
         await confirm_no_ds(client, signed.key, dnssec_status(signed.manifest))
         typer.echo(
             "confirmed; the zone becomes unsigned after cached keys expire, unless the parent returns a DS record"
@@ -138,16 +138,20 @@ def confirm_no_ds_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: Connect
     flags.run(confirm)
 
 
-async def _get_zone(client: Client, name: str, namespace: str, flags: ConnectionFlags) -> StoredZone:
-    zone = await get_zone(client, name, namespace)
+async def _get_zone(
+    client: Client, name: str, namespace: str, flags: ConnectionFlags, *, destructive: bool = False
+) -> StoredZone:
+    zone = await get_zone(client, name, namespace, destructive=destructive)
     key = zone.key
     if flags.namespace not in (None, key.namespace) and not name.startswith(f"{key.namespace}/"):
         raise InputError("zone", f"no Zones match {name} in namespace {flags.namespace}; did you mean {key}?")
     return zone
 
 
-async def _get_signed(client: Client, name: str, namespace: str, flags: ConnectionFlags) -> StoredZone:
-    zone = await _get_zone(client, name, namespace, flags)
+async def _get_signed(
+    client: Client, name: str, namespace: str, flags: ConnectionFlags, *, destructive: bool = False
+) -> StoredZone:
+    zone = await _get_zone(client, name, namespace, flags, destructive=destructive)
     key = zone.key
     if not dnssec_status(zone.manifest):
         raise CommandError(f"Zone {key} is not signed; run `dns-api dnssec enable {key}`")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import Annotated, Final
 
 import typer
@@ -21,7 +21,7 @@ from operations.change.waiting import with_progress
 from operations.output.errors import CommandError
 from operations.output.notices import listen
 from operations.output.table import TableWriter
-from operations.read.name_servers import list_name_servers
+from operations.read.name_servers import list_joined_servers, list_name_servers
 from operations.read.reader import CachingReader
 from operations.read.setting import ListMode
 from operations.read.values import parse_name
@@ -66,7 +66,10 @@ def add_command(
         typer.Option(metavar="HOST[:PORT]", help="Where the new server reaches the API, if that is behind NAT."),
     ] = None,
     server_group: Annotated[
-        str | None, typer.Option(metavar="NAME", help="Server group to join. Default: the default group.")
+        str | None,
+        typer.Option(
+            metavar="NAME", help="Server group to join. Default: the default group, or its own with --rotate."
+        ),
     ] = None,
     rotate: Annotated[bool, typer.Option("--rotate", help="Revoke the server's existing credential.")] = False,
     *,
@@ -84,6 +87,10 @@ def add_command(
     new, connection = parse_new_server(server, group, api), flags.connect()
 
     async def issue(client: Client) -> None:
+        nonlocal new
+        if rotate and server_group is None:  # In the default group, the server would answer with another view.
+            joined = await list_joined_servers(client, flags.system_namespace)
+            new = replace(new, group=next((each.group for each in joined if each.name == new.name), group))
         code = await issue_credential(client, new, flags.system_namespace, rotate=rotate)
         typer.echo(f"Run this on {new.name}. It contains the credential, which is not shown again:\n", err=True)
         typer.echo(format_command(new, code))
@@ -91,7 +98,7 @@ def add_command(
 
     run_with_client(connection, issue)
     entry = f"{new.name}={','.join(dict.fromkeys(each.host for each in new.addresses))}"
-    _offer_records(NameServerEdit(new.name, entry, group, ListMode.ADD), records, flags)
+    _offer_records(NameServerEdit(new.name, entry, new.group, ListMode.ADD), records, flags)
 
 
 def parse_new_server(text: str, group: str, api: str | None) -> NewServer:

@@ -8,6 +8,7 @@ from typing import Final
 
 from cli.console.server import Page, Redirect, Request
 from kube.errors import KubeError
+from kube.text import format_list
 from operations.change.concern import Severity
 from operations.change.proposal import Proposal, WriteContext
 from operations.change.review import Outcome, apply, review
@@ -15,6 +16,7 @@ from operations.output.errors import NotInEffectError
 from operations.output.notices import Notice, listen
 from operations.read.objects import StoredZone
 
+_MAX_LISTED: Final = 3
 WAIT_S: Final = 3
 """How long a request waits for a change to be served. After that, the live status takes over."""
 LIFE_CYCLE_WAIT_S: Final = 60
@@ -71,7 +73,10 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
         outcome = await apply(WriteContext(request.cluster.client, LIFE_CYCLE_WAIT_S), plan, confirmed)
         state = await _await_state(outcome, WAIT_S if dialog.wait_s is None else dialog.wait_s)
     sentences = [dialog.done.message, state, *(f"Warning: {each}" for each in _warnings_in(notices))]
-    return Redirect(dialog.done.path, " ".join(filter(None, sentences)), dialog.done.is_warning)
+    if proposal.skipped:
+        sentences.append(f"Left out: {format_list([each.plain for each in proposal.skipped], _MAX_LISTED)}.")
+    is_warning = dialog.done.is_warning or bool(proposal.skipped)
+    return Redirect(dialog.done.path, " ".join(filter(None, sentences)), is_warning)
 
 
 def _warnings_in(notices: Sequence[Notice]) -> list[str]:

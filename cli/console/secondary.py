@@ -12,6 +12,7 @@ from controllers.api.group import ZONES
 from operations.access.name_server import revoke_credential
 from operations.imports.conversion import may_be_outdated, propose_conversion
 from operations.read.name_servers import list_name_servers
+from operations.read.store import find_owner
 from operations.read.values import InputError
 from operations.read.waiting import wait_for
 from operations.zones.secondary import is_transferred, request_retransfer, set_primaries
@@ -28,6 +29,8 @@ async def primaries(request: Request) -> Page | Redirect:
         with collect_errors(errors):
             if not form.values["primaries"]:
                 raise InputError("primaries", "enter the address of at least one primary server")
+            if owner := find_owner(zone.manifest):
+                owner.require_editable(f"Zone {zone.key}", False)
             changed = await set_primaries(client, zone, form.edits.get("primaries", "").split(), form.edits.get("tsig"))
             await wait_for(client, ZONES, [changed], is_transferred, WAIT_S)
             return Redirect(zone_path(zone), "Saved the primary servers.")

@@ -12,7 +12,7 @@ from typing import Annotated, Final
 
 import typer
 
-from cli.connection import ConnectionFlags, SelectorOption, print_error
+from cli.connection import ConnectionFlags, SelectorOption, fail, print_error
 from cli.flags import parse_duration
 from cli.objects.apply import print_document_error
 from cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
@@ -78,12 +78,21 @@ def delete_command(request: DeleteRequest, flags: ConnectionFlags) -> None:
     """
     if bool(request.args) is bool(request.filenames):
         raise typer.BadParameter("specify either TYPE and names, or manifests with -f")
+    if request.filenames and request.selector:
+        raise typer.BadParameter("cannot be combined with -f", param_hint="--selector")
     timeout_s = parse_duration(request.timeout, "--timeout")
     documents, load_errors = read_documents(request.filenames or ())
     for error in load_errors:
         print_document_error(error)
     if load_errors and not documents:
         raise typer.Exit(1)
+    for document in documents:
+        found = document.content["metadata"].get("namespace")
+        if flags.namespace and found and found != flags.namespace:
+            problem = (
+                f"{document.location}: metadata.namespace must match --namespace {flags.namespace!r}, got {found!r}"
+            )
+            raise fail(f"{problem}; nothing was deleted")
     try:
         flags.run(partial(_delete, request, documents, timeout_s, failed=bool(load_errors)))
     except KeyboardInterrupt:

@@ -34,6 +34,9 @@ def evict_command(
 
     Exit codes: 0 success; 1 the eviction failed or was not confirmed; 2 usage error.
     """
+    for option, text in (("--name", name), ("--type", record_type)):
+        if text == "":  # An unset variable in a script must not evict everything.
+            raise typer.BadParameter("is empty; leave it out to cover all", param_hint=option)
 
     async def propose(reader: Reader) -> Proposal:
         found = await get_zone(reader.client, zone, reader.namespace, destructive=True)

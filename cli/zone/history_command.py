@@ -15,6 +15,7 @@ from cli.write_flags import CommonFlags, WriteFlags, print_table
 from cli.zone.arguments import ZoneArgument
 from controllers.api.zone_history import RecordChange, Revision
 from kube.client import Client
+from kube.text import pluralize
 from kube.timestamp import format_micro_time, utc_now
 from operations.change.diff import Row
 from operations.change.proposal import Proposal
@@ -106,7 +107,9 @@ def rollback_command(
         raise fail(str(step.shortfall))
     if is_applied:
         verb = "rolled" if flags.wait else "is rolling"
-        flags.report(f"{step.edits[0].zone.domain} {verb} back to revision {step.revision}")
+        skipped = len(plan.proposal.skipped)
+        rest = f", except for {pluralize(skipped, 'skipped record set')}" if skipped else ""
+        flags.report(f"{step.edits[0].zone.domain} {verb} back to revision {step.revision}{rest}")
 
 
 def _parse_target(text: str) -> int | str:

@@ -17,6 +17,7 @@ from cli.connection import (
     KubeconfigOption,
     SystemNamespaceOption,
     connect,
+    exit_on_error,
     print_notice,
     run_with_client,
 )
@@ -49,6 +50,7 @@ from operations.imports.importer import (
 )
 from operations.imports.sources import STANDARD_INPUT, FoundZones, read_piped_zones, read_zones
 from operations.output.errors import CommandError, format_api_error
+from operations.output.files import replace_file, require_other_file
 from operations.output.notices import listen
 from operations.read.connection import RFC2136
 from operations.read.manifests import ManifestFormat, dump_manifests
@@ -349,12 +351,14 @@ class _ManifestWriter:
         if self._flags.output_file is None:
             typer.echo(text, nl=False)
         else:
-            self._flags.output_file.write_text(text, encoding="utf-8")
+            replace_file(self._flags.output_file, text.encode())
 
 
 def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, output: OutputFlags) -> None:
     if output.limit and flags.prune:
         raise typer.BadParameter("cannot be combined with --limit", param_hint="--prune")
+    with exit_on_error(CommandError):
+        require_other_file(output.output_file, filter(None, [source.file]))
     max_prune_percent = flags.parse_max_prune()
     target.check_server_group(applies=flags.apply)
     target = target.with_adopted_id()

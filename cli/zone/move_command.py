@@ -66,7 +66,7 @@ def move_command(
         return
 
     async def propose(reader: Reader) -> Proposal:
-        zone = await _find_zone(reader, name, flags)
+        zone = await _find_zone(reader, name, flags, destructive=delete_records)
         if not has_target:
             propose_end = propose_finish if finish else propose_cancel
             return await propose_end(reader, zone, erase=delete_records, is_preview=flags.dry_run)
@@ -94,8 +94,8 @@ def _check_destination(zone_class: str | None, server_group: str | None, name_se
         raise typer.BadParameter(error, param_hint="--server-group")
 
 
-async def _find_zone(reader: Reader, name: str, flags: WriteFlags) -> StoredZone:
-    zone = await get_zone(reader.client, name, reader.namespace)
+async def _find_zone(reader: Reader, name: str, flags: WriteFlags, *, destructive: bool = False) -> StoredZone:
+    zone = await get_zone(reader.client, name, reader.namespace, destructive=destructive)
     flags.require_namespace(zone.manifest, f"zone {name}")
     return zone
 

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
-import tempfile
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -221,16 +219,3 @@ def _has_dns_annotation(service: Manifest) -> bool:
     return any(
         name.startswith((ENDPOINT_GROUP, "external-dns.")) for name in service["metadata"].get("annotations", ())
     )
-
-
-def write_private(file: Path, content: bytes) -> None:
-    """Replace the file atomically, so that a failed backup keeps the previous one. mkstemp uses mode 600."""
-    descriptor, name = tempfile.mkstemp(dir=file.parent, prefix=f".{file.name}.")
-    try:
-        with os.fdopen(descriptor, "wb") as output:
-            output.write(content)
-            output.flush()
-            os.fsync(descriptor)
-        Path(name).replace(file)
-    finally:
-        Path(name).unlink(missing_ok=True)

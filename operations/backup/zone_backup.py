@@ -18,12 +18,13 @@ from controllers.api.zone_unit import ERASED_STATE, UnitRecordSetStatus
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import Manifest, ObjectKey, ResourceRef
-from operations.backup.archive import RESOURCES, Backup, HeldDomain, Objects, encode_backup, write_private
+from operations.backup.archive import RESOURCES, Backup, HeldDomain, Objects, encode_backup
 from operations.backup.items import is_being_deleted, items_of, owner_of, results_of, with_items, zone_of_unit
 from operations.change.builder import DEDICATED_ANNOTATION
 from operations.change.proposal import Effect, Proposal, Step, WriteContext
 from operations.change.records import Change
 from operations.output.errors import CommandError
+from operations.output.files import replace_file
 from operations.read.manifests import without
 from operations.read.objects import StoredZone, select_active_units
 from operations.read.reader import Reader, get_optional, is_partial
@@ -57,7 +58,7 @@ class SaveBackup(Step):
         backup = await collect_zone_backup(Reader(context.client, self.namespace), self.zone, self.erasure)
         try:
             self.file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            write_private(self.file, encode_backup(backup))
+            replace_file(self.file, encode_backup(backup), is_private=True)
         except OSError as error:
             problem = f"cannot write the backup {self.file} ({error.strerror}), so nothing was changed"
             raise CommandError(problem, _CHOOSE_DIRECTORY) from error

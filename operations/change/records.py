@@ -694,7 +694,7 @@ async def _rebase(client: Client, record: Record, old: Record) -> Record | None:
     """Prepare to retry a write that got a Conflict: return `record` with the RecordSet's current metadata.
 
     Return None if a retry is not safe, because the RecordSet was recreated or its spec or labels were edited since
-    `old` was read.
+    `old` was read, or because someone else has also edited the comment or the PTR choice that `record` changes.
     """
     stored = await client.get(RECORD_SETS, **record.key._asdict())
     rebased = replace(record, manifest=record.manifest | {"metadata": stored["metadata"]})
@@ -703,8 +703,12 @@ async def _rebase(client: Client, record: Record, old: Record) -> Record | None:
     if is_edited or read.resource_version == live.resource_version:
         return None
     if record.comment != old.comment:
+        if rebased.comment not in (old.comment, record.comment):
+            return None
         rebased = rebased.with_comment(record.comment)
     if record.ptr_choice != old.ptr_choice:
+        if rebased.ptr_choice not in (old.ptr_choice, record.ptr_choice):
+            return None
         rebased = rebased.with_ptr_choice(record.ptr_choice)
     return rebased
 

@@ -96,7 +96,8 @@ async def propose_eviction(client: Client, zone: StoredZone, entry: Eviction, *,
         return Proposal([SetEviction(zone, entry, is_active=False)], notes=[f"Allow {subject} again."])
     step = SetEviction(zone, entry, is_active=True, items=await find_evicted(client, zone, entry))
     # The confirmation does not cover the records. Otherwise a tenant could prevent it by editing them continuously.
-    return Proposal([step], title=f"Evict {subject}", scope=subject)
+    unmatched = f"no published record matches, so nothing is deleted now; check that you mean {subject}"
+    return Proposal([step], title=f"Evict {subject}", scope=subject, warnings=[] if step.items else [unmatched])
 
 
 async def find_evicted(client: Client, zone: StoredZone, entry: Eviction) -> list[UnitRecordSet]:

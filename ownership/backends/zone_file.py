@@ -1,7 +1,7 @@
 """An ownership backend for master files (RFC 1035 section 5) that no server is updating.
 
-Each write replaces the file and increments the serial, dropping comments and $INCLUDE. Signed zones are
-read-only.
+Each write replaces the file and increments the serial, dropping comments and $INCLUDE. A file that was written by
+hand is therefore copied first. Signed zones are read-only.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import lru_cache
+from itertools import count
 from pathlib import Path
 from typing import Final
 
@@ -103,7 +104,8 @@ class ZoneFileBackend:
             ]
             if after:
                 rrsets.append(replace(existing, rdatas=after))
-            _write_atomic(self.path, format_zone_file(replace(zone, rrsets=tuple(rrsets))))
+            _keep_original(self.path, zone)
+            _write_atomic(self.path.resolve(), format_zone_file(replace(zone, rrsets=tuple(rrsets))))
 
 
 def open_zone_file(path: Path, origin: str | None = None) -> ZoneFileBackend:
@@ -125,6 +127,16 @@ def _load(path: Path, origin: str | None) -> ZoneData:
 @lru_cache(maxsize=1)
 def _parse_cached(path: Path, origin: str | None, _version: tuple[int, int, int]) -> ZoneData:
     return read_zone_file(path, origin, scope=ALL_FILES)
+
+
+def _keep_original(path: Path, zone: ZoneData) -> None:
+    """Copy the file to the first free name FILE.orig, FILE.orig2 and so on, unless rewriting it would lose nothing."""
+    copies = (path.with_name(f"{path.name}.orig{number if number > 1 else ''}") for number in count(1))
+    try:
+        if path.read_bytes() != format_zone_file(zone).encode():
+            shutil.copy2(path, next(each for each in copies if not each.exists()))
+    except OSError as error:
+        raise UnavailableError(f"cannot write a copy of {path}: {error.strerror or error}") from error
 
 
 def _write_atomic(path: Path, content: str) -> None:

@@ -55,7 +55,7 @@ def test_write_preserves_other_records_and_increments_serial(path: Path) -> None
     soa = next(each for each in after.rrsets if each.rdtype == 6)
     assert int.from_bytes(soa.rdatas[0][-20:-16], "big") == 1, "two writes should wrap the serial to 1"
     assert stat.S_IMODE(path.stat().st_mode) == 0o640
-    assert [each.name for each in path.parent.iterdir()] == ["zone"]
+    assert {each.name for each in path.parent.iterdir()} == {"zone", "zone.orig"}
 
 
 def test_repeated_publish_does_not_rewrite_file(path: Path) -> None:
