@@ -37,7 +37,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # The upgrade tests start from the latest release tag.
+          fetch-depth: 0 # The upgrade tests unpack earlier releases.
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:

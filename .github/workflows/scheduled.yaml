@@ -29,7 +29,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # The upgrade tests need the latest release tag.
+          fetch-depth: 0 # The upgrade tests unpack earlier releases.
           persist-credentials: false
       - uses: actions/setup-go@v6
         if: contains(matrix.targets, 'interop')

@@ -101,6 +101,12 @@ def test_lint_job_installs_the_pinned_rust() -> None:
     assert installation["if"] == "matrix.stage == 'lint'"
 
 
+def test_jobs_that_run_the_upgrade_tests_fetch_the_history() -> None:
+    for workflow in ("ci.yaml", "scheduled.yaml"):
+        checkout, *_ = yaml.safe_load((ROOT / ".github/workflows" / workflow).read_text())["jobs"]["test"]["steps"]
+        assert checkout["with"]["fetch-depth"] == 0
+
+
 def test_kind_has_the_kubernetes_version_of_the_pinned_tools() -> None:
     (kind,) = (step for step in read_jobs()["pods"]["steps"] if "kind-action" in step.get("uses", ""))
     version = PACKAGES["kube-apiserver"].partition("==")[2]
@@ -110,7 +116,7 @@ def test_kind_has_the_kubernetes_version_of_the_pinned_tools() -> None:
 def test_short_run_selects_only_slow_tests_that_exist(tmp_path: Path) -> None:
     words = words_passed_to_make(tmp_path, "")
     selected = [word.removeprefix("TESTS=").partition("::")[0] for word in words if "tests/" in word]
-    assert "tests/helm" in selected
+    assert {"tests/helm", "tests/upgrade"} <= set(selected)
     assert [path for path in selected if not (ROOT / path).exists()] == []
     assert {"test", "lint", "test-docs", "test-kube-short"} <= set(words)
 

@@ -48,8 +48,12 @@ items:
   kind: RecordSet
   metadata: {namespace: platform, name: wildcard}
   spec: {zoneRef: {name: child}, provider: *hosted, name: "*.apps", type: CNAME, ttl: 1, cname: {target: www.signed.test}}
+- apiVersion: dns.appthrust.io/v1alpha1
+  kind: RecordWithdrawal
+  metadata: {namespace: platform, name: retired, labels: {dns.appthrust.io/address: c000024d}}
+  spec: {zoneRef: {name: signed}, provider: *hosted, name: retired, address: 192.0.2.77}
 
-# Sources.
+# Sources of a tenant. scenario.py adds those of the other zones.
 - apiVersion: v1
   kind: Service
   metadata:
@@ -125,3 +129,47 @@ items:
   kind: RecordSet
   metadata: {namespace: platform, name: cloudflare-deleted}
   spec: {zoneRef: {name: cloudflare}, provider: *cloudflare, name: deleted, type: A, ttl: 60, a: {addresses: [192.0.2.1]}}
+
+# A proxied wildcard, a name with the same target that is not proxied, and a proxied name.
+- apiVersion: dns.appthrust.io/v1alpha1
+  kind: RecordSet
+  metadata: {namespace: platform, name: cloudflare-wildcard}
+  spec: {zoneRef: {name: cloudflare}, provider: *cloudflare, name: "*", type: A, a: {addresses: [203.0.113.7]}, options: {ttl: Auto, proxied: true}}
+- apiVersion: dns.appthrust.io/v1alpha1
+  kind: RecordSet
+  metadata: {namespace: platform, name: cloudflare-direct}
+  spec: {zoneRef: {name: cloudflare}, provider: *cloudflare, name: direct, type: A, a: {addresses: [203.0.113.7]}, ttl: 60}
+- apiVersion: dns.appthrust.io/v1alpha1
+  kind: RecordSet
+  metadata: {namespace: platform, name: cloudflare-proxied}
+  spec: {zoneRef: {name: cloudflare}, provider: *cloudflare, name: proxied, type: A, a: {addresses: [203.0.113.8]}, options: {ttl: Auto, proxied: true}}
+
+# A LAN view of the zone at Cloudflare.
+- apiVersion: dns.appthrust.io/v1alpha1
+  kind: ZoneClass
+  metadata: {namespace: platform, name: lan}
+  spec:
+    provider: *hosted
+    controllerName: hosted.dns.appthrust.io/controller
+    parameters: {nameServers: [{name: ns1.example.com, addresses: [192.168.1.53]}]}
+- apiVersion: dns.appthrust.io/v1alpha1
+  kind: Zone
+  metadata: {namespace: platform, name: lan}
+  spec:
+    domainName: example.com
+    provider: *hosted
+    zoneClassRef: {name: lan}
+    sources: {select: [{ingressClasses: [internal]}]}
+
+# A hosted zone with a public name server.
+- apiVersion: dns.appthrust.io/v1alpha1
+  kind: ZoneClass
+  metadata: {namespace: platform, name: public}
+  spec:
+    provider: *hosted
+    controllerName: hosted.dns.appthrust.io/controller
+    parameters: {nameServers: [{name: ns1.public.test, addresses: [192.0.2.53]}]}
+- apiVersion: dns.appthrust.io/v1alpha1
+  kind: Zone
+  metadata: {namespace: platform, name: public}
+  spec: {domainName: public.test, provider: *hosted, zoneClassRef: {name: public}}

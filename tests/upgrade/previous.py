@@ -1,4 +1,4 @@
-"""The version that an installation must be able to upgrade from: the latest release, or DNS_API_UPGRADE_FROM."""
+"""The versions that an installation must be able to upgrade from, unpacked from the Git history."""
 
 from __future__ import annotations
 
@@ -6,13 +6,16 @@ import os
 import re
 import subprocess
 import sys
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from tests.rules.source import ROOT
-from tests.support.requirements import require, skip_missing
+from tests.support.requirements import find_program, require, skip_missing
 
 REVISION_VARIABLE = "DNS_API_UPGRADE_FROM"
+UNTAGGED_RELEASES = ("ea393167", "19241d0f")
+"""The commits that users have installed as version 0.2.0, oldest first."""
 RELEASE_TAG = re.compile(r"v\d+\.\d+\.\d+")
 
 
@@ -31,26 +34,49 @@ class PreviousVersion:
         return self.root / "helm"
 
 
-def extract_previous_version(folder: Path, repository: Path = ROOT) -> PreviousVersion:
-    """Unpack the version to upgrade from. Without one, skip the test, also in CI."""
-    revision = os.environ.get(REVISION_VARIABLE) or find_latest_release(repository)
-    if not revision:
-        fix = f"Fetch the Git history with its tags, or set {REVISION_VARIABLE} to a revision."
-        skip_missing("a release to upgrade from", fix, is_optional=True)
-    archive = _git(repository, "archive", revision)
+def list_releases(repository: Path = ROOT) -> list[str]:
+    """Return the untagged releases and the latest release tag, oldest first."""
+    tag = find_latest_release(repository)
+    return [*UNTAGGED_RELEASES, tag] if tag else [*UNTAGGED_RELEASES]
+
+
+def list_upgrade_revisions(repository: Path = ROOT) -> list[str]:
+    """Return the revisions to upgrade from: the one in DNS_API_UPGRADE_FROM, or else the releases."""
+    revision = os.environ.get(REVISION_VARIABLE)
+    return [revision] if revision else list_releases(repository)
+
+
+def extract_previous_version(
+    folder: Path, revision: str = "", *, paths: Sequence[str] = (), repository: Path = ROOT
+) -> PreviousVersion:
+    """Unpack a revision, by default the newest one to upgrade from. With `paths`, unpack only those."""
+    revision = revision or list_upgrade_revisions(repository)[-1]
+    if revision in UNTAGGED_RELEASES:
+        require_commit(revision, repository)
+    archive = _git(repository, "archive", revision, *paths)
     folder.mkdir()
     subprocess.run(["tar", "--extract"], input=archive, cwd=folder, check=True)
     return PreviousVersion(folder)
 
 
+def require_commit(revision: str, repository: Path = ROOT) -> None:
+    """Skip the test in a source archive or a shallow clone. In CI, fail instead."""
+    if not _is_clone(repository) or not _git(repository, "rev-list", "--ignore-missing", "-1", revision):
+        skip_missing(f"the commit {revision}", "Use a Git clone, and run `git fetch --unshallow --tags` in it.")
+
+
 def find_latest_release(repository: Path) -> str | None:
     """Return the highest release tag among the ancestors of the current commit."""
-    # Git would otherwise find the repository that a source archive was unpacked in.
-    if not (repository / ".git").exists():
+    if not _is_clone(repository):
         return None
     # The release workflow runs on the new tag, and must not upgrade that version to itself.
     tags = _git(repository, "tag", "--merged=HEAD", "--no-contains=HEAD", "--sort=-version:refname")
     return next(filter(RELEASE_TAG.fullmatch, tags.decode().split()), None)
+
+
+def _is_clone(repository: Path) -> bool:
+    # Git would otherwise find the repository that a source archive was unpacked in.
+    return (repository / ".git").exists() and find_program("git") is not None
 
 
 def _git(repository: Path, *arguments: str) -> bytes:

@@ -1,30 +1,37 @@
-"""Start this version on a data directory that the previous version wrote."""
+"""Start this version on a data directory that an earlier release wrote, or restore that release's backup."""
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
 
 from kube.config import connect
 from tests.product.product import ENTRY, Product
-from tests.upgrade.previous import extract_previous_version
-from tests.upgrade.scenario import Scenario, cloud_options, serve_clouds
+from tests.upgrade.fields import find_missing_kinds, find_unread_fields
+from tests.upgrade.outside import serve_outside
+from tests.upgrade.previous import extract_previous_version, list_upgrade_revisions
+from tests.upgrade.scenario import Scenario
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_process]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.real_process,
+    pytest.mark.parametrize("revision", list_upgrade_revisions()),
+]
 
 
-async def test_upgrade_keeps_zones_keys_sources_and_cloud_records(tmp_path: Path) -> None:
-    previous = extract_previous_version(tmp_path / "previous")
-    with serve_clouds() as clouds:
-        product = Product(tmp_path, options=cloud_options(clouds))
+async def test_upgrade_keeps_zones_keys_sources_and_cloud_records(tmp_path: Path, revision: str) -> None:
+    previous = extract_previous_version(tmp_path / "previous", revision)
+    with serve_outside(tmp_path) as outside:
+        product = Product(tmp_path, options=outside.options)
         product.entry = previous.entry
         try:
             product.start()
             async with connect(product.kubeconfig) as client:  # The credentials must survive too.
-                scenario = Scenario(product, client, clouds, tmp_path)
+                scenario = Scenario(product, client, outside, tmp_path)
                 await scenario.populate(previous.entry)
-                before, serials = await scenario.read_state(), scenario.serials()
+                before, uids, serials = await scenario.read_state(), await scenario.read_uids(), scenario.serials()
 
                 product.stop()
                 product.entry = ENTRY
@@ -32,10 +39,40 @@ async def test_upgrade_keeps_zones_keys_sources_and_cloud_records(tmp_path: Path
 
                 assert await scenario.read_state() == before
                 assert all(new >= old for new, old in zip(scenario.serials(), serials, strict=True))
-                await scenario.reconcile_every_zone()
-                assert await scenario.read_state() == before
+                await scenario.check_unchanged(before)
+                assert await scenario.read_uids() == uids
                 await scenario.check_everything_still_works()
                 assert product.logged_errors() == ""
                 await scenario.check_old_backup_restores()
+        finally:
+            product.stop()
+
+
+async def test_backup_has_every_kind_and_restores_into_an_empty_installation(tmp_path: Path, revision: str) -> None:
+    previous = extract_previous_version(tmp_path / "previous", revision)
+    with serve_outside(tmp_path) as outside:
+        product = Product(tmp_path, options=outside.options)
+        product.entry = previous.entry
+        try:
+            product.start()
+            async with connect(product.kubeconfig) as client:
+                scenario = Scenario(product, client, outside, tmp_path)
+                await scenario.populate(previous.entry)
+                before = await scenario.read_state()
+            product.stop()
+
+            sections = json.loads(scenario.backup.read_text())["objects"]
+            stored = [obj for objects in sections.values() for obj in objects]
+            assert find_missing_kinds(stored, previous.root / "crds") == set(), "add these kinds to the scenario"
+            assert find_unread_fields(stored) == set()
+
+            product.entry, product.data_dir = ENTRY, tmp_path / "empty"
+            product.start()
+            async with connect(product.kubeconfig) as client:
+                scenario = Scenario(product, client, outside, tmp_path)
+                await scenario.restore_into_empty_installation()
+                await scenario.check_unchanged(before)
+                await scenario.check_everything_still_works()
+                assert product.logged_errors() == ""
         finally:
             product.stop()

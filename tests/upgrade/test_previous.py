@@ -1,4 +1,4 @@
-"""Which version the upgrade tests start from."""
+"""Which versions the upgrade tests start from."""
 
 from __future__ import annotations
 
@@ -9,7 +9,13 @@ from pathlib import Path
 import pytest
 
 from tests.support.requirements import REQUIRE_ALL, require
-from tests.upgrade.previous import REVISION_VARIABLE, extract_previous_version, find_latest_release
+from tests.upgrade.previous import (
+    REVISION_VARIABLE,
+    UNTAGGED_RELEASES,
+    extract_previous_version,
+    find_latest_release,
+    list_upgrade_revisions,
+)
 
 
 @pytest.fixture(autouse=True)
@@ -40,7 +46,8 @@ def create_repository(folder: Path, *tags: str) -> None:
 
 def test_upgrade_starts_from_the_highest_release_before_this_commit(tmp_path: Path) -> None:
     create_repository(tmp_path, "v0.9.0", "v0.10.0", "v0.11.0-rc1", "v0.11.0")
-    previous = extract_previous_version(tmp_path / "previous", tmp_path)
+    assert list_upgrade_revisions(tmp_path) == [*UNTAGGED_RELEASES, "v0.10.0"]
+    previous = extract_previous_version(tmp_path / "previous", repository=tmp_path)
     assert (previous.root / "version").read_text() == "v0.10.0"
     assert find_latest_release(previous.root) is None
 
@@ -48,16 +55,23 @@ def test_upgrade_starts_from_the_highest_release_before_this_commit(tmp_path: Pa
 def test_given_revision_replaces_the_release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     create_repository(tmp_path, "draft", "v0.1.0", "v0.2.0")
     monkeypatch.setenv(REVISION_VARIABLE, "HEAD~2")
-    assert (extract_previous_version(tmp_path / "previous", tmp_path).root / "version").read_text() == "draft"
+    assert (
+        extract_previous_version(tmp_path / "previous", repository=tmp_path).root / "version"
+    ).read_text() == "draft"
 
     monkeypatch.setenv(REVISION_VARIABLE, "misspelled")
     with pytest.raises(subprocess.CalledProcessError):
-        extract_previous_version(tmp_path / "other", tmp_path)
+        extract_previous_version(tmp_path / "other", repository=tmp_path)
 
 
 @pytest.mark.parametrize("has_repository", [True, False])
-def test_upgrade_is_skipped_before_the_first_release(tmp_path: Path, has_repository: bool) -> None:
+def test_missing_history_fails_in_ci_and_skips_elsewhere(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_repository: bool
+) -> None:
     if has_repository:
-        create_repository(tmp_path, "draft", "v0.1.0")
-    with pytest.raises(pytest.skip.Exception, match=REVISION_VARIABLE):
-        extract_previous_version(tmp_path / "previous", tmp_path)
+        create_repository(tmp_path, "draft")
+    with pytest.raises(pytest.fail.Exception, match="--unshallow"):
+        extract_previous_version(tmp_path / "previous", repository=tmp_path)
+    monkeypatch.delenv(REQUIRE_ALL)
+    with pytest.raises(pytest.skip.Exception, match="--unshallow"):
+        extract_previous_version(tmp_path / "previous", repository=tmp_path)

@@ -68,6 +68,9 @@ class Cloud(Protocol):
     def addresses(self) -> dict[str, set[str]]:
         """Return the zone's A record addresses by name."""
 
+    def records(self) -> set[str]:
+        """Return each record as `NAME. TTL TYPE VALUE`. Cloudflare's proxied records end with ` proxied`."""
+
 
 class Route53:
     """A fake Route 53 backend."""
@@ -130,6 +133,15 @@ class Route53:
             each["Name"].removesuffix(f".{self.domain}."): {value["Value"] for value in each["ResourceRecords"]}
             for each in answer["ResourceRecordSets"]
             if each["Type"] == "A"
+        }
+
+    def records(self) -> set[str]:
+        (zone_id,) = self._fake.route53.zones
+        answer = self._fake.route53.list_record_sets(route53.ACCOUNT, zone_id, {"maxitems": "300"})
+        return {
+            f"{each['Name']} {each['TTL']} {each['Type']} {value['Value']}"
+            for each in answer["ResourceRecordSets"]
+            for value in each["ResourceRecords"]
         }
 
 
@@ -229,6 +241,13 @@ class Cloudflare:
             if each["type"] == "A":
                 found.setdefault(each["name"].removesuffix(f".{self.domain}"), set()).add(each["content"])
         return found
+
+    def records(self) -> set[str]:
+        (zone_id,) = self._fake.state.zones
+        return {
+            f"{each['name']}. {each['ttl']} {each['type']} {each['content']}{' proxied' if each.get('proxied') else ''}"
+            for each in list(self._fake.state.records[zone_id].values())
+        }
 
 
 @contextmanager
