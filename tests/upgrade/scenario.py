@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import subprocess
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -21,6 +22,7 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.apps.source.ingress import INGRESSES
 from kube.client import Client
+from operations.read.store import has_frozen_names
 from ownership.naming import COMMON_PREFIX as OWNERSHIP_PREFIX
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.product.availability.cloud import Change
@@ -62,6 +64,8 @@ SOURCES = (
     Source("home.example.com", "nas.home.example.com", "10.0.0.25", "10.0.1.25"),
     Source("rfc2136", "files.ad.example.com", "10.0.0.26", "10.0.1.26"),
 )
+FROZEN = ("cloudflare", "frozen.example.com", "10.0.0.27")
+"""A record that its Zone's settings leave out. A changed default must not look like a changed source, which deletes it."""
 CHILD_GLUE = {
     ("example.com", "ns1.home.example.com", "192.168.1.53"),
     ("public.test", "ns1.office.public.test", "192.168.2.53"),
@@ -135,6 +139,7 @@ class Scenario:
         for source in SOURCES:
             await self._put_ingress(source.hostname, source.address, source.ingress_class)
         await self._until_published(CHILD_GLUE | {(each.zone, each.hostname, each.address) for each in SOURCES})
+        await self._add_view_without_selectors()
         await self._until_served("shop", {"192.0.2.2"})
         await self._until_served("blog", {"192.0.2.3"})
         await until_phase(self._signed, "Secure", "child")
@@ -151,6 +156,7 @@ class Scenario:
         competitor["spec"]["zoneRef"] = {"namespace": "platform", "name": "signed"}
         await self._shop.apply(competitor)
         await self._shop.until_exists(RECORD_SETS, "rival", lambda obj: condition(obj, "Accepted") is not None)
+        await self._freeze_name()
         run("backup", str(self.backup))
 
     async def _add_private_children(self, run: Callable[..., str]) -> None:
@@ -164,6 +170,29 @@ class Scenario:
             if each["spec"]["provider"]["name"].startswith("hosted."):
                 edit = {"spec": {"parameters": {"transfer": {"allow": ["0.0.0.0/0"]}}}}
                 await self._client.patch_merge(ZONE_CLASSES, edit, name=each["metadata"]["name"], namespace="platform")
+
+    async def _add_view_without_selectors(self) -> None:
+        """In 0.2.0, this view stops the sources at Route 53. Their records must stay there, and follow them again."""
+        provider = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
+        spec = {"domainName": "example.test", "provider": provider, "zoneClassRef": {"name": "lan"}}
+        await self._signed.apply(
+            {"apiVersion": ZONES.api_version, "kind": "Zone", "metadata": {"name": "view"}, "spec": spec}
+        )
+        await self._signed.until_programmed(ZONES, "view")
+
+    async def _freeze_name(self) -> None:
+        zone, hostname, address = FROZEN
+        await self._put_ingress(hostname, address)
+        await self._until_published({FROZEN})
+        await self._until_all_programmed("rival")
+        edit = {"spec": {"sources": {"hostnames": {"exclude": [re.escape(hostname)]}}}}
+        await self._client.patch_merge(ZONES, edit, name=zone, namespace="platform")
+        await self._signed.until_exists(ZONES, zone, has_frozen_names)
+
+    async def _remove_frozen_name(self) -> None:
+        zone, hostname, _ = FROZEN
+        await self._signed.delete(INGRESSES, hostname)
+        await self._signed.until_programmed(ZONES, zone)
 
     async def read_state(self) -> State:
         for domain in ("signed.test", "child.signed.test"):
@@ -211,7 +240,9 @@ class Scenario:
         assert after.cloud_writes == before.cloud_writes
         assert after.accepted == before.accepted
         at_cloudflare = {each for each in after.records if each.startswith("cloudflare ")}
-        assert {each for each in at_cloudflare if ".home." in each or ".ad." in each or " NS " in each} == set()
+        names = {_parse_record(each)[1] for each in at_cloudflare}
+        assert {each for each in names if each.endswith(("home.example.com", PRIMARY_DOMAIN))} == set()
+        assert FROZEN in set(map(_parse_record, at_cloudflare))
         proxied = {each.split()[1] for each in at_cloudflare if each.endswith(" proxied")}
         assert proxied == {"*.example.com.", "proxied.example.com."}
 
@@ -241,6 +272,7 @@ class Scenario:
         """Change what the previous version created, in every way that it was created."""
         await self._check_names_follow_their_sources()
         await self._check_new_private_addresses_are_refused()
+        await self._remove_frozen_name()
         await self._check_cloud_records()
         await self._check_sources()
         self._update("delete laptop.signed.test A", "add laptop.signed.test 1 A 192.0.2.40")
@@ -266,7 +298,7 @@ class Scenario:
     async def restore_into_empty_installation(self) -> None:
         assert (await self._client.list(ZONES)).items == []
         await self._run("restore", str(self.backup), "--sources")
-        await self._until_all_programmed(except_for="rival")
+        await self._until_all_programmed("rival", "cloudflare")
 
     async def _check_names_follow_their_sources(self) -> None:
         """Give each Ingress, and the names beside the proxied wildcard, another address. Nothing else may change."""
@@ -344,12 +376,12 @@ class Scenario:
         await self._until_served("shop", {"192.0.2.20"})
         await self._until_served("blog", set())
 
-    async def _until_all_programmed(self, except_for: str = "") -> None:
+    async def _until_all_programmed(self, *except_for: str) -> None:
         for harness in (self._signed, self._shop):
             for ref in (ZONES, RECORD_SETS):
                 listing = await self._client.list(ref, namespace=harness.namespace)
                 names = [obj["metadata"]["name"] for obj in listing.items if "deletionTimestamp" not in obj["metadata"]]
-                await harness.until_all_programmed(ref, set(names) - {except_for})
+                await harness.until_all_programmed(ref, set(names) - set(except_for))
 
     async def _until_served(self, owner: str, addresses: set[str]) -> None:
         def is_served() -> bool:
