@@ -97,6 +97,24 @@ def find_unread_fields(stored: Iterable[Node]) -> set[str]:
     return unread
 
 
+def list_provider_state(units: Iterable[Node]) -> set[str]:
+    """Return the keys of `provider.state` in ZoneUnits, except those that describe a change in progress.
+
+    No schema describes that state. A provider writes back only what it has read, so an unread key disappears.
+    """
+    keys = set()
+    for unit in units:
+        status = unit.get("status", {})
+        sections = [("status", status), ("zone", status.get("zone", {}))]
+        sections += [("recordSets", each) for each in status.get("recordSets", ())]
+        for name, section in sections:
+            state = section.get("provider", {}).get("state", {})
+            keys |= {
+                f"{unit['spec']['provider']['name']} {name} {key}" for key in state if not key.startswith("pending")
+            }
+    return keys
+
+
 def _find_unread(value: Any, schema: Node, path: str, payloads: Mapping[str, Node]) -> Iterator[str]:
     schema = payloads.get(path, schema)
     if isinstance(value, list):
