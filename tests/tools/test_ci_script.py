@@ -116,7 +116,7 @@ def test_kind_has_the_kubernetes_version_of_the_pinned_tools() -> None:
 def test_short_run_selects_only_slow_tests_that_exist(tmp_path: Path) -> None:
     words = words_passed_to_make(tmp_path, "")
     selected = [word.removeprefix("TESTS=").partition("::")[0] for word in words if "tests/" in word]
-    assert {"tests/helm", "tests/upgrade"} <= set(selected)
+    assert {"tests/helm", "tests/upgrade/test_data_directory.py"} <= set(selected)
     assert [path for path in selected if not (ROOT / path).exists()] == []
     assert {"test", "lint", "test-docs", "test-kube-short"} <= set(words)
 
