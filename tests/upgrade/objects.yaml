@@ -130,11 +130,7 @@ items:
   metadata: {namespace: platform, name: cloudflare-deleted}
   spec: {zoneRef: {name: cloudflare}, provider: *cloudflare, name: deleted, type: A, ttl: 60, a: {addresses: [192.0.2.1]}}
 
-# A proxied wildcard, a name with the same target that is not proxied, and a proxied name.
-- apiVersion: dns.appthrust.io/v1alpha1
-  kind: RecordSet
-  metadata: {namespace: platform, name: cloudflare-wildcard}
-  spec: {zoneRef: {name: cloudflare}, provider: *cloudflare, name: "*", type: A, a: {addresses: [203.0.113.7]}, options: {ttl: Auto, proxied: true}}
+# A name that is not proxied, and one that is. scenario.py adds a proxied wildcard with the target of the first.
 - apiVersion: dns.appthrust.io/v1alpha1
   kind: RecordSet
   metadata: {namespace: platform, name: cloudflare-direct}

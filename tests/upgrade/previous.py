@@ -6,6 +6,7 @@ import os
 import re
 import subprocess
 import sys
+import tomllib
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -30,8 +31,19 @@ class PreviousVersion:
         return ("env", f"PYTHONPATH={self.root}", "DNS_API_PURE_PYTHON=1", sys.executable, "-P", "-m", "cli.main")
 
     @property
+    def version(self) -> tuple[int, ...]:
+        return parse_version(
+            tomllib.loads((self.root / "pyproject.toml").read_text(encoding="utf-8"))["project"]["version"]
+        )
+
+    @property
     def chart(self) -> Path:
         return self.root / "helm"
+
+
+def parse_version(text: str) -> tuple[int, ...]:
+    """Return the major, minor and patch numbers, without a suffix such as `-rc1`."""
+    return tuple(map(int, re.findall(r"\d+", text)[:3]))
 
 
 def list_releases(repository: Path = ROOT) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import subprocess
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -33,6 +33,7 @@ from tests.product.harness import Harness, Object, condition
 from tests.product.product import Product
 from tests.product.update.client import nsupdate
 from tests.upgrade.outside import PRIMARY_DOMAIN, Outside
+from tests.upgrade.previous import PreviousVersion
 from tools.polling import eventually, poll_until, wait_until
 
 OBJECTS = Template(Path(__file__).with_name("objects.yaml").read_text(encoding="utf-8"))
@@ -107,11 +108,11 @@ class Scenario:
         self._signed = Harness(client, product.dns, "platform", "signed.test")
         self._shop = replace(self._signed, namespace="shop")
 
-    async def populate(self, entry: Sequence[str]) -> None:
+    async def populate(self, previous: PreviousVersion) -> None:
         """Create everything with the previous version's CLI, and wait until it is published."""
 
         def run(*args: str, stdin: str = "") -> str:
-            command = [*entry, *args, f"--kubeconfig={self._product.kubeconfig}"]
+            command = [*previous.entry, *args, f"--kubeconfig={self._product.kubeconfig}"]
             return subprocess.check_output(command, input=stdin, text=True, timeout=120)
 
         server = self._product.dns
@@ -136,9 +137,8 @@ class Scenario:
         await self._add_private_children(run)
         reservation = ("--reservation=ipam.test/Reservation/edge/web", "--reservation-uid=5f1c")
         run("withdrawal", "waive", "retired", "--reason=Unused.", *reservation, "-n", "platform")
-        for source in SOURCES:
-            await self._put_ingress(source.hostname, source.address, source.ingress_class)
-        await self._until_published(CHILD_GLUE | {(each.zone, each.hostname, each.address) for each in SOURCES})
+        await self._publish_sources(needs_consent=previous.version >= (0, 3, 0))
+        await self._add_proxied_wildcard()
         await self._add_view_without_selectors()
         await self._until_served("shop", {"192.0.2.2"})
         await self._until_served("blog", {"192.0.2.3"})
@@ -171,6 +171,32 @@ class Scenario:
                 edit = {"spec": {"parameters": {"transfer": {"allow": ["0.0.0.0/0"]}}}}
                 await self._client.patch_merge(ZONE_CLASSES, edit, name=each["metadata"]["name"], namespace="platform")
 
+    async def _publish_sources(self, *, needs_consent: bool) -> None:
+        """Publish private addresses in Zones that end up without `excludeNetworks`, which 0.3.0 needs at first."""
+
+        async def set_excluded_networks(value: list[str] | None) -> None:
+            for zone in ("cloudflare", "route53", "public"):
+                edit = {"spec": {"sources": {"excludeNetworks": value}}}
+                await self._client.patch_merge(ZONES, edit, name=zone, namespace="platform")
+
+        if needs_consent:
+            await set_excluded_networks([])
+        for source in SOURCES:
+            await self._put_ingress(source.hostname, source.address, source.ingress_class)
+        await self._put_ingress(*FROZEN[1:])
+        await self._until_published(
+            {FROZEN, *CHILD_GLUE, *((each.zone, each.hostname, each.address) for each in SOURCES)}
+        )
+        if needs_consent:
+            await set_excluded_networks(None)
+
+    async def _add_proxied_wildcard(self) -> None:
+        """Add it after the names below it. Since 0.3.0, they would otherwise inherit its proxy."""
+        direct = await self._signed.until_programmed(RECORD_SETS, "cloudflare-direct")
+        spec = {name: direct["spec"][name] for name in ("zoneRef", "provider", "type", "a")}
+        spec |= {"name": "*", "options": {"ttl": "Auto", "proxied": True}}
+        await self._signed.apply(direct | {"metadata": {"name": "cloudflare-wildcard"}, "spec": spec, "status": {}})
+
     async def _add_view_without_selectors(self) -> None:
         """In 0.2.0, this view stops the sources at Route 53. Their records must stay there, and follow them again."""
         provider = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
@@ -181,10 +207,7 @@ class Scenario:
         await self._signed.until_programmed(ZONES, "view")
 
     async def _freeze_name(self) -> None:
-        zone, hostname, address = FROZEN
-        await self._put_ingress(hostname, address)
-        await self._until_published({FROZEN})
-        await self._until_all_programmed("rival")
+        zone, hostname, _ = FROZEN
         edit = {"spec": {"sources": {"hostnames": {"exclude": [re.escape(hostname)]}}}}
         await self._client.patch_merge(ZONES, edit, name=zone, namespace="platform")
         await self._signed.until_exists(ZONES, zone, has_frozen_names)

@@ -73,7 +73,7 @@ async def test_upgrade_keeps_zones_keys_sources_and_cloud_records(
             product.start()
             async with connect(product.kubeconfig) as client:
                 scenario = Scenario(product, client, outside, tmp_path)
-                await scenario.populate(previous.entry)
+                await scenario.populate(previous)
                 before, uids, serials = await scenario.read_state(), await scenario.read_uids(), scenario.serials()
 
                 # Old pods keep running for a while with the new CRDs, and then also with the new roles and Providers.

@@ -41,7 +41,7 @@ async def test_upgrade_keeps_zones_keys_sources_and_cloud_records(tmp_path: Path
             product.start()
             async with connect(product.kubeconfig) as client:  # The credentials must survive too.
                 scenario = Scenario(product, client, outside, tmp_path)
-                await scenario.populate(previous.entry)
+                await scenario.populate(previous)
                 member = create_token(previous.entry, product)
                 before, uids, serials = await scenario.read_state(), await scenario.read_uids(), scenario.serials()
 
@@ -71,7 +71,7 @@ async def test_backup_has_every_kind_and_restores_into_an_empty_installation(tmp
             product.start()
             async with connect(product.kubeconfig) as client:
                 scenario = Scenario(product, client, outside, tmp_path)
-                await scenario.populate(previous.entry)
+                await scenario.populate(previous)
                 before = await scenario.read_state()
             product.stop()
 

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 import yaml
-from packaging.version import Version
 
 from controllers.manifests import manifests
 from tests.rules.source import ROOT
@@ -19,17 +18,17 @@ from tests.upgrade.fields import (
     find_unread_fields,
     read_manifests,
 )
-from tests.upgrade.previous import extract_previous_version, list_releases
+from tests.upgrade.previous import extract_previous_version, list_releases, parse_version
 
 VERSION_FILES = ("pyproject.toml", "helm/Chart.yaml", "server/native/Cargo.toml")
 
 
-def read_versions(root: Path) -> set[Version]:
+def read_versions(root: Path) -> set[tuple[int, ...]]:
     """Return the versions of the package, the chart, the images and the crate."""
     package, chart, crate = ((root / name).read_text(encoding="utf-8") for name in VERSION_FILES)
     texts = [tomllib.loads(package)["project"]["version"], tomllib.loads(crate)["package"]["version"]]
     texts += [yaml.safe_load(chart)[field] for field in ("version", "appVersion")]
-    return set(map(Version, texts))
+    return set(map(parse_version, texts))
 
 
 @pytest.mark.parametrize("revision", list_releases())
