@@ -204,7 +204,7 @@ def test_cname_into_a_child_zone_works_behind_a_forwarder(
     assert "get A 10.0.0.9" in conclusion(cli, f"pi.lab.{domain}", f"--resolver={forwarder}")
 
 
-def test_doctor_and_trace_advise_the_automatic_delegation(cli: Cli, domain: str) -> None:
+def test_doctor_and_trace_accept_a_child_that_its_signed_parent_has_delegated(cli: Cli, domain: str) -> None:
     def doctor_advice() -> list[str]:
         findings = json.loads(cli.run("doctor", "-o", "json").stdout)["findings"]
         return [each["remedy"] for each in findings if (each["subject"], each["result"]) == (f"c.{domain}", "failed")]
@@ -212,8 +212,5 @@ def test_doctor_and_trace_advise_the_automatic_delegation(cli: Cli, domain: str)
     cli.ok("zone", "create", domain, "--dnssec")
     cli.ok("zone", "create", f"c.{domain}", "--no-delegate")
     cli.ok("record", "add", f"www.c.{domain}", "A", "192.0.2.4")
-    (advice,) = doctor_advice()
-    assert advice.endswith("--delegate`")
-    assert advice in conclusion(cli, f"www.c.{domain}", code=1)
-    run_command(cli, advice)
+    cli.ok("trace", f"www.c.{domain}")
     assert doctor_advice() == []

@@ -219,7 +219,9 @@ def test_rebuilt_cluster_updates_the_names_of_its_ingresses(provider: str) -> No
         cluster.apply(site.public.zone_class(), zone)
         publish(site, SHOP, "web")
         ((result, message),) = findings(cluster)
-        assert (result, "does not track ownership" in message) == ("warning", True)
+        # On an RFC 2136 server, the records would list the zone's names for anyone, so doctor does not ask for them.
+        is_advised = provider != "rfc2136"
+        assert (result == "warning", "does not track ownership" in message) == (is_advised, is_advised)
 
         cluster.cli.ok("zone", "set", site.domain, "-n", PLATFORM, "--owner-id", "prod", "--yes")
         assert [result for result, _ in findings(cluster)] == ["ok"]
