@@ -38,6 +38,8 @@ from operations.read.setting import (
     DNSSEC,
     NAME_SERVERS,
     NOTIFY,
+    OFF,
+    OWNER_ID,
     SETTINGS,
     Edits,
     ListMode,
@@ -176,6 +178,10 @@ class EditClass(Step):
         for each in self.zones:
             if each.is_requested and each.header and not problems:
                 problems = await _wait_for_header(client, each.zone, each.header, timeout_s, self.system_namespace)
+        for each in self.zones:
+            if each.is_requested and not problems and any(row.name == OWNER_ID.label for row in self.settings):
+                check = partial(_is_tracked_as, OWNER_ID.shown(self.spec))
+                problems = await wait_for(client, ZONES, [each.zone.manifest], check, timeout_s)
         return problems or await wait_for_changes(client, written, timeout_s)
 
 
@@ -405,6 +411,18 @@ async def _wait_for_header(
         return WaitState(True) if reported == {each.name for each in header.name_servers} else _not_yet(obj)
 
     return await wait_for(client, ZONES, [zone.manifest], has_name_servers, timeout_s)
+
+
+def _is_tracked_as(owner_ids: Sequence[str], zone: Manifest | None) -> WaitState:
+    """Wait until the provider has tried a new owner ID. A key may be allowed to write records, but not those of tracking."""
+    ownership = StoredZone.parse(zone).status.ownership if zone is not None else None
+    if OFF in owner_ids:
+        return WaitState(True)
+    if ownership is None or ownership.owner_id not in owner_ids:
+        return _not_yet(zone)
+    if ownership.problem is not None:
+        warn(f"ownership tracking does not work yet ({ownership.problem.reason}): {ownership.problem.message}")
+    return WaitState(True)
 
 
 def _not_yet(zone: Manifest | None) -> WaitState:

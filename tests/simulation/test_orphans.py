@@ -285,7 +285,7 @@ def test_move_waits_for_a_retained_record_which_no_confirmation_removes() -> Non
 # Problems
 
 
-def test_zone_create_reports_a_key_that_cannot_write_ownership_records(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_commands_report_a_key_that_cannot_write_ownership_records(monkeypatch: pytest.MonkeyPatch) -> None:
     apply_update = primary._apply_update
 
     def allow_only_apps(zone: dns.zone.Zone, update: dns.message.Message) -> Rcode:
@@ -299,9 +299,11 @@ def test_zone_create_reports_a_key_that_cannot_write_ownership_records(monkeypat
         key_file.write_text(f'key "{KEY_NAME}" {{ algorithm hmac-sha256; secret "{SECRET}"; }};')
         connection = ("--provider", "rfc2136", "--primary", f"{HOST}:{RFC2136_PORT}", "--tsig-keys", str(key_file))
 
-        created = cluster.cli.run("zone", "create", "example.test", *connection)
+        cluster.cli.ok("zone", "create", "example.test", *connection)
 
-        assert (created.code, "WriteRefused" in created.stderr) == (0, True), created
+        tracked = cluster.cli.run("zone", "set", "example.test", "--owner-id", "prod", "--yes")
+
+        assert "WriteRefused" in tracked.stderr, tracked
         for command in (("zone", "list"), ("zone", "show", "example.test")):
             assert "WriteRefused" in cluster.cli.run(*command).output
         assert [each["result"] for each in findings(cluster)] == ["failed"]
