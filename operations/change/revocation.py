@@ -18,7 +18,6 @@ from operations.output.notices import warn
 from operations.read.credentials import Credential, list_parts
 from operations.read.objects import parse_each, parse_required
 from operations.read.store import find_owner
-from standalone.tokens import secret_key
 
 
 async def delete_key(client: Client, name: ObjectKey) -> list[ObjectKey]:
@@ -76,6 +75,8 @@ class Revocation(Step):
         return ()
 
     async def write(self, context: WriteContext) -> None:
+        from standalone.tokens import secret_key  # Slow to import.
+
         for each in self.credentials:
             with suppress(NotFound):
                 if each.key:

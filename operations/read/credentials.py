@@ -19,7 +19,6 @@ from operations.read.manifests import zone_ref_key
 from operations.read.objects import parse_each, parse_required
 from operations.read.reader import Reader
 from operations.read.selection import in_zones
-from operations.read.tokens import list_tokens
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +60,8 @@ async def list_credentials(reader: Reader, zones: Collection[ObjectKey]) -> Zone
     found: list[Credential] = []
     if not zones:
         return ZoneCredentials(found)
+    from operations.read.tokens import list_tokens  # Slow to import, and an edit of records does not need it.
+
     with suppress(Forbidden, ResourceNotServed):
         namespaces = sorted({each.namespace for each in zones})
         for each in await reader.list_visible(UPDATE_KEYS, *namespaces, where=in_zones(zones)):
