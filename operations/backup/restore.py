@@ -113,7 +113,7 @@ def _find_lost_state(backup: Objects, live: Objects) -> Iterator[str]:
     """Yield a line for each thing that a restore repairs although the objects that users write are as in the backup."""
     for key, saved in sorted(backup[SECRETS].items()):
         data = live[SECRETS].get(key, saved).get("data", {})
-        if _is_dnssec(saved) and merge_keys(data, saved.get("data", {})) != data:
+        if _is_dnssec(saved) and data not in (saved.get("data", {}), merge_keys(data, saved.get("data", {}))):
             yield f"reset the DNSSEC keys in Secret {key}"
     for ref in (ZONE_HISTORIES, HOSTED_ZONES):
         for key in sorted(backup[ref].keys() - live[ref].keys()):

@@ -7,13 +7,14 @@ from contextlib import suppress
 from typing import Final
 
 from controllers.api.zone import ReachableFrom
-from controllers.api.zone_tree import Servers, declared_reach
+from controllers.api.zone_tree import Servers
 from kube.errors import Forbidden
 from operations.read.objects import StoredZone, servers_of
 from operations.read.reader import Reader
 from operations.read.selection import EVERYTHING, mentioning
 from operations.read.store import short_name
 from operations.read.values import DEFAULT, InputError
+from zonemodel.name import ancestors
 
 FIELD: Final = "reachable-from"
 CHOICES: Final = {DEFAULT: None, "internet": ReachableFrom.INTERNET, "private-network": ReachableFrom.PRIVATE_NETWORK}
@@ -37,12 +38,14 @@ def format_reach(value: ReachableFrom | None) -> str:
 def find_exposed_zones(zones: Sequence[tuple[StoredZone, Servers]]) -> Iterator[tuple[StoredZone, StoredZone]]:
     """Yield each private Zone whose name servers also serve a public Zone, together with one such public Zone."""
     certain = {servers: zone for zone, servers in zones if servers.is_certainly_public}
-    public = {servers: zone for zone, servers in zones if servers.is_public} | certain
+    inferred = {(servers, zone.domain): zone for zone, servers in zones if servers.is_inferred}
     for zone, servers in zones:
-        # If both answers are only defaults, the private Zone is more likely a trial on 127.0.0.1 than a secret.
-        candidates = public if declared_reach(zone) is not None else certain
-        if servers.is_private and servers.group is not None and servers in candidates:
-            yield zone, candidates[servers]
+        if not servers.is_private or servers.group is None:
+            continue
+        # A zone that is public only by default counts if it is a parent. Any other is more likely a trial or an example.
+        parents = (inferred.get((servers, each)) for each in ancestors(zone.domain))
+        if public := certain.get(servers) or next(filter(None, parents), None):
+            yield zone, public
 
 
 def describe_exposed_zone(private: StoredZone, public: StoredZone) -> tuple[str, str]:

@@ -14,7 +14,7 @@ from kube.client import Client
 from kube.errors import Forbidden, Invalid, NotFound
 from kube.objects import Manifest
 from operations.change.diff import Row, Section, compare_changes
-from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
+from operations.change.proposal import Effect, Fate, Proposal, Step, Wait, WriteContext
 from operations.change.records import Change, wait_for_changes
 from operations.change.waiting import as_wait
 from operations.read.conditions import WaitState
@@ -38,7 +38,8 @@ class Approve(Step):
     writes: Sequence[Change]
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect(self.zone, self.writes)]
+        # The confirmation lets a terminating Zone go, and its parent can then get the names of its sources.
+        return [Effect(self.zone, self.writes, Fate.DELETED if self.zone.deleting else Fate.KEPT)]
 
     def sections(self) -> Sequence[Section]:
         return [Section(self.rows)]

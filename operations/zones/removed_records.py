@@ -46,12 +46,14 @@ class RemovedRecords:
         unpublished: Those among them that published nothing, for example because another RecordSet had the name.
         total: The number of RecordSets when the deletion began, if they were too many to copy.
         is_complete: False if neither the annotation nor the history covers the whole deletion.
+        is_from_history: Whether RecordSets were deleted, and only the history has them.
     """
 
     manifests: dict[ObjectKey, Manifest]
     unpublished: frozenset[ObjectKey] = frozenset()
     total: int = 0
     is_complete: bool = True
+    is_from_history: bool = False
 
 
 async def remember_records(client: Client, zone: StoredZone, records: Sequence[Record], *, are_erased: bool) -> None:
@@ -104,7 +106,10 @@ async def find_removed_records(client: Client, zone: StoredZone) -> RemovedRecor
         began += timedelta(seconds=1)
     deletions, has_history = await _read_deletions(client, zone, began)
     manifests = {each.key: _from_history(zone, each) for each in deletions} | copied.manifests
-    return RemovedRecords(manifests, copied.unpublished, copied.total, copied.is_complete or has_history)
+    is_from_history = bool(deletions) and not copied.is_complete
+    return RemovedRecords(
+        manifests, copied.unpublished, copied.total, copied.is_complete or has_history, is_from_history
+    )
 
 
 async def _read_deletions(client: Client, zone: StoredZone, began: datetime) -> tuple[list[RecordChange], bool]:

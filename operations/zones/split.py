@@ -109,7 +109,9 @@ async def _find_parent(reader: Reader, step: CreateZone | AwaitZone) -> StoredZo
 def _with_parents_settings(step: CreateZone, parent: StoredZone) -> CreateZone:
     *others, zone = step.objects
     spec = zone["spec"] | inherit_sharing(parent, step.zone)
-    if sources := _inherit_sources(parent, step.zone):
+    # The selectors and filters of a public parent leave out the very sources that a private child is for.
+    is_private = step.effects()[0].servers.stays_out_of(servers_of(parent))
+    if not is_private and (sources := _inherit_sources(parent, step.zone)):
         spec["sources"] = sources if sources.keys() & {"select", "fallback"} else sources | spec.get("sources", {})
     return replace(step, objects=[*others, zone | {"spec": spec}])
 

@@ -228,7 +228,7 @@ def test_public_zone_copies_no_new_private_address() -> None:
 
 @pytest.mark.parametrize("provider", ["cloudflare", "rfc2136"])
 def test_terminating_private_child_keeps_its_names_out_of_the_parent(provider: str) -> None:
-    with run(provider) as (cluster, _):
+    with run(provider) as (cluster, cli):
         parent = connect_primary(cluster) if provider == "rfc2136" else add_parent(cluster, provider)
         child = lan_child(cluster)
         settle(cluster)
@@ -240,10 +240,19 @@ def test_terminating_private_child_keeps_its_names_out_of_the_parent(provider: s
         assert (published(parent, "cam.home"), published(parent, "later.home")) == ((), ())
         assert state_of(cluster, "cam.home.shop.test") == "Frozen/ZoneDeleting"
 
-        confirmation = (cluster.get(child) or {})["status"]["blockedChange"]["confirmation"]
-        cluster.patch(child, {"metadata": {"annotations": {"dns.appthrust.io/confirm-change": confirmation}}})
+        assert f"+ cam.home.shop.test 300 A {OLD}" in cli.ok("zone", "confirm", "home", "--yes")
         settle(cluster)
         assert (cluster.get(child), published(parent, "cam.home")) == (None, (OLD,))
+
+
+def test_lan_child_does_not_inherit_the_filters_of_its_public_parent() -> None:
+    with run("cloudflare") as (cluster, cli):
+        add_parent(cluster, "cloudflare", sources={"select": [{"kinds": ["Service"]}], "excludeNetworks": ["private"]})
+        settle(cluster)
+        create_lan_child(cli)
+        expose(cluster, "tv.home.shop.test", NEW)
+        settle(cluster)
+        assert View(cluster, "", "home.shop.test").answers("tv") == only(NEW)
 
 
 def test_skip_public_parents_means_a_private_network() -> None:
@@ -441,3 +450,14 @@ def test_child_that_a_signed_parent_may_not_delegate_is_not_live() -> None:
         cluster.apply(parent.zone(allowedRecordSets=[grant]))
         settle(cluster)
         assert (denies_child(cluster), state_of(cluster, "x.lab.corp.test")) == (False, LIVE)
+
+
+def test_lan_child_on_the_servers_of_a_parent_that_is_public_by_default_gets_a_warning() -> None:
+    with run() as (cluster, cli):
+        add_parent(cluster, "hosted")
+        settle(cluster)
+        assert "--server-group" in create_lan_child(cli)
+        assert (
+            "--server-group"
+            not in cli.run("zone", "create", "trial.test", "--name-server=ns.trial.test=127.0.0.1").stderr
+        )

@@ -320,8 +320,8 @@ class ZoneDirectory:
         old = self.zone(key)
         if old is None or not is_moving_to(old, zone):
             yield _denied(
-                f"Zone {key} already holds {domain}. Ask its owner for a grant instead, or to move the zone with the "
-                f"annotation {MOVE_TO}: {zone.key}"
+                f"Zone {key} already holds {domain}, and further views of that domain must be in its namespace. "
+                f"Ask its owner for a grant instead, or to move the zone with the annotation {MOVE_TO}: {zone.key}"
             )
         elif not old.deleting:
             yield _denied(f"Zone {key} holds {domain} until its owner deletes it, which starts the move to this Zone.")

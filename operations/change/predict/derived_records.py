@@ -11,9 +11,9 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 
 from controllers.api.condition import ConditionResult
+from controllers.api.delegation import is_signed
 from controllers.api.derived import INCLUDED, REVERSE, WILDCARD, derivation_of
 from controllers.api.record_set import RecordSet, parse_record_set
-from controllers.api.traits import traits_of
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnit
 from controllers.apps.include.plan import Tenancy, ZoneState, find_include_problem, plan_include
@@ -51,6 +51,11 @@ class Followers:
         changed = [*edited, *(after.zones[each.key] for each in plan.zones if each.key in after.zones)]
         namespaces = {each.meta.namespace for each in changed}
         domains = {each.spec.domain_name for each in changed}
+        signed = {
+            each.spec.domain_name
+            for each in before.zones.values()
+            if each.status.provider and is_signed(each.status.provider.data)
+        }
         zones, children = set(), set()
         for zone in (*before.zones.values(), *after.zones.values()):
             namespace, domain = zone.meta.namespace, zone.spec.domain_name
@@ -59,8 +64,8 @@ class Followers:
             is_above_change = any(domain in ancestors(each) for each in domains)
             if derives_records and (namespace in namespaces or is_above_change):
                 zones.add(zone.key)
-            # A signed parent also delegates a hosted child that does not ask for it.
-            may_be_delegated = zone.spec.delegation is not None or traits_of(zone.spec.provider.name).has_server_groups
+            # A signed parent also delegates a child that does not ask for it.
+            may_be_delegated = zone.spec.delegation is not None or not signed.isdisjoint(ancestors(domain))
             if may_be_delegated and not domains.isdisjoint((domain, *ancestors(domain))):
                 children.add(ObjectKey(namespace, domain))
         return cls(zones, children)

@@ -66,10 +66,13 @@ def _gives_records_to_public_zone(proposal: Proposal, written: Sequence[StoredZo
     for effect in proposal.effects:
         if effect.changes and publishes_to_internet(effect.zone):
             return True
-        was_public = servers_of(effect.zone).is_certainly_public or is_moving_to_cloud(effect.zone)
-        if effect.zone.key in public and not was_public:
+        if effect.zone.key in public and not _is_certainly_public(effect.zone):
             return True
     return False
+
+
+def _is_certainly_public(zone: StoredZone) -> bool:
+    return servers_of(zone).is_certainly_public or is_moving_to_cloud(zone)
 
 
 async def _may_reach_public_zone(reader: Reader, effects: Sequence[Effect]) -> bool:
@@ -80,9 +83,9 @@ async def _may_reach_public_zone(reader: Reader, effects: Sequence[Effect]) -> b
     for effect in (each for each in effects if each.zone.is_readable):
         zone = effect.zone
         writes_private = any(each.new and _has_private_address(each.new) for each in effect.changes)
-        if writes_private and not effect.is_chosen and publishes_to_internet(zone):
+        if writes_private and not effect.is_chosen and _is_certainly_public(zone):
             return True
-        if publishes_to_internet(zone) and await _may_have_private_successor(reader, effect):
+        if _is_certainly_public(zone) and await _may_have_private_successor(reader, effect):
             return True
         if await _may_be_copied_to_public_zone(reader, effect, writes_private=writes_private):
             return True

@@ -83,7 +83,7 @@ async def test_flag_of_a_provider_that_is_off_is_visible_without_a_click(
 
 async def test_proxy_is_switched_on_kept_and_switched_off(page: Page, product: Product) -> None:
     user = await sign_in(page, product)
-    switch = user.page.get_by_role("switch")
+    switch = user.page.get_by_role("switch", name="Proxy through Cloudflare")
     await user.click("shop.example")
     await user.sees("DNS only", WWW)
     await user.click("Edit www CNAME")
