@@ -276,6 +276,7 @@ WRITERS: Final = {
     "operations/change/records.py": "recordset",
     "operations/change/builder.py": "import",
     "operations/zones/history.py": "rollback",
+    "operations/zones/removed_records.py": "recordset",
     "operations/zones/split.py": "recordset",
     "operations/zones/undelete.py": "recordset",
     "controllers/apps/endpoint/writer.py": "endpointrecordset",
