@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Container, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -119,7 +120,7 @@ class Pruner:
         if meta.uid != uid:
             return None
         if not meta.deleting:
-            if reason := blocked_reason or await self._in_use_reason(orphan):
+            if reason := blocked_reason or _explain_empty_file(orphan.file) or await self._in_use_reason(orphan):
                 return f"not pruned  {orphan} has no manifest; {reason}"
             await self._client.delete(orphan.ref, name=orphan.name, namespace=orphan.namespace, uid=uid)
         return f"pruning     {orphan}"
@@ -143,6 +144,14 @@ def _referenced_keys(obj: Mapping[str, Any], field: str) -> list[ObjectKey]:
         places.append(move["standby"])
     targets = (each[field] for each in places)
     return [ObjectKey(each.get("namespace") or obj["metadata"]["namespace"], each["name"]) for each in targets]
+
+
+def _explain_empty_file(path: Path) -> str:
+    """Return why the objects of an empty file stay. A command that should have written the file has probably failed."""
+    with suppress(OSError):
+        if path.stat().st_size == 0:
+            return f"{path} is empty; to prune its objects, delete the file"
+    return ""
 
 
 def _absolute(path: Path) -> Path:

@@ -183,6 +183,17 @@ async def test_manifest_removed_while_stopped(
     assert names == ({"kept"} if message.startswith("pruning") else {"kept", "gone"})
 
 
+async def test_objects_of_an_emptied_file_stay_until_the_file_is_deleted(client: Client, tmp_path: Path) -> None:
+    write(tmp_path / "kept.yaml", config_map("kept"))
+    generated = write(tmp_path / "generated.yaml", config_map("generated"))
+    await make_source(client, tmp_path).apply_all()
+    generated.write_text("")
+    await watch_until(make_source(client, tmp_path, prune=True), "generated.yaml is empty")
+    assert len((await client.list(CONFIG_MAPS, namespace="default")).items) == 2
+    generated.unlink()
+    await watch_until(make_source(client, tmp_path, prune=True), "pruning     ConfigMap default/generated")
+
+
 async def test_zone_is_pruned_only_after_its_record_sets(client: Client, tmp_path: Path) -> None:
     for plural in ("zones", "recordsets"):
         shutil.copy(Path(__file__).parents[3] / f"crds/{plural}.dns.appthrust.io.yaml", tmp_path)
