@@ -28,12 +28,13 @@ async def choose_view_settings(client: Client, zone: StoredZone, servers: Server
 
     Neither selector takes a source away from another view. Raises KubeError.
     """
-    first = await _find_view_without_selectors(client, zone)
+    views = await _list_other_views(client, zone)
+    first = next((each for each in views if not (each.spec.sources or ALL_SOURCES).has_selectors), None)
     if first is None:
         return {}, []
     command = f"dns-api zone sources {zone.key} --select ingress-class=CLASS"
-    if may_widen_audience(servers, servers_of(first)):
-        # The names of the first view may be private, so only a deliberate step may put one of them into this view.
+    if any(may_widen_audience(servers, servers_of(each)) for each in views):
+        # The names of another view may be private, so only a deliberate step may put one of them into this view.
         selector = {"labels": {"matchLabels": {PUBLIC_LABEL: "true"}}}
         note = f"Zone {zone.key} publishes only the sources with the label {PUBLIC_LABEL}=true. To add more, run `{command}`."
         return {"sources": {"fallback": [selector]}}, [note]
@@ -50,14 +51,12 @@ async def choose_view_settings(client: Client, zone: StoredZone, servers: Server
     return fields | shared, notes
 
 
-async def _find_view_without_selectors(client: Client, zone: StoredZone) -> StoredZone | None:
+async def _list_other_views(client: Client, zone: StoredZone) -> list[StoredZone]:
+    """Return the Zones that compete with a new Zone for the sources of its domain."""
     if zone.spec.read_only_reason is not None:
-        return None
+        return []
     views: list[StoredZone] = []
     with suppress(Forbidden):
         views = await fetch_zones(client, zone.meta.namespace, with_domain([zone.domain]))
-    for view in views:
-        takes_sources = view.domain == zone.domain and view.spec.read_only_reason is None and not view.meta.deleting
-        if takes_sources and not (view.spec.sources or ALL_SOURCES).has_selectors:
-            return view
-    return None
+    writable = (each for each in views if each.spec.read_only_reason is None and not each.meta.deleting)
+    return [each for each in writable if each.domain == zone.domain]

@@ -89,6 +89,7 @@ def transfer(server: DnsClient) -> str:
 
 @pytest.mark.cluster
 def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views) -> None:
+    views.cli.ok("zone", "sources", "internal", "--select=none")  # `zone create` has given the second view a selector.
     views.ingress("inner", "internal", "10.0.0.7")
     views.ingress("outer", "public", "203.0.113.7")
     poll_until(lambda: "(AmbiguousZone)" in views.cli.ok("get", "events", "-o", "json"), "a warning on the sources")
@@ -193,9 +194,9 @@ def test_snapshot_returns_to_its_group_if_its_label_is_changed(views: Views) -> 
 
 @pytest.mark.cluster
 def test_zone_waits_for_the_servers_of_its_own_group(views: Views) -> None:
-    views.cli.ok("zone", "create", DOMAIN, "--server-group=absent", "--name-server=ns.example.net", "--no-wait")
+    views.cli.ok("zone", "create", "other.test", "--server-group=absent", "--name-server=ns.example.net", "--no-wait")
     poll_until(lambda: bool(re.search(r"ProviderUnavailable .* absent", views.cli.ok("zone", "list"))), "the status")
-    views.cli.ok("zone", "delete", f"{DOMAIN}-absent")
+    views.cli.ok("zone", "delete", "other.test-absent")
     views.cli.ok("verify", "internal")
 
 

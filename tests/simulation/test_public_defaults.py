@@ -369,6 +369,21 @@ def test_public_second_view_gets_only_the_sources_that_are_chosen_for_it() -> No
         cli.ok(*(each.replace("CLASS", "public") for each in choose))
 
 
+def test_second_public_view_does_not_get_the_sources_of_a_lan_view() -> None:
+    with run("cloudflare", "route53") as (cluster, cli):
+        add_parent(cluster, "cloudflare")
+        cli.ok(
+            "zone", "create", "shop.test", "--name=lan", "--provider=hosted", f"--name-server=ns.shop.test={LAN_SERVER}"
+        )
+        cli.ok("zone", "sources", "lan", "--select=labels=view=lan")
+        expose(cluster, "secret.shop.test", OLD, labels={"view": "lan"})
+        second = View(cluster, "second", "shop.test", "route53")
+        cluster.apply(second.zone_class())
+        cli.ok("zone", "create", "shop.test", "--name=second", "--zone-class=second", "--timeout=600s")
+        settle(cluster)
+        assert (View(cluster, "lan", "shop.test").answers("secret"), published(second, "secret")) == (only(OLD), ())
+
+
 def test_views_without_selectors_or_records_publish_nothing() -> None:
     with run("cloudflare") as (cluster, _):
         parent = add_parent(cluster, "cloudflare")
