@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from controllers.api.group import FALLBACK_ANNOTATION, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from tests.product.claim import ZONE, ZONE_CLASS, claim, zone_class
 from tests.product.contract.fake_provider import (
     IDENTITY,
@@ -228,6 +229,20 @@ async def record_set_conflict(harness: Harness) -> None:
     await harness.apply(CONFLICTING.manifest(name="contender"))
 
 
+async def fallback_waits_for_a_source(harness: Harness) -> None:
+    await harness.set_up()
+    spec = {"hostnames": [f"www.{harness.domain}"], "targets": [{"type": "IPAddress", "value": "192.0.2.77"}]}
+    ref = ENDPOINT_RECORD_SETS
+    metadata = {"namespace": harness.namespace, "name": "source"}
+    await harness.client.create(
+        ref, {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata, "spec": spec}
+    )
+    await harness.until_exists(ref, "source", lambda obj: obj.get("status", {}).get("state") == "Live")
+    fallback = WWW.manifest()
+    fallback["metadata"]["annotations"] = {FALLBACK_ANNOTATION: "true"}
+    await harness.apply(fallback)
+
+
 async def domain_conflict(harness: Harness) -> None:
     await harness.set_up()
     await harness.apply(zone(harness.domain, name="second"))
@@ -315,6 +330,7 @@ CORE_CASES = [
     ),
     reason_case(zone_unit_full, "RecordSet Accepted=Unknown ReconcileError", RecordSet="www-txt"),
     reason_case(record_set_conflict, "RecordSet Accepted=False RecordSetConflict", RecordSet="contender"),
+    reason_case(fallback_waits_for_a_source, "RecordSet Accepted=False Fallback"),
     reason_case(
         domain_conflict,
         "Zone Programmed=False ProviderConflict",

@@ -147,7 +147,9 @@ def _create_one_of(run: Run, dice: Dice, zones: list[Zone]) -> None:
 def _choose_reachability(dice: Dice, zone: Zone) -> list[str]:
     """Return the options of `zone create` that say who reaches a zone, and tell the model what the command will store."""
     if zone.reachable_from is not None:
-        return ["--reachable-from", _REACHABLE_FROM[zone.reachable_from]]
+        # A parent about which nothing is known gets private glue only on request.
+        is_unknown = zone.parent is not None and zone.parent.reachability is None
+        return ["--reachable-from", _REACHABLE_FROM[zone.reachable_from], *["--delegate"] * is_unknown]
     if zone.parent is None:
         return []
     if zone.place.provider == "rfc2136":  # The command cannot know the addresses of such a server.
