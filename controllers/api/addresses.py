@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import ROUTING
 from zonemodel.records.model import is_address
 
+if TYPE_CHECKING:
+    from controllers.api.zone_unit import UnitRecordSet
+
 _HINTS: Final = re.compile(r'ipv[46]hint="?([^\s"]+)')
 
 
-def list_addresses(spec: RecordSetSpec) -> list[str]:
+def list_addresses(spec: RecordSetSpec | UnitRecordSet) -> list[str]:
     """Return the addresses in an A or AAAA RecordSet, including its routing, or the hints of SVCB records (RFC 9460)."""
     texts: list[str] = []
     if body := spec.a or spec.aaaa:

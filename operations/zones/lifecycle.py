@@ -228,7 +228,15 @@ async def _find_candidates(client: Client, request: ZoneRequest, classes: Sequen
     names_provider = request.provider is not None or bool(request.adopted_id)
     if not names_provider and hosted != eligible and await find_up_address(client):
         return hosted  # `dns-api up` serves a zone itself, whichever providers have been connected since.
-    return eligible
+    if names_provider or hosted == eligible:
+        return eligible
+    # In the class of the domain's first Zone, a second view would be the same cloud zone, or another public one.
+    views: list[StoredZone] = []
+    with suppress(Forbidden):
+        views = await Reader(client, request.namespace).list_zones_above([request.domain])
+    others = (each for each in views if each.domain == request.domain and each.key.name != request.zone_name)
+    taken = {each.spec.zone_class_ref.resolve_key(each.key.namespace) for each in others}
+    return [each for each in eligible if each in hosted or each.key not in taken]
 
 
 def _build(

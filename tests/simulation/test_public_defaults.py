@@ -207,6 +207,21 @@ def test_zone_that_becomes_public_keeps_its_private_addresses_through_a_split_an
         assert (view.answers("nas.lab"), view.answers("tv")) == (only(LATER), only(NEW))
 
 
+def test_undelete_keeps_published_private_addresses() -> None:
+    with run("cloudflare") as (cluster, cli):
+        parent = add_parent(cluster, "cloudflare", sources={"excludeNetworks": []})
+        cluster.patch(parent.zone_class(), {"spec": {"deletionProtection": True}})
+        expose(cluster, "nas.shop.test", NEW)
+        expose(cluster, "both.shop.test", NEW, OLD)
+        settle(cluster)
+        cli.ok("zone", "sources", "shop", "--exclude-network=default")
+        cluster.delete(parent.zone())
+        settle(cluster)
+        cli.ok("zone", "undelete", "shop")
+        settle(cluster)
+        assert (published(parent, "nas"), published(parent, "both")) == ((NEW,), (NEW, OLD))
+
+
 def test_public_zone_copies_no_new_private_address() -> None:
     with run("cloudflare") as (cluster, cli):
         parent = add_parent(cluster, "cloudflare", sources={"select": [{"kinds": ["Service"]}], "excludeNetworks": []})
@@ -351,6 +366,16 @@ def test_second_view_does_not_stop_the_names_of_the_first(way: str) -> None:
         assert (published(parent, "www"), published(parent, "new")) == ((OTHER_PUBLIC,), (OLD,))
         assert (state_of(cluster, "www.shop.test"), state_of(cluster, "new.shop.test")) == (LIVE, LIVE)
         assert lan.answers("nas") == (only(NEW) if way == "command" else only())
+
+
+def test_second_view_does_not_default_to_the_cloud_class_of_the_first() -> None:
+    with run("cloudflare") as (cluster, cli):
+        add_parent(cluster, "cloudflare")
+        settle(cluster)
+        assert "--name-server" in cli.fails("zone", "create", "shop.test", "--name=lan")
+        cluster.apply(View(cluster, "hosted", "shop.test").zone_class())
+        cli.ok("zone", "create", "shop.test", "--name=lan")
+        assert stored_spec(cluster, "lan")["zoneClassRef"]["name"] == "hosted"
 
 
 def test_public_second_view_gets_only_the_sources_that_are_chosen_for_it() -> None:

@@ -23,13 +23,18 @@ from controllers.api.record_set import RecordSet, accepted_reason
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import Servers, withholds_private_addresses
+from controllers.api.zone_unit import items_of
 from controllers.apps.endpoint.defaults import defaults_of
 from controllers.apps.shared.context import AppContext
 from kube.objects import ObjectKey
+from zonemodel.name import Fqdn, relative_to
 
 
 class PublishedRecords(Protocol):
     """The part of `HostnameInputs` that shows what is published for a hostname."""
+
+    @property
+    def hostname(self) -> str: ...
 
     @property
     def record_sets(self) -> Sequence[RecordSet]: ...
@@ -105,7 +110,12 @@ class Precedent:
             return ()
         at_name = self.inputs.record_sets_at_name(self.zone)
         published = (each for each in at_name if _has_records(each, self.inputs))
-        return {address for each in published for address in list_addresses(each.spec)}
+        addresses = {address for each in published for address in list_addresses(each.spec)}
+        # An undeletion replaces the RecordSets, and for a moment only the ZoneUnit has their records.
+        name = relative_to(Fqdn(self.inputs.hostname), Fqdn(self.zone.spec.domain_name))
+        items = (each for each in items_of(self.inputs.context.units_of(self.zone.key)) if each.name == name)
+        replaced = (each for each in items if self.inputs.context.record_sets.get(each.key) is None)
+        return addresses.union(*(list_addresses(each) for each in replaced if not each.deletion_requested))
 
 
 def _has_records(record_set: RecordSet, inputs: PublishedRecords) -> bool:
