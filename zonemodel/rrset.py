@@ -41,14 +41,14 @@ class RRsetVariant:
 class ZoneData:
     """A complete zone with a lowercase `origin`, unordered RRsets and exactly one SOA record.
 
-    `warnings` lists problems corrected during parsing, and `skipped` counts the RRsets that were dropped.
+    `warnings` lists problems corrected during parsing, and `skipped` the RRsets that were outside the zone.
     `comments` has the comments that follow the records of a set, by owner and type.
     """
 
     origin: WireName
     rrsets: tuple[RRset, ...]
     warnings: tuple[str, ...] = field(default=(), compare=False)
-    skipped: int = field(default=0, compare=False)
+    skipped: tuple[tuple[WireName, int], ...] = field(default=(), compare=False)
     comments: Mapping[tuple[WireName, int], tuple[str, ...]] = field(default_factory=dict, compare=False)
 
 

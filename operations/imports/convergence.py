@@ -73,13 +73,15 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool, is_own_
         if _is_derived_here(new, editor):
             plan.left_alone[new.fqdn, new.type] = _DERIVED
         elif not is_own_listing and _needs_fallback(editor, new):
-            _plan_fallback(plan, editor, new, unplaced)
+            _plan_fallback(plan, editor, new, source, unplaced)
         elif old and _is_equal(old, new):
             if editor.is_own(old):
                 _plan_comment(plan, old, comment)
             elif old.meta.uid:  # The addresses of name servers have no RecordSet, and stay with the ZoneClass.
                 plan.left_alone[new.fqdn, new.type] = Writer(Origin.OTHER_WRITER, _name_holder(old))
-        elif obstacle := _find_obstacle(editor, new, pruned) or (old and _find_unread_value(old, new, unplaced)):
+        elif obstacle := _find_obstacle(editor, new, pruned) or (
+            old and _find_unread_value(old, new, source, unplaced)
+        ):
             plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
         else:
             fields = _merge_fields(editor.find(new.name, new.type) or old, new)
@@ -113,9 +115,11 @@ def _needs_fallback(editor: ZoneEditor, new: Record) -> bool:
     return is_same_answer or (own is not None and own.is_fallback)
 
 
-def _plan_fallback(plan: Convergence, editor: ZoneEditor, new: Record, unplaced: Sequence[SkippedRecordSet]) -> None:
+def _plan_fallback(
+    plan: Convergence, editor: ZoneEditor, new: Record, source: ZoneImport, unplaced: Sequence[SkippedRecordSet]
+) -> None:
     own, comment = _find_own(editor, new), _imported_comment(new)
-    if own and (obstacle := _find_unread_value(own, new, unplaced)):
+    if own and (obstacle := _find_unread_value(own, new, source, unplaced)):
         plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
         return
     plan.fallbacks.append(new)
@@ -157,12 +161,16 @@ def _pair_with_served(source: ZoneImport, editor: ZoneEditor) -> Iterator[tuple[
             yield new, old
 
 
-def _find_unread_value(old: Record, new: Record, unplaced: Sequence[SkippedRecordSet]) -> tuple[SkipReason, str] | None:
-    """Return an obstacle if a value that `new` lacks may be on one of the `unplaced` lines.
+def _find_unread_value(
+    old: Record, new: Record, source: ZoneImport, unplaced: Sequence[SkippedRecordSet]
+) -> tuple[SkipReason, str] | None:
+    """Return an obstacle if a value that `new` lacks may be on one of the `unplaced` lines, or under a wrong name.
 
     That is likely if such a line has the same name, or if the record set only loses values.
     """
     before, after = _values(old), _values(new)
+    if before - after and (new.name, new.type) in source.meant_sets:
+        return SkipReason.UNREADABLE, f"a value that it lacks may be in {new.fqdn}, which has lost its trailing dot"
     for line in unplaced if before - after else ():
         if line.name == new.name or after < before:
             return SkipReason.UNREADABLE, f"a value that it lacks may be in the unreadable {line.name} {line.type}"

@@ -197,8 +197,10 @@ def _find_apex(
     return owner
 
 
-def _drop_out_of_zone(sets: dict[tuple[WireName, int], _MutableRRset], apex: WireName, warnings: list[str]) -> int:
-    """Remove out-of-zone RRsets with a warning, and return the number removed."""
+def _drop_out_of_zone(
+    sets: dict[tuple[WireName, int], _MutableRRset], apex: WireName, warnings: list[str]
+) -> tuple[tuple[WireName, int], ...]:
+    """Remove out-of-zone RRsets with a warning, and return their owners and types."""
     outside = [key for key in sets if not is_within(key[0], apex)]
     if outside:
         others = f" and {len(outside) - 1} more record sets" if len(outside) > 1 else ""
@@ -206,7 +208,7 @@ def _drop_out_of_zone(sets: dict[tuple[WireName, int], _MutableRRset], apex: Wir
         warnings.append(f"{sets[outside[0]].location}: {description} (RFC 1035 section 5.2)")
     for key in outside:
         del sets[key]
-    return len(outside)
+    return tuple(outside)
 
 
 def format_zone_file(zone: ZoneData, *, repeats_comments: bool = False) -> str:

@@ -212,8 +212,8 @@ def test_out_of_zone_records_are_skipped_with_warning() -> None:
     zone = parse("a A 192.0.2.1\nwww.example.org. A 192.0.2.1\ncom. NS a\nnotexample.com. TXT x\n")
     assert {owner for owner, _ in sets_of(zone)} == {to_wire("example.com"), to_wire("a.example.com")}
     what = "skipped www.example.org. and 2 more record sets, outside the zone example.com."
-    assert (zone.skipped, zone.warnings) == (3, (f"zone.txt:5: {what} (RFC 1035 section 5.2)",))
-    assert parse("a A 192.0.2.1").skipped == 0
+    assert (len(zone.skipped), zone.warnings) == (3, (f"zone.txt:5: {what} (RFC 1035 section 5.2)",))
+    assert parse("a A 192.0.2.1").skipped == ()
 
 
 def test_differing_rrsig_ttls_cause_no_warning() -> None:
