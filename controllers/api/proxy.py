@@ -85,6 +85,12 @@ def is_proxied(options: Mapping[str, Any] | None, decision: ProxyDecision | None
     return decision is not None and decision.proxied
 
 
+def declare_proxy(spec: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a RecordSet's spec with the proxy turned on, for a copy that will lack the provider's decision."""
+    fields = {name: value for name, value in spec.items() if name != "ttl"}
+    return fields | {"options": {**(spec.get("options") or {}), **PROXIED_OPTIONS}}
+
+
 def leaves_proxy_open(provider: str, kind: RecordType, options: Mapping[str, Any] | None) -> bool:
     """Return whether the provider chooses the proxy setting of a RecordSet with this type and these `spec.options`."""
     return bool(traits_of(provider).has_proxy) and kind in PROXIABLE_TYPES and (options or {}).get("proxied") is None

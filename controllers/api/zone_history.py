@@ -55,6 +55,7 @@ class RecordChange(Model):
         tenant: The namespace that the record belongs to, if that is not the RecordSet's namespace. The change counts
             against the tenant's share of the log.
         disabled: Whether the records were deleted because the RecordSet was disabled, while the object was kept.
+        proxied: Whether the deleted records had a proxy that the provider had chosen, so that `old` does not show it.
     """
 
     namespace: str
@@ -66,6 +67,7 @@ class RecordChange(Model):
     old: Content | None = None
     new: Content | None = None
     disabled: bool | None = None
+    proxied: bool | None = None
 
     @property
     def key(self) -> ObjectKey:

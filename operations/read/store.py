@@ -17,7 +17,7 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABE
 from controllers.api.group import DESCRIPTION, FALLBACK_ANNOTATION, HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.managed_by import find_tool
 from controllers.api.meta import as_mapping
-from controllers.api.proxy import ProxyDecision, is_proxied, read_proxy_decision
+from controllers.api.proxy import ProxyDecision, declare_proxy, is_proxied, read_proxy_decision
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone import BlockCause, describe_read_only
@@ -350,6 +350,12 @@ class Record(StoredRecordSet):
     def proxy_decision(self) -> ProxyDecision | None:
         """The proxy setting that the provider has chosen, because `spec.options` has none."""
         return read_proxy_decision(as_mapping(as_mapping(self.manifest.get("status")).get("provider")).get("data"))
+
+    def with_declared_proxy(self) -> Record:
+        """Return a record that stays proxied if it is created again, without the status that has the decision."""
+        if self.proxy_decision is None or not self.is_proxied:
+            return self
+        return replace(self, manifest={**self.manifest, "spec": declare_proxy(self.manifest["spec"])})
 
     @property
     def marks(self) -> str:

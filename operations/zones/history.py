@@ -12,6 +12,7 @@ from operator import xor
 from typing import Final
 
 from controllers.api.group import API_VERSION, NAMESPACES, RECORD_SETS, ZONES
+from controllers.api.proxy import declare_proxy, leaves_proxy_open
 from controllers.api.traits import traits_of
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_history import (
@@ -78,6 +79,12 @@ class History:
         changes = (change for each in self.revisions if each.number <= revision for change in each.changes)
         last = {change.key: change for change in changes}
         return {key for key, change in last.items() if change.disabled}
+
+    def proxied_at(self, revision: int) -> set[ObjectKey]:
+        """Return the RecordSets that had the proxy without asking for it, at their first deletion after `revision`."""
+        later = (change for each in reversed(self.revisions) if each.number > revision for change in each.changes)
+        first = {change.key: change for change in later if change.new is None}
+        return {key for key, change in first.items() if change.proxied}
 
     def sources_at(self, revision: int) -> dict[ObjectKey, str]:
         """Return the source or update key of each RecordSet that had one after `revision`, even if it was deleted."""
@@ -282,7 +289,7 @@ class _Planner:
         derived = [each for each in records.values() if each.is_overridable and each.zone_key == zone.key]
         self._without_record_sets = ZoneEditor(zone, derived, zone.key.namespace, glue=glue)
         self._sources = history.sources_at(revision) | history.sources_at(history.latest)
-        self._to_disable = history.disabled_at(revision)
+        self._to_disable, self._proxied = history.disabled_at(revision), history.proxied_at(revision)
         self._holders: defaultdict[str, dict[str, ObjectKey]] = defaultdict(dict)
         for key, item in history.items.items():
             gives_way = key in records and records[key].is_overridable  # A restored RecordSet overrides it.
@@ -367,9 +374,12 @@ class _Planner:
             self._add(record, replace(record, manifest=record.manifest | {"spec": kept | target}).with_disabled(False))
 
     def _create(self, key: ObjectKey, target: Content) -> None:
+        zone = self._zone
+        is_open = leaves_proxy_open(zone.spec.provider.name, target["type"], target.get("options"))
+        if is_open and key in self._proxied:  # The provider would take it for a new name, and publish its origin.
+            target = declare_proxy(target)
         while key in self._records:
             key = key._replace(name=f"{key.name}-{self._revision}")
-        zone = self._zone
         ref = {"name": zone.key.name} if key.namespace == zone.key.namespace else zone.key._asdict()
         spec = {"zoneRef": ref, "provider": zone.spec.provider.dump(), **target}
         manifest = {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": key._asdict(), "spec": spec}

@@ -19,6 +19,7 @@ import orjson
 
 from controllers.api.condition import ConditionType
 from controllers.api.group import API_VERSION, RECORD_SETS, REMOVED_RECORDS_ANNOTATION, ZONES
+from controllers.api.proxy import declare_proxy
 from controllers.api.zone_history import ZONE_HISTORIES, RecordChange
 from kube.client import Client
 from kube.errors import Forbidden, Invalid, NotFound, ResourceNotServed
@@ -60,7 +61,9 @@ async def remember_records(client: Client, zone: StoredZone, records: Sequence[R
     """Copy RecordSets into an annotation of their Zone, which has just been deleted. Raises KubeError."""
     readable = [each for each in records if not is_partial(each.manifest)]
     # Undeletion must not adopt a record that someone else has created at the provider since ours was erased.
-    manifests = [_copy(each.manifest, omitted=("adoption",) if are_erased else ()) for each in readable]
+    manifests = [
+        _copy(each.with_declared_proxy().manifest, omitted=("adoption",) if are_erased else ()) for each in readable
+    ]
     unpublished = [each.key._asdict() for each in readable if not each.conditions.is_true(ConditionType.PROGRAMMED)]
     text = _encode({"uid": zone.meta.uid, "recordSets": manifests, "unpublished": unpublished})
     if len(text) > _MAX_ANNOTATION_BYTES:
@@ -133,4 +136,6 @@ def _from_history(zone: StoredZone, deletion: RecordChange) -> Manifest:
     key = deletion.key
     ref = {"name": zone.key.name} if key.namespace == zone.key.namespace else zone.key._asdict()
     spec = {"zoneRef": ref, "provider": zone.spec.provider.dump(), **(deletion.old or {})}
+    if deletion.proxied:
+        spec = declare_proxy(spec)
     return _copy({"metadata": key._asdict(), "spec": spec})

@@ -10,8 +10,8 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
-from controllers.api.group import DESCRIPTION, RECORD_SETS
-from controllers.api.proxy import PROXIED_OPTIONS
+from controllers.api.group import DESCRIPTION, RECORD_SETS, ZONES
+from controllers.api.proxy import declare_proxy
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.server_group import group_in
 from controllers.api.translation import PORTABLE_TTLS_S
@@ -25,13 +25,15 @@ from operations.change.checks import find_parents
 from operations.change.diff import Section, compare_changes
 from operations.change.occlusion import find_answered_below
 from operations.change.proposal import Effect, Step, Wait, WriteContext
-from operations.change.records import Change, apply_changes, check_changes
+from operations.change.records import Change, apply_changes, check_changes, is_served
 from operations.change.steps import AwaitZone, WriteRecords
 from operations.change.waiting import lacks_names, unless_blocked, wait_error, wait_unless_blocked
 from operations.read.apex import is_hosted
+from operations.read.conditions import is_waiting_fallback
 from operations.read.objects import StoredZone, servers_of
 from operations.read.reader import Reader, fetch_zone
 from operations.read.store import Record, list_records, short_name
+from operations.read.waiting import wait_for
 from operations.zones.creation import CreateZone
 from operations.zones.parent import wait_for_delegation
 from operations.zones.sharing import inherit_sharing
@@ -68,7 +70,8 @@ class TakeRecords(Step):
     async def write(self, context: WriteContext) -> Wait | None:
         client, timeout_s = context.client, context.timeout_s
         child = await fetch_zone(client, self.child.key)
-        await apply_changes(client, self.copies, FIELD_MANAGER)
+        fallbacks = [each for each in self.copies if each.record.is_fallback]
+        await apply_changes(client, [each for each in self.copies if not each.record.is_fallback], FIELD_MANAGER)
         # Some copies may be from an interrupted command.
         moved = {str(each.record) for each in (*self.copies, *self.deletions)}
         copies = [Change(None, each) for each in await _read(client, child) if str(each) in moved]
@@ -77,6 +80,11 @@ class TakeRecords(Step):
             delegation = wait_for_delegation(client, child, timeout_s)
             if problems := await unless_blocked(client, child, delegation, timeout_s):
                 raise wait_error(problems)
+        if fallbacks:
+            # These come after the records of the sources, because a fallback keeps a name that it gets first.
+            if problems := await wait_for(client, ZONES, [child.manifest], is_served, timeout_s):
+                raise wait_error(problems)
+            await wait_unless_blocked(client, child, await apply_changes(client, fallbacks, FIELD_MANAGER), timeout_s)
         return await WriteRecords([Effect(self.parent, self.deletions)], FIELD_MANAGER).write(context)
 
 
@@ -171,8 +179,8 @@ def _plan_changes(
 
 async def _read(client: Client, zone: StoredZone) -> list[Record]:
     records = await list_records(client, [zone], zone.key.namespace)
-    published = (each for each in records if not each.meta.deleting and not each.is_unpublished)
-    return [each for each in published if not each.is_for_child_zone]
+    published = (each for each in records if not each.is_unpublished or is_waiting_fallback(each.manifest))
+    return [each for each in published if not each.meta.deleting and not each.is_for_child_zone]
 
 
 def _build_copy(original: Record, child: StoredZone) -> Record | None:
@@ -196,7 +204,7 @@ def _build_copy(original: Record, child: StoredZone) -> Record | None:
     spec = {key: value for key, value in original.manifest["spec"].items() if key != "adoption"}
     spec |= {"zoneRef": {"name": child.key.name}, "provider": child.spec.provider.dump(), "name": name}
     if original.is_proxied:  # The child's provider cannot see that the name has inherited or kept the proxy.
-        spec.pop("ttl", None)
-        spec["options"] = {**original.options, **PROXIED_OPTIONS}
+        spec = declare_proxy(spec)
     manifest = {"apiVersion": RECORD_SETS.api_version, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": spec}
-    return Record(manifest, child.domain)
+    copy = Record(manifest, child.domain)
+    return copy.as_fallback() if is_waiting_fallback(original.manifest) else copy

@@ -98,7 +98,7 @@ class CancelDeletion(Step):
 
     @property
     def _changes(self) -> list[Change]:
-        records = (*self.terminating, *self.gone)
+        records = (each.with_declared_proxy() for each in (*self.terminating, *self.gone))
         return [Change(None, Record(_as_new(RECORD_SETS, each.manifest), self.zone.domain)) for each in records]
 
     def effects(self) -> Sequence[Effect]:
@@ -246,7 +246,9 @@ class _Creation:
     async def _create_one(self, record: Record) -> None:
         try:
             with suppress(AlreadyExists):
-                stored = await self._client.create(RECORD_SETS, _as_new(RECORD_SETS, record.manifest))
+                stored = await self._client.create(
+                    RECORD_SETS, _as_new(RECORD_SETS, record.with_declared_proxy().manifest)
+                )
                 self.created.append(Change(None, Record(stored, record.domain)))
         except _REFUSALS as error:
             self.failures.append(f"RecordSet {short_name(record.key)}: {error.message}")

@@ -13,6 +13,7 @@ from controllers.api.group import RECORD_SETS
 from controllers.api.record_set import parse_record_set
 from controllers.core.zoneunit.metrics import _pending_reason
 from tests.cli.command import Result
+from tests.simulation.public_zones import EVERYONE, expose
 from tests.simulator.cluster import Features, run_cluster
 from tests.simulator.site import (
     OTHER_TEAM,
@@ -155,6 +156,26 @@ def test_backup_restores_a_fallback(shop: Shop) -> None:
     shop.import_lines()
     cli.ok("restore", file, stdin="y\n")
     assert (len(shop.fallbacks()), shop.delete_ingress()) == (1, only(SHARED))
+
+
+def test_fallback_follows_its_name_into_a_new_child_zone(shop: Shop) -> None:
+    cluster, hostname = shop.view.cluster, f"app.eu.{DOMAIN}"
+    cluster.apply(shop.view.zone(allowedRecordSets=EVERYONE))
+    expose(cluster, hostname, SHARED, namespace=shop.namespace)
+    cluster.world.sleep(SETTLE_S)
+    shop.import_lines(f"app.eu A {SHARED}")
+    child = View(cluster, f"eu.{DOMAIN}", f"eu.{DOMAIN}")
+    created = shop.run("zone", "create", child.domain, "--provider=hosted", "--name-server=ns.example.net", "--yes")
+    assert created.code == 0, created.output
+    expose(cluster, hostname, OTHER, namespace=shop.namespace)
+    cluster.world.sleep(SETTLE_S)
+    assert ([each["spec"]["zoneRef"]["name"] for each in shop.fallbacks()], child.answers("app")) == (
+        [child.name],
+        only(OTHER),
+    )
+    cluster.delete(manifest("Ingress", shop.namespace, hostname, {}, "networking.k8s.io/v1"))
+    cluster.world.sleep(SETTLE_S)
+    assert child.answers("app") == only(SHARED)
 
 
 def test_later_imports_edit_and_prune_the_fallback(shop: Shop) -> None:

@@ -335,6 +335,39 @@ def test_restore_of_a_deleted_zone_keeps_the_proxy(cloudflare: Cloudflare) -> No
     assert (cloudflare.at("app"), cloudflare.exposed) == ({(ORIGIN, True)}, set())
 
 
+def test_rollback_of_a_deletion_keeps_the_proxy(cloudflare: Cloudflare) -> None:
+    domain = cloudflare.site.domain
+    cloudflare.add_by_hand("*", ORIGIN)
+    cloudflare.apply(cloudflare.record_set("app", ORIGIN), cloudflare.record_set("mail", THIRD))
+    cloudflare.apply(cloudflare.record_set("app", OTHER))
+    cloudflare.site.cluster.delete(cloudflare.record_set("app", OTHER), cloudflare.record_set("mail", THIRD))
+    cloudflare.settle()
+    cloudflare.run("zone", "rollback", domain, "--yes")
+    assert (cloudflare.at("app"), cloudflare.at("mail")) == ({(OTHER, True)}, {(THIRD, False)})
+    assert cloudflare.exposed == {"mail"}
+
+
+@pytest.mark.parametrize("by_other_tool", [False, True])
+def test_undelete_keeps_the_proxy(cloudflare: Cloudflare, by_other_tool: bool) -> None:
+    site, child = cloudflare.site, f"eu.{cloudflare.site.domain}"
+    cloudflare.run("zone", "create", child, f"--zone-class={site.public.name}", "--yes", "--timeout=600s")
+    cloudflare.run("record", "add", f"*.{child}", "A", ORIGIN, "--proxied")
+    cloudflare.run("record", "add", f"app.{child}", "A", ORIGIN)
+    cloudflare.run("record", "set", f"app.{child}", "A", OTHER)
+    cloudflare.settle()
+    if by_other_tool:
+        cloudflare.run("delete", "zone", child, "--no-wait")
+        site.cluster.delete(
+            *(each for each in site.cluster.list(RECORD_SETS) if each["spec"]["zoneRef"]["name"] == child)
+        )
+    else:
+        cloudflare.run("zone", "delete", child, "--with-records", "--yes", "--no-wait")
+    site.cluster.world.sleep(30)
+    cloudflare.run("zone", "undelete", child)
+    in_child = cloudflare.backend._state.records[cloudflare.backend._zone_id(child)].values()
+    assert ([each["proxied"] for each in in_child if each["content"] == OTHER], cloudflare.exposed) == ([True], set())
+
+
 def test_name_keeps_its_inherited_proxy_in_a_new_child_zone(cloudflare: Cloudflare) -> None:
     site, cluster = cloudflare.site, cloudflare.site.cluster
     cloudflare.add_by_hand("*", ORIGIN)

@@ -21,7 +21,7 @@ from cachetools import FIFOCache
 from controllers.api.derived import Derivation, find_derivation
 from controllers.api.endpoint_group import OWNER_NAME_LABEL, source_endpoint
 from controllers.api.group import API_VERSION, CHANGED_BY_ANNOTATION, DELETED_BY_ANNOTATION, ZONES
-from controllers.api.record_set import RecordSet
+from controllers.api.record_set import RecordSet, proxy_decision_of
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone import Zone
 from controllers.api.zone_history import (
@@ -260,6 +260,7 @@ class HistoryRecorder:
             old=old,
             new=new,
             disabled=is_disabled or None,
+            proxied=(new is None and _has_chosen_proxy(claim)) or None,
         )
 
     def _find_user(self, meta: ObjectMeta, *, is_requested: bool) -> str | None:
@@ -447,6 +448,11 @@ def _checksum_delta(changes: Iterable[RecordChange]) -> int:
 
 def _is_disabled(claim: RecordSet | None) -> bool:
     return claim is not None and bool(claim.spec.disabled) and not claim.deleting
+
+
+def _has_chosen_proxy(claim: RecordSet | None) -> bool:
+    decision = proxy_decision_of(claim) if claim is not None else None
+    return decision is not None and decision.proxied
 
 
 def _find_editor(meta: ObjectMeta, old: Content, new: Content) -> str:
