@@ -81,7 +81,7 @@ def _list_targets(source: SourceZone) -> Iterator[tuple[str, str, str]]:
     for rrset in source.rrsets:
         kind = type_name(rrset.rdtype)
         for wire in rrset.rdatas if kind in _TARGET_FIELDS else ():
-            rdata = dns.rdata.from_wire(dns.rdataclass.IN, rrset.rdtype, wire, 0, len(wire))
+            rdata = dns.rdata.from_wire(dns.rdataclass.IN, kind, wire, 0, len(wire))
             for field in _TARGET_FIELDS[kind]:
                 yield source.relative(rrset.owner), kind, name_text(getattr(rdata, field).to_digestable())
     for alias in source.aliases:

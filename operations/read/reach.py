@@ -38,7 +38,7 @@ def format_reach(value: ReachableFrom | None) -> str:
 def find_exposed_zones(zones: Sequence[tuple[StoredZone, Servers]]) -> Iterator[tuple[StoredZone, StoredZone]]:
     """Yield each private Zone whose name servers also serve a public Zone, together with one such public Zone."""
     certain = {servers: zone for zone, servers in zones if servers.is_certainly_public}
-    inferred = {(servers, zone.domain): zone for zone, servers in zones if servers.is_inferred}
+    inferred = {(servers, str(zone.domain)): zone for zone, servers in zones if servers.is_inferred}
     for zone, servers in zones:
         if not servers.is_private or servers.group is None:
             continue

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import Any, cast
 
 import pytest
 
@@ -42,7 +43,7 @@ LATER, OTHER_PUBLIC = "192.168.1.21", "198.51.100.21"
 @contextmanager
 def never_private(cluster: Cluster, provider: str) -> Iterator[None]:
     """Check after each write of a provider that its zones have no private address."""
-    leaked = set()
+    leaked: set[object] = set()
 
     def check() -> None:
         records = (record for _, each in cluster.backends[provider].zones() for record in each)
@@ -62,7 +63,7 @@ def settle(cluster: Cluster) -> None:
 def prepare_primary(cluster: Cluster, address: str) -> None:
     """Let the RFC 2136 server have shop.test, with a name server inside the zone."""
     text = f"$TTL 300\n@ SOA ns1 hostmaster 1 3600 600 86400 60\n@ NS ns1\nns1 A {address}\n"
-    cluster.backends["rfc2136"].backend.add_zone("shop.test", text)
+    cast(Any, cluster.backends["rfc2136"]).backend.add_zone("shop.test", text)
 
 
 def connect_primary(cluster: Cluster, address: str = PUBLIC_SERVER) -> View:
@@ -444,7 +445,10 @@ def test_signed_parent_delegates_a_child_on_its_name_servers(is_parent_first: bo
         child = View(cluster, "lab", "lab.corp.test")
         zone_class = child.zone_class()
         zone_class["spec"]["parameters"]["nameServers"][0]["addresses"] = [LAN_SERVER]
-        steps = [lambda: signed_parent(cluster), lambda: cluster.apply(zone_class, child.zone())]
+        steps: list[Callable[[], object]] = [
+            lambda: signed_parent(cluster),
+            lambda: cluster.apply(zone_class, child.zone()),
+        ]
         with never_private(cluster, "cloudflare"):
             cluster.apply(cloud.zone_class(), cloud.zone())
             for step in steps if is_parent_first else reversed(steps):

@@ -17,7 +17,7 @@
       summary: An unfinished restore has paused the controllers, so no zone takes changes.
       description: >-
         Unless the restore is still running, run it again. `dns-api doctor` and the manager logs have the exact command.
-        To resume with what it has written so far, run `dns-api delete lease dns-api-manager -n dns-api-system`, with the
+        To resume with what it has written so far, run `dns-api delete lease dns-api-manager -n NAMESPACE`, with the
         namespace of your release. Until then, name servers keep answering, but dynamic updates fail and signatures are not renewed.
   - alert: DnsApiMultipleLeaders
     expr: sum(dns_api_leader_election_master_status) > 1

@@ -64,7 +64,7 @@ def read_domain(domain: Document) -> SourceZone:
 
     ns_ttl_s = int(meta.get("ns_ttl", DEFAULT_TTL_S))
     servers = [f"{each['name'].removesuffix('.')}." for each in domain.get("nameservers") or ()]
-    apex_ns = [{"name": "@", "type": "NS", "ttl": ns_ttl_s, "target": each} for each in servers]
+    apex_ns: list[Document] = [{"name": "@", "type": "NS", "ttl": ns_ttl_s, "target": each} for each in servers]
     groups: dict[tuple[str, str], list[Document]] = defaultdict(list)
     for record in (*apex_ns, *(domain.get("records") or ())):
         with source.skip_on_error(str(record.get("name", UNKNOWN_NAME)), str(record.get("type"))):
