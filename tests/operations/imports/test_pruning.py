@@ -167,7 +167,8 @@ def test_source_that_is_not_the_whole_zone_prunes_and_writes_nothing(zone: Zone)
 @pytest.mark.parametrize("owner", ["h21.", "h21.{domain}"], ids=["stray-dot", "lost-dot"])
 def test_value_with_a_misplaced_dot_in_its_name_stays(zone: Zone, owner: str) -> None:
     kept, misplaced = HOSTS["h21"]
-    result = zone.from_file(zone.text(HOSTS | {"h21": [kept]}) + f"{owner.format(domain=zone.domain)} A {misplaced}\n")
+    line = f"{owner.format(domain=zone.domain)} A {misplaced}\n"
+    result = zone.from_file(zone.text({**HOSTS, "h21": [kept]}) + line)
     assert (result.code, "skipped: h21 A" in result.stderr, zone.hosts()["h21"]) == (3, True, HOSTS["h21"])
 
 
