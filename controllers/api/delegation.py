@@ -35,6 +35,7 @@ DNSKEYS_FIELD: Final = "dnskeys"
 MAX_DNSKEYS: Final = 16
 GLUE_FIELD: Final = "glue"
 MAX_GLUE_RECORDS: Final = 64
+PUBLIC_SERVERS_FIELD: Final = "hasPublicNameServers"
 
 
 class CdsData(Model):
@@ -75,6 +76,10 @@ class DelegationData(CdsData):
                 "items": {"type": "string", "description": "A name and an address, with a space between."}
             },
         ),
+    ] = None
+    has_public_name_servers: Annotated[
+        bool | None,
+        Field(description="True if the zone has no glue, and its name servers resolve to public addresses only."),
     ] = None
 
 

@@ -35,7 +35,7 @@ from enum import Enum, auto
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from controllers.api.delegation import read_glue
+from controllers.api.delegation import PUBLIC_SERVERS_FIELD, read_glue
 from controllers.api.meta import FullRef
 from controllers.api.move import MoveStep
 from controllers.api.server_group import PRIVATE_GROUP, group_of_class
@@ -203,7 +203,9 @@ def _infer_reach(zone: Zone, zone_class: ZoneClass | None) -> ReachableFrom | No
     """Return who can reach a zone according to the names and addresses of its name servers, if they show that."""
     traits = traits_of(zone.spec.provider.name)
     if traits.reports_glue:
-        return ReachableFrom.INTERNET if _are_public_servers(list_reported_servers(zone)) else None
+        data = zone.status.provider.data if zone.status.provider is not None else None
+        is_public = (data or {}).get(PUBLIC_SERVERS_FIELD) is True or are_public_servers(list_reported_servers(zone))
+        return ReachableFrom.INTERNET if is_public else None
     if zone_class is None:
         # The ZoneClass is missing, or the user may not read it. The status has the core controller's last result.
         is_possible = traits.has_server_groups or zone.status.reachable_from is ReachableFrom.PRIVATE_NETWORK
@@ -211,7 +213,7 @@ def _infer_reach(zone: Zone, zone_class: ZoneClass | None) -> ReachableFrom | No
     servers = _list_name_servers(zone_class)
     if are_private_servers(servers):
         return ReachableFrom.PRIVATE_NETWORK
-    return ReachableFrom.INTERNET if _are_public_servers(servers) else None
+    return ReachableFrom.INTERNET if are_public_servers(servers) else None
 
 
 def list_reported_servers(zone: Zone) -> dict[str, list[str]]:
@@ -246,7 +248,7 @@ def are_private_servers(servers: Mapping[str, Collection[str]]) -> bool:
     return bool(servers)
 
 
-def _are_public_servers(servers: Mapping[str, Collection[str]]) -> bool:
+def are_public_servers(servers: Mapping[str, Collection[str]]) -> bool:
     """Return whether some name server has a known address, and no address or name belongs to a private network."""
     addresses = [address for each in servers.values() for address in each]
     if not addresses or not _LOCAL_DOMAINS.isdisjoint(with_ancestors(servers)):

@@ -10,6 +10,7 @@ from typing import Any, cast
 import pytest
 
 from controllers.api.group import RECORD_SETS
+from controllers.probe.delegation import UNKNOWN, AddressResolver, HostAddresses
 from tests.simulation.public_zones import (
     EVERYONE,
     LAN_SERVER,
@@ -124,6 +125,58 @@ def test_rfc2136_zone_on_a_lan_takes_private_addresses() -> None:
         parent = connect_primary(cluster, LAN_SERVER)
         settle(cluster)
         assert published(parent, "nas") == (NEW,)
+
+
+def connect_primary_with_outside_servers(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, answers: dict[str, list[str]]
+) -> View:
+    """Connect shop.test with the name servers in `answers`. The resolvers fail for a name once it is removed there."""
+
+    async def resolve(_: AddressResolver, name: str) -> HostAddresses:
+        return HostAddresses(frozenset(answers[name])) if name in answers else UNKNOWN
+
+    monkeypatch.setattr(AddressResolver, "resolve", resolve)
+    text = "$TTL 300\n@ SOA ns1 hostmaster 1 3600 600 86400 60\n" + "".join(f"@ NS {each}.\n" for each in answers)
+    cast(Any, cluster.backends["rfc2136"]).backend.add_zone("shop.test", text)
+    view = View(cluster, "shop", "shop.test", "rfc2136")
+    cluster.apply(view.zone_class(), view.zone(allowedRecordSets=EVERYONE))
+    settle(cluster)
+    return view
+
+
+def test_rfc2136_zone_with_public_servers_outside_it_stays_public_while_the_resolvers_are_down(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    answers = {"ns1.example.net": [PUBLIC_SERVER], "gone.example.net": []}
+    with run("rfc2136") as (cluster, _), never_private(cluster, "rfc2136"):
+        expose(cluster, "nas.shop.test", NEW)
+        settle(cluster)
+        parent = connect_primary_with_outside_servers(cluster, monkeypatch, answers)
+        assert state_of(cluster, "nas.shop.test") == REFUSED
+
+        answers.clear()
+        expose(cluster, "both.shop.test", OLD, NEW)
+        faults.kill_everything(cluster)
+        cluster.world.sleep(700)
+        assert (state_of(cluster, "nas.shop.test"), published(parent, "both")) == (REFUSED, (OLD,))
+
+
+@pytest.mark.parametrize(
+    "answers",
+    [
+        {"ns1.example.net": [LAN_SERVER]},
+        {"ns1.example.net": [PUBLIC_SERVER], "ns2.example.net": [LAN_SERVER]},
+        {"ns1.home.arpa": [PUBLIC_SERVER]},
+        {"gone.example.net": []},
+    ],
+    ids=["private", "mixed", "local-name", "no-address"],
+)
+def test_rfc2136_zone_with_other_servers_outside_it_takes_private_addresses(
+    monkeypatch: pytest.MonkeyPatch, answers: dict[str, list[str]]
+) -> None:
+    with run("rfc2136") as (cluster, _):
+        expose(cluster, "nas.shop.test", NEW)
+        assert published(connect_primary_with_outside_servers(cluster, monkeypatch, answers), "nas") == (NEW,)
 
 
 def test_refusal_names_the_value_that_allows_private_addresses() -> None:

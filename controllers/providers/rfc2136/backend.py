@@ -3,16 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Final
+from typing import Any, Final
 
-from controllers.api.delegation import CDS_FIELD, DNSKEYS_FIELD, GLUE_FIELD, MAX_DNSKEYS, describe_dnskey
+from controllers.api.delegation import (
+    CDS_FIELD,
+    DNSKEYS_FIELD,
+    GLUE_FIELD,
+    MAX_DNSKEYS,
+    PUBLIC_SERVERS_FIELD,
+    describe_dnskey,
+)
 from controllers.probe.address import parse_server
 from controllers.probe.client import DnsClient
 from controllers.providers.rfc2136.client import Primary, PrimaryClient
 from controllers.providers.rfc2136.codec import build_update
 from controllers.providers.rfc2136.config import NAME
 from controllers.providers.rfc2136.contract import Parameters, evaluate_parameters
-from controllers.providers.rfc2136.name_servers import apex_cds, apex_glue, apex_name_servers, find_unserved
+from controllers.providers.rfc2136.name_servers import (
+    apex_cds,
+    apex_glue,
+    apex_name_servers,
+    find_unserved,
+    resolve_to_public_addresses,
+)
 from controllers.providers.rfc2136.ownership_backend import TransferBackend
 from controllers.providers.shared.lifecycle.abilities import BackendAbilities
 from controllers.providers.shared.lifecycle.model import (
@@ -67,9 +80,15 @@ class PrimaryBackend(Backend):
         self._listing = Listing(rrsets)
         self._ownership = TransferBackend(self._domain, self._client, self._primary.key, self._listing)
         found = {CDS_FIELD: apex_cds(self._listing, self._domain), GLUE_FIELD: apex_glue(self._listing, self._domain)}
-        data = {name: records for name, records in found.items() if records}
+        data: dict[str, Any] = {name: records for name, records in found.items() if records}
         data[DNSKEYS_FIELD] = sorted(map(describe_dnskey, self._client.signing_keys))[:MAX_DNSKEYS]
-        return RemoteZone(zone_id, apex_name_servers(self._listing, self._domain), LIMITS, data, requires_glue=True)
+        servers = apex_name_servers(self._listing, self._domain)
+        is_public = GLUE_FIELD not in data and await resolve_to_public_addresses(self._network, servers)
+        if is_public:
+            data[PUBLIC_SERVERS_FIELD] = True
+        # A public zone must not start to take private addresses while the resolvers are down.
+        unread = (PUBLIC_SERVERS_FIELD,) if is_public is None else ()
+        return RemoteZone(zone_id, servers, LIMITS, data, requires_glue=True, unread_fields=unread)
 
     async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
         return self._listing

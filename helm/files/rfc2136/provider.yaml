@@ -127,6 +127,9 @@ spec:
                 items:
                   type: string
                   description: A name and an address, with a space between.
+              hasPublicNameServers:
+                type: boolean
+                description: True if the zone has no glue, and its name servers resolve to public addresses only.
       alwaysAdopts: true
     recordSet:
       validationRules:
