@@ -180,6 +180,7 @@ def next_request(inputs: Inputs, replies: tuple[object, ...]) -> Request:
         ownership=None,
         registry_import=NO_IMPORT,
         ttl_adjustments={},
+        proxy_decisions={},
         observe_ttls=lambda _: None,
         was_programmed=lambda _: inputs.was_programmed,
         last_condition=lambda _: None,
