@@ -23,8 +23,8 @@ from bench.edge_provider import PROVIDER_REF, build_provider
 from bench.report import Measurement, median, percentile
 from bench.standalone_process import START_TIMEOUT_S, StandaloneProcess, run_standalone
 from controllers.api.group import API_VERSION, PROVIDERS, RECORD_SETS, ZONES
-from kube.client import Client
-from kube.config import connect
+from lib.kube.client import Client
+from lib.kube.config import connect
 from tools.certificates import write_certificate
 
 
@@ -42,7 +42,7 @@ def run_webhook(standalone: StandaloneProcess) -> Iterator[Webhook]:
     directory = standalone.directory / "webhook"
     directory.mkdir()
     ssl_context = write_certificate(directory)
-    command = [sys.executable, "-m", "cli.main", "manager", "--kubeconfig", str(standalone.kubeconfig)]
+    command = [sys.executable, "-m", "dns_api.cli.main", "manager", "--kubeconfig", str(standalone.kubeconfig)]
     command += ["--drain-delay", "0"]
     command += ["--identity", "bench", "--webhook-listen", "127.0.0.1:0", "--webhook-cert-dir", str(directory)]
     process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)

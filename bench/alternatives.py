@@ -26,8 +26,8 @@ from bench.standalone_process import StandaloneProcess, run_standalone
 from bench.workload import NAMESPACE, apply_zones, domain
 from bench.zone_import import import_zone
 from controllers.api.group import RECORD_SETS, SERVICES
-from kube.client import Client
-from kube.config import connect
+from lib.kube.client import Client
+from lib.kube.config import connect
 from tools.ports import free_port
 from tools.process import ManagedProcess
 

@@ -19,7 +19,7 @@ from bench.cluster_process import Cluster, is_available, run_cluster
 from bench.report import Measurement, compare
 from bench.workload import create_all, edit_record, record_set, wait_for_edit, wait_until_programmed, zone, zone_class
 from controllers.api.group import ZONE_CLASSES, ZONES
-from kube.client import Client
+from lib.kube.client import Client
 
 RECORDS: Final = 9700
 SMALL_ZONE, LARGE_ZONE = 0, 1

@@ -20,12 +20,12 @@ from bench.usage import read_metric, responds
 from controllers.api.group import DNSSEC_NAMESPACE, ENDPOINT_SLICES, GROUP, SERVICES, VERSION
 from controllers.core.webhook.manifests import CONFIGURATION_NAME
 from controllers.manifests import manifest_files
-from kube.client import Client
-from kube.config import connect
-from kube.objects import ResourceRef
+from dns_api.standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
+from dns_api.standalone.up.install import install, publish_server_endpoint
+from lib.kube.client import Client
+from lib.kube.config import connect
+from lib.kube.objects import ResourceRef
 from server.registration import build_endpoint_slice
-from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
-from standalone.up.install import install, publish_server_endpoint
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.control_plane import HOST, ControlPlane, run_control_plane
 from tools.polling import poll_until

@@ -22,10 +22,10 @@ from controllers.providers.hosted.dnssec.signer import SigningConfig, ZoneSigner
 from controllers.providers.hosted.parameters import DnssecPolicy, Parameters, build_header
 from controllers.providers.hosted.zoneunit.layout import build_layout
 from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntry
-from kube.config import connect
-from operations.read.store import dnssec_status
-from zonemodel.hosted_zone import HostedRecordSet
-from zonemodel.name import Fqdn
+from dns_api.operations.read.store import dnssec_status
+from lib.kube.config import connect
+from lib.zonemodel.hosted_zone import HostedRecordSet
+from lib.zonemodel.name import Fqdn
 
 DOMAIN: Final = Fqdn("bench.test")
 SIGNED_RECORDS: Final = 10_000

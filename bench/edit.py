@@ -22,8 +22,8 @@ from bench.report import Measurement, median, percentile
 from bench.standalone_process import StandaloneProcess, run_standalone
 from bench.workload import NAMESPACE, domain, record_set, run_workload
 from controllers.api.group import RECORD_SETS
-from kube.client import Client
-from kube.config import connect
+from lib.kube.client import Client
+from lib.kube.config import connect
 
 RECORDS: Final = 1000
 EDITS: Final = 200

@@ -25,7 +25,7 @@ from bench.fleet_programs import Release, Site, install_chart, install_external_
 from bench.report import Measurement
 from bench.usage import peak_memory_mb
 from bench.workload import domain
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 
 ONE_ZONE, BUSY_ZONE, MANY_ZONES, LARGE_ZONE = "one-zone", "busy-zone", "many-zones", "large-zone"
 MANY_EDITS = "many-edits"

@@ -23,9 +23,9 @@ from bench.workload import domain, is_programmed
 from controllers.api.group import API_VERSION
 from controllers.apps.source.ingress import INGRESSES
 from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
-from kube.config import connect
-from kube.objects import Manifest, ObjectKey
-from kube.ratelimit import map_concurrently
+from lib.base.ratelimit import map_concurrently
+from lib.kube.config import connect
+from lib.kube.objects import Manifest, ObjectKey
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tools.chart import NAMESPACE
 from tools.control_plane import ControlPlane

@@ -17,7 +17,7 @@ from bench import external_dns
 from bench.cluster_process import BIN_DIR, START_TIMEOUT_S
 from bench.standalone_process import COMMAND
 from bench.usage import responds
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.chart import NAMESPACE
 from tools.control_plane import HOST, ControlPlane

@@ -10,7 +10,7 @@ from typing import Final
 import dns.rdata
 import dns.rdatatype
 
-from zonemodel.name import to_wire
+from lib.zonemodel.name import to_wire
 
 Records = Callable[[int], Iterator[bytes]]
 """A function that takes the offset of the first record, and yields records."""

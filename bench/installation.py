@@ -21,8 +21,8 @@ from bench.standalone_process import COMMAND, StandaloneProcess, run_standalone
 from bench.usage import cpu_s
 from bench.workload import create_all, domain, record_set, zone, zone_class
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
-from kube.config import connect
-from kube.objects import ResourceRef
+from lib.kube.config import connect
+from lib.kube.objects import ResourceRef
 
 RECORDS_PER_ZONE: Final = 20
 ZONES_PER_BATCH: Final = 50

@@ -23,8 +23,8 @@ from typing import Final
 from bench import coredns
 from bench.dns_zone import ORIGIN
 from bench.queries import PROXY_HEADER
+from lib.zonemodel.name import to_wire
 from tools.ports import free_port
-from zonemodel.name import to_wire
 
 SERVER_CORE: Final = 0
 LOAD_CORE: Final = 1

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from typing import Final, TypeVar
 
 from bench.report import Measurement, median
+from lib.zonemodel.name import Fqdn
 from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.codec.snapshot import (
     MAX_ENTRIES,
@@ -25,7 +26,6 @@ from ownership.entry import Entry, build_entry
 from ownership.errors import FormatError, SnapshotTooLargeError
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
-from zonemodel.name import Fqdn
 
 OWNER: Final = OwnerID("prod")
 RUNS: Final = 5

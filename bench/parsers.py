@@ -12,11 +12,11 @@ from typing import Final
 from bench.hostile_messages import APEX, HOSTILE, Records, build_message, ordinary
 from bench.report import Measurement
 from controllers.apps.update.message import PARSE_ERRORS, RejectedError, Request
+from lib.zonemodel.protocol.message_reader import read_message
+from lib.zonemodel.protocol.parser import parse_response
 from server.protocol.edns import decode_options
 from server.protocol.wire import MalformedQueryError, read_meta_records, read_question
 from server.transfer.handler import read_client_serial
-from zonemodel.protocol.message_reader import read_message
-from zonemodel.protocol.parser import parse_response
 
 MAX_RATIO: Final = 10.0
 _UPDATE: Final = 0x2800

@@ -29,9 +29,9 @@ from bench.edit import wait_for_answer
 from bench.powerdns import API_KEY, HOST, run_powerdns
 from bench.report import Measurement, compare, median
 from controllers.api.group import RECORD_SETS
-from kube.client import Client
-from kube.config import connect
-from kube.objects import ResourceRef
+from lib.kube.client import Client
+from lib.kube.config import connect
+from lib.kube.objects import ResourceRef
 from tools.control_plane import ControlPlane
 from tools.polling import poll_until
 from tools.process import ManagedProcess

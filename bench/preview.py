@@ -22,10 +22,10 @@ RECORDS: Final = 1000
 MAX_ADDED_S: Final = 3.0
 _TIMED_COMMAND: Final = """
 import sys, time
-from cli import main, startup
+from dns_api.cli import main, startup
 
 startup.prepare_quick_command("zone")
-from operations.change import review
+from dns_api.operations.change import review
 
 async def timed(*args, predict=review.predict_proposal, **options):
     started_s = time.process_time()

@@ -22,8 +22,8 @@ from controllers.probe.answer import Answer, ProbeRecord, Question, build_questi
 from controllers.probe.client import QUERIES_PER_S, NetworkDnsClient
 from controllers.probe.prober import ProbePlan, Prober
 from controllers.probe.round import ProbeRound
-from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
-from zonemodel.name import Fqdn
+from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.zonemodel.name import Fqdn
 
 RECORDS: Final = 500
 SERVERS: Final = 3

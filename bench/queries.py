@@ -15,9 +15,9 @@ import dns.message
 from dns.rcode import NOERROR, NOTIMP, NXDOMAIN
 
 from bench.dns_zone import ADDRESSES, ALIASES, ORIGIN, WILDCARDS
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import to_wire
 from server.listening.proxy import SIGNATURE
-from zonemodel import rdtype
-from zonemodel.name import to_wire
 
 CLIENT_SUBNET: Final = struct.pack("!3H5B", 8, 7, 1, 24, 0, 192, 0, 2)
 COOKIE: Final = struct.pack("!2HQ", 10, 8, 53)

@@ -22,7 +22,7 @@ from bench.report import Measurement, median, repeated
 from bench.standalone_process import StandaloneProcess, run_standalone
 from bench.usage import with_children
 from bench.workload import apply_zones, create_all, domain, record_set, wait_until_programmed
-from kube.config import connect
+from lib.kube.config import connect
 
 RECORDS: Final = 500
 """The number of plain RecordSets, and of routed ones. Each routed RecordSet has two addresses."""

@@ -19,7 +19,7 @@ from bench.cluster_process import Cluster, is_available, run_cluster
 from bench.report import Measurement
 from bench.workload import create_all, edit_record, record_set, wait_for_edit, wait_until_programmed, zone, zone_class
 from controllers.api.group import ZONE_CLASSES, ZONES
-from kube.client import Client
+from lib.kube.client import Client
 from tools.process import ROOT
 
 RECORDS: Final = 50_000

@@ -11,7 +11,7 @@ from typing import Final
 from bench.dns_zone import ORIGIN, write_large_zone
 from bench.name_server import BIND, DNS_API, KNOT, NSD, run_server, scratch_directory
 from bench.report import Measurement, repeated
-from zonemodel.name import to_wire
+from lib.zonemodel.name import to_wire
 
 RECORDS: Final = 100_000
 ROUNDS: Final = 3

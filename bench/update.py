@@ -23,14 +23,14 @@ from bench.load_generator import build_generator, flood
 from bench.name_server import SERVER_CORE
 from bench.queries import MIX
 from bench.report import Measurement, median, percentile
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import SOA, NameServer, Transfer
+from lib.zonemodel.name import Fqdn, WireName, to_wire
+from lib.zonemodel.rrset import RRset
 from server.sources.hosted.content import EncodedPage, SnapshotContent, SnapshotHeader, encode_page
 from server.sources.hosted.store import SnapshotStore
 from server.zone.index import ZoneChanges
 from server.zone.version import Zone
-from zonemodel.hosted_zone import SOA, NameServer, Transfer
-from zonemodel.name import Fqdn, WireName, to_wire
-from zonemodel.rrset import RRset
 
 HOSTED: Final = 10_000
 LARGE: Final = 1_000_000

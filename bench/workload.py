@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Any, Final
 
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
-from kube.client import Client, WatchEventType
-from kube.config import connect
-from kube.errors import Gone
-from kube.objects import ResourceRef
-from zonemodel.hosted_zone import GROUP as HOSTED
+from lib.kube.client import Client, WatchEventType
+from lib.kube.config import connect
+from lib.kube.errors import Gone
+from lib.kube.objects import ResourceRef
+from lib.zonemodel.hosted_zone import GROUP as HOSTED
 
 NAMESPACE: Final = "default"
 PROVIDER: Final = {"name": HOSTED, "version": "v1alpha1"}

@@ -53,11 +53,11 @@ from controllers.providers.shared.health.monitor import HealthConfig, HealthMoni
 from controllers.providers.shared.source_objects import is_absent
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EventRecorder
-from kube.client import Client
-from kube.errors import KubeError, NotFound, ResourceNotServed
-from kube.informer import Informer
-from kube.leader_election import LeaderElector
-from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
+from lib.kube.client import Client
+from lib.kube.errors import KubeError, NotFound, ResourceNotServed
+from lib.kube.informer import Informer
+from lib.kube.leader_election import LeaderElector
+from lib.kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 
 T = TypeVar("T")
 

@@ -9,8 +9,8 @@ import structlog
 from prometheus_client import Gauge
 
 from controllers.api.pause import find_lasting_pause
-from kube import system
-from kube.objects import ReadOnlyManifest
+from lib.base import system
+from lib.kube.objects import ReadOnlyManifest
 
 REPEAT_S: Final = 300.0
 PAUSED: Final = Gauge("dns_api_restore_paused", "1 while an unfinished restore pauses the controllers, otherwise 0.")

@@ -15,10 +15,10 @@ from functools import cached_property
 from operator import attrgetter
 from typing import Final
 
+from lib.zonemodel.name import Fqdn
 from ownership.errors import FormatError
 from ownership.member import SUBSTITUTE, Https, Member, MemberType, Srv
 from ownership.naming import MARKER_LABEL, Layout, OwnerID, marker_name, parse_marker_name, parse_owner_id, quote
-from zonemodel.name import Fqdn
 
 ALIAS_KEY: Final = "route53-alias"
 """An alias is recorded as a CNAME member. This metadata key holds its actual record type."""

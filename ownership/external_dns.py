@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from zonemodel.records import RecordType
+from lib.zonemodel.records import RecordType
 
 HERITAGE: Final = "heritage=external-dns"
 TYPE_TEMPLATE: Final = "%{record_type}"

@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from lib.zonemodel.name import Fqdn, relative_to, to_wire
 from ownership.backends.protocol import Backend, LegacyDiscovery, TxtRecord, add_and_verify, delete_and_verify
 from ownership.entry import AmbiguousMarker, Entry, Marker, parse_entry, parse_marker
 from ownership.errors import AmbiguousError, BackendError, ConflictError, FormatError
 from ownership.naming import OwnerID, marker_name, quote
 from ownership.publish import Publisher, remove_empty_manifests
 from ownership.state import ZoneState, read_state
-from zonemodel.name import Fqdn, relative_to, to_wire
 
 MAX_ATTEMPTS: Final = 4
 """Maximum attempts to write a marker when concurrent changes cause conflicts."""

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
+from lib.zonemodel.records import RecordBodies, RecordType, record_values
+from lib.zonemodel.records.model import NotTextError, normalize_name
 from ownership.errors import FormatError
-from zonemodel.records import RecordBodies, RecordType, record_values
-from zonemodel.records.model import NotTextError, normalize_name
 
 MemberType = RecordType
 """A marker can describe a record of any type."""

@@ -7,8 +7,8 @@ from collections.abc import Collection
 from enum import Enum
 from typing import Final, NewType
 
+from lib.zonemodel.name import Fqdn, to_wire
 from ownership.errors import FormatError
-from zonemodel.name import Fqdn, to_wire
 
 OwnerID = NewType("OwnerID", str)
 """The instance ID of a record owner. It is empty in legacy single-owner zones."""

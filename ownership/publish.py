@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import AtomicEdits, Backend, TxtEdit, TxtRecord, add_and_verify, delete_all_and_verify
 from ownership.codec.encoding import Digest, compute_digest
 from ownership.codec.snapshot import EncodedManifest, Page, Snapshot, next_snapshot
@@ -36,7 +37,6 @@ from ownership.state import (
     refresh_state,
     unused_pages,
 )
-from zonemodel.name import Fqdn
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import Backend
 from ownership.entry import AmbiguousMarker, Entry, build_entry, build_name_entry, sorted_entries
 from ownership.errors import AmbiguousError, FormatError, UnknownOwnerError
@@ -17,7 +18,6 @@ from ownership.member import Member
 from ownership.naming import MARKER_LABEL, OwnerID, is_portable_owner_id, quote
 from ownership.publish import Publisher, remove_empty_manifests
 from ownership.state import ZoneState, read_state
-from zonemodel.name import Fqdn
 
 
 @dataclass(frozen=True, slots=True)

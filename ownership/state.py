@@ -13,6 +13,7 @@ from enum import StrEnum
 from itertools import pairwise
 from typing import Final
 
+from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import Backend, StateLookup, TxtRecord
 from ownership.codec.encoding import Digest, compute_digest
 from ownership.codec.snapshot import (
@@ -26,7 +27,6 @@ from ownership.codec.snapshot import (
 from ownership.entry import Entry, sorted_entries
 from ownership.errors import AmbiguousError, ConflictError, FormatError
 from ownership.naming import Layout, OwnerID, owner_hash, owner_state_name, page_name, quote, state_hash
-from zonemodel.name import Fqdn
 
 
 class AmbiguityReason(StrEnum):

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 
+from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import Backend, TxtRecord
 from ownership.codec.snapshot import decode_page
 from ownership.entry import Entry
@@ -14,7 +15,6 @@ from ownership.legacy import LegacyMarker, fetch_markers, name_markers, parse_ma
 from ownership.member import MemberType
 from ownership.naming import MARKER_LABEL, OwnerID, is_marker_name, marker_name, page_name, quote, state_hash
 from ownership.state import Chain, ZoneState, group_manifests, read_state, select_chain
-from zonemodel.name import Fqdn
 
 RecordKey = tuple[Fqdn, MemberType]
 """The name and type of a record set. For an alias, that is the type that it answers with."""

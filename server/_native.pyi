@@ -1,7 +1,7 @@
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from zonemodel.name import WireName
+from lib.zonemodel.name import WireName
 
 NodeRRsets = list[tuple[int, int, tuple[bytes, ...]]]
 

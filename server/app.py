@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import structlog
 
+from lib.zonemodel.name import Fqdn
 from server.answer.forward import UpdateForwarder
 from server.config import Address, ServerConfig
 from server.listeners import Listeners
@@ -24,7 +25,6 @@ from server.sources.hosted.cache import SnapshotCache
 from server.sources.hosted.watcher import HostedZoneWatcher
 from server.storage import CacheError
 from server.transfer.service import TransferService
-from zonemodel.name import Fqdn
 
 INITIAL_SYNC_TIMEOUT_S: Final = 1.0
 """How long startup waits for an unresponsive API server before serving from the cache."""

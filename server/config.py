@@ -6,12 +6,12 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from kube.client import Client
+from lib.kube.client import Client
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from server.answer.chaos import ChaosConfig
 from server.answer.forward import Gateway
 from server.protocol.address import PRIVATE, Address, NetworkSet
 from server.transfer.config import TransferConfig
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 __all__ = ["Address", "Limits", "ObservabilityConfig", "RateLimitConfig", "ServerConfig", "TlsConfig", "ZoneFile"]
 

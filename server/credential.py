@@ -13,11 +13,11 @@ from typing import Final
 
 from pydantic import Field
 
-from kube import system
-from kube.tls import client_context
-from kube.transport import ClientConfig, config_with_token
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
-from zonemodel.model import Model, encode_canonical
+from lib.base import system
+from lib.base.model import Model, encode_canonical
+from lib.base.tls import client_context
+from lib.kube.transport import ClientConfig, config_with_token
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 SECRET_TYPE: Final = "dns.appthrust.io/name-server"
 DIGEST_ENTRY: Final = "tokenDigest"

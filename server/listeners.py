@@ -8,7 +8,7 @@ from typing import Final
 
 import structlog
 
-from kube.tls import file_stamp
+from lib.base.tls import file_stamp
 from server.answer.forward import UpdateForwarder
 from server.answer.matcher import Matcher
 from server.answer.rate_limit import RateLimitLog

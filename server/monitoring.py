@@ -16,8 +16,11 @@ from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, generate_l
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 from prometheus_client.registry import REGISTRY, Collector
 
-from kube.http_server import MonitoringServer
-from kube.text import pluralize
+from lib.base.http_server import MonitoringServer
+from lib.base.text import pluralize
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import Fqdn, WireName
+from lib.zonemodel.presentation import format_name, format_type
 from server.config import Address
 from server.listeners import Listeners
 from server.listening.sockets import ListenError, open_tcp
@@ -26,9 +29,6 @@ from server.protocol.wire import Transport
 from server.sources.files import ZoneFileSource
 from server.transfer.service import TransferService
 from server.zone.catalog import Catalog
-from zonemodel import rdtype
-from zonemodel.name import Fqdn, WireName
-from zonemodel.presentation import format_name, format_type
 
 
 class ServerState(Protocol):

@@ -15,11 +15,11 @@ from typing import Final
 
 import structlog
 
-from kube import system
-from kube.informer import WatchPolicy
+from lib.base import system
+from lib.kube.informer import WatchPolicy
+from lib.zonemodel import rdtype
 from server.answer.chaos import CLASS_CHAOS, SYNCED, SYNCED_NAME
 from server.protocol.address import Address
-from zonemodel import rdtype
 
 CONTACT_TIMEOUT_S: Final = 20.0
 WATCH_POLICY: Final = WatchPolicy(min_timeout_s=10.0, max_timeout_s=15.0, idle_timeout_s=CONTACT_TIMEOUT_S)

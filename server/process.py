@@ -13,8 +13,9 @@ from typing import Any, Final
 
 import structlog
 
-from kube.errors import KubeError
-from kube.event_loop import run_event_loop
+from lib.base.event_loop import run_event_loop
+from lib.kube.errors import KubeError
+from lib.zonemodel.zonefile.reader import ZoneFileError
 from server.app import NameServer
 from server.config import ServerConfig
 from server.listening.sockets import ListenError
@@ -24,7 +25,6 @@ from server.protocol.cookie import CookieSecretError
 from server.protocol.keyring import KeyFileError
 from server.storage import CacheError
 from server.zone.validation import InvalidZoneError
-from zonemodel.zonefile.reader import ZoneFileError
 
 STARTUP_ERRORS: Final = (
     CacheError,

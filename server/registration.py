@@ -13,12 +13,12 @@ from urllib.parse import urlsplit
 
 import structlog
 
-from kube import system
-from kube.client import Client
-from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from lib.base import system
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed
+from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_service
 from server.service import NAMESPACE, SERVICE
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_service
 
 ENDPOINT_SLICES: Final = ResourceRef("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
 SECRETS: Final = ResourceRef("", "v1", "secrets", "Secret")

@@ -20,7 +20,7 @@ import pytest
 import structlog
 from hypothesis import HealthCheck, settings
 
-from kube.event_loop import EventLoop
+from lib.base.event_loop import EventLoop
 from tests.cpu_report import SHARD_NUMBER, CpuReport
 from tests.effort import SEED, effort
 from tests.isolation import has_real_control_plane, isolated
@@ -34,9 +34,9 @@ if TYPE_CHECKING:
 
 # Only in test modules does pytest show the values of a failed assertion. Do the same for these helper modules.
 pytest.register_assert_rewrite(
-    "tests.cli.console.browser",
-    "tests.cli.console.roles",
-    "tests.cli.console.session",
+    "tests.dns_api.cli.console.browser",
+    "tests.dns_api.cli.console.roles",
+    "tests.dns_api.cli.console.session",
     "tests.conformance.contract",
     "tests.controllers.core.celruntime.expressions",
     "tests.controllers.core.state.nested_zones",
@@ -49,7 +49,7 @@ pytest.register_assert_rewrite(
     "tests.helm.chart",
     "tests.interop.machines",
     "tests.interop.signed_network",
-    "tests.kube.informers",
+    "tests.lib.kube.informers",
     "tests.product.availability.fixtures",
     "tests.product.change_guard",
     "tests.server.fuzzing",
@@ -62,8 +62,8 @@ pytest.register_assert_rewrite(
     "tests.simulation.site_setups",
     "tests.simulation.tracked_zones",
     "tests.simulation.zone_edits",
-    "tests.standalone.apiserver.objects",
-    "tests.standalone.roles",
+    "tests.dns_api.standalone.apiserver.objects",
+    "tests.dns_api.standalone.roles",
 )
 
 # A busy machine must not fail a property test. Only runs with a seed draw new examples, so CI is reproducible.

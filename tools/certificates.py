@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from kube.tls import client_context
+from lib.base.tls import client_context
 
 HASH = hashes.SHA256()
 VALIDITY = datetime.timedelta(days=1)

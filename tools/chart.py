@@ -10,7 +10,7 @@ from pathlib import Path
 
 import yaml
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tools.process import GO_ENV
 
 ROOT = Path(__file__).parents[1]

@@ -23,8 +23,8 @@ from typing import Any, Final
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from kube.tls import client_context
-from standalone.up.kubeconfig import write_kubeconfig
+from dns_api.standalone.up.kubeconfig import write_kubeconfig
+from lib.base.tls import client_context
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.polling import poll_until
 from tools.ports import free_port

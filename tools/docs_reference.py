@@ -12,8 +12,8 @@ from typing import Any, Final
 import typer.main
 import yaml
 
-from cli.main import COMMANDS, build_app
-from cli.run.help_sections import format_full_help
+from dns_api.cli.main import COMMANDS, build_app
+from dns_api.cli.run.help_sections import format_full_help
 
 ROOT: Final = Path(__file__).resolve().parents[1]
 _CONSTRAINTS: Final = {

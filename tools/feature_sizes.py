@@ -15,18 +15,7 @@ from typing import Final
 
 ROOT: Final = Path(__file__).resolve().parents[1]
 PAGE: Final = ROOT / "docs/reference/support-levels.md"
-PRODUCT_DIRECTORIES: Final = (
-    "cli",
-    "controllers",
-    "dns_api",
-    "helm/templates",
-    "kube",
-    "operations",
-    "ownership",
-    "server",
-    "standalone",
-    "zonemodel",
-)
+PRODUCT_DIRECTORIES: Final = ("controllers", "dns_api", "helm/templates", "lib", "ownership", "server")
 _SOURCE_SUFFIXES: Final = frozenset({".py", ".pyi", ".rs", ".html", ".css", ".js", ".yaml", ".tpl", ".txt"})
 _CARGO_OUTPUT: Final = ROOT / "server/native/target"
 _ROW: Final = re.compile(

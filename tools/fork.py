@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import IO, Any
 
 _CONTEXT = multiprocessing.get_context("forkserver")
-_CONTEXT.set_forkserver_preload([__name__, "cli.run.up", "cli.run.manager", "tools.preload"])
+_CONTEXT.set_forkserver_preload([__name__, "dns_api.cli.run.up", "dns_api.cli.run.manager", "tools.preload"])
 
 
 class ForkedCommand:

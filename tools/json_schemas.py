@@ -14,8 +14,8 @@ from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.schema import structural_schema
 from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
 from controllers.registry import REGISTRATIONS
-from zonemodel.name import NAME_PATTERN, OWNER_PATTERN
-from zonemodel.records import MODELS
+from lib.zonemodel.name import NAME_PATTERN, OWNER_PATTERN
+from lib.zonemodel.records import MODELS
 
 Schema = dict[str, Any]
 

@@ -10,7 +10,7 @@ from typing import Any, Final
 import yaml
 
 from controllers.manifests import render
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tools.chart import NAMESPACE
 from tools.chart import render as render_chart
 from tools.chart_files import kept_definitions

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from controllers.manifests import manifests
-from standalone.fields.merge_schema import derive_merge_schema
-from standalone.schema.structural import StructuralSchema
+from dns_api.standalone.fields.merge_schema import derive_merge_schema
+from dns_api.standalone.schema.structural import StructuralSchema
 
 # Generating and compiling the CRD schemas is more than half of the work that `dns-api up` does at startup.
 for manifest in manifests():

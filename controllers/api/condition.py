@@ -14,8 +14,8 @@ from pydantic import Field
 
 from controllers.api.meta import ApiObject
 from controllers.api.ownership import TrackingFault
-from kube.objects import ObjectMeta
-from zonemodel.model import INTERNED, Model
+from lib.base.model import INTERNED, Model
+from lib.kube.objects import ObjectMeta
 
 MAX_MESSAGE_CHARS = 2048
 STALLED: Final = "Stalled"

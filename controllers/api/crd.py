@@ -23,8 +23,8 @@ from controllers.api.zone import ZoneSpec, ZoneStatus
 from controllers.api.zone_class import ZoneClassSpec, ZoneClassStatus
 from controllers.api.zone_history import ZONE_HISTORIES, ZoneHistorySpec
 from controllers.api.zone_unit import ZoneUnitSpec, ZoneUnitStatus
-from kube.objects import ResourceRef
-from zonemodel.model import Model
+from lib.base.model import Model
+from lib.kube.objects import ResourceRef
 
 
 @dataclass(frozen=True, slots=True)

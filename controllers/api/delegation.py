@@ -14,7 +14,7 @@ from pydantic import Field
 
 from controllers.api.group import GROUP
 from controllers.api.zone import DEFAULT_DELEGATION_TTL_S, MAX_DELEGATION_TTL_S
-from zonemodel.model import Model
+from lib.base.model import Model
 
 DELEGATION_FINALIZER: Final = f"{GROUP}/delegation"
 """The finalizer that keeps a deleted child Zone until its delegation has expired from the caches of resolvers.

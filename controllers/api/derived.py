@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL, OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.group import DNSSEC_LABEL, GROUP
 from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION
-from zonemodel.records import RecordType
+from lib.zonemodel.records import RecordType
 
 if TYPE_CHECKING:  # Building the model would slow the start of `dns-api record list`.
     from controllers.api.record_set import RecordSet

@@ -22,13 +22,13 @@ from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBER
 from controllers.api.traits import SettingScope
 from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone_sources import ParentKind, ServiceType, SourceKind
-from kube.objects import ResourceRef
-from zonemodel.model import INTERNED, CompactModel, Model
-from zonemodel.records import MAX_TTL_S, RecordType, decode_rrset
-from zonemodel.records.address import AAAABody, ABody
-from zonemodel.records.cname import CNAMEBody
-from zonemodel.records.model import ATOMIC_LIST, is_address
-from zonemodel.records.rdata import MAX_PARTS, MAX_TEXT_CHARS, is_too_large, parse_rdatas
+from lib.base.model import INTERNED, CompactModel, Model
+from lib.kube.objects import ResourceRef
+from lib.zonemodel.records import MAX_TTL_S, RecordType, decode_rrset
+from lib.zonemodel.records.address import AAAABody, ABody
+from lib.zonemodel.records.cname import CNAMEBody
+from lib.zonemodel.records.model import ATOMIC_LIST, is_address
+from lib.zonemodel.records.rdata import MAX_PARTS, MAX_TEXT_CHARS, is_too_large, parse_rdatas
 
 MAX_HOSTNAMES: Final = 500
 MAX_TARGETS: Final = 100

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from kube.objects import ObjectKey, ResourceRef
+from lib.kube.objects import ObjectKey, ResourceRef
 
 ENDPOINT_GROUP: Final = "endpoint.dns.appthrust.io"
 ENDPOINT_VERSION: Final = "v1alpha1"

@@ -14,7 +14,7 @@ from typing import Any
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import ROUTING
 from controllers.api.zone_unit import UnitRecordSet
-from zonemodel.records import encode_bodies, present_body_fields
+from lib.zonemodel.records import encode_bodies, present_body_fields
 
 Records = RecordSetSpec | UnitRecordSet
 Options = Mapping[str, Any] | None

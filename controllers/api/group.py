@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from kube.objects import ResourceRef
-from zonemodel.hosted_zone import GROUP as HOSTED_GROUP
-from zonemodel.hosted_zone import KIND as HOSTED_KIND
-from zonemodel.hosted_zone import PLURAL as HOSTED_PLURAL
-from zonemodel.hosted_zone import VERSION as HOSTED_VERSION
+from lib.kube.objects import ResourceRef
+from lib.zonemodel.hosted_zone import GROUP as HOSTED_GROUP
+from lib.zonemodel.hosted_zone import KIND as HOSTED_KIND
+from lib.zonemodel.hosted_zone import PLURAL as HOSTED_PLURAL
+from lib.zonemodel.hosted_zone import VERSION as HOSTED_VERSION
 
 GROUP: Final = "dns.appthrust.io"
 VERSION: Final = "v1alpha1"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from kube.objects import ResourceRef
+from lib.kube.objects import ResourceRef
 
 # fmt: off
 IDENTITY_SECRET_REFS: Final[dict[ResourceRef, list[str]]] = {

@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import Final
 
 from controllers.api.group import GROUP
-from zonemodel.records import RecordType
+from lib.zonemodel.records import RecordType
 
 INCLUDE_MANAGER: Final = "dns-api-include"
 """The field manager of the RecordSets that are copied from an included Zone, and their managed-by label."""

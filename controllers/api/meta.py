@@ -10,9 +10,9 @@ from typing import Annotated, Any, Final, Generic, TypeVar
 
 from pydantic import Field
 
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.model import Model
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.model import Model
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 SpecT = TypeVar("SpecT", bound=Model)
 StatusT = TypeVar("StatusT", bound=Model)

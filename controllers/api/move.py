@@ -10,9 +10,9 @@ from pydantic import Field
 
 from controllers.api.meta import FullRef, NamespacedRef, ProviderRef
 from controllers.api.ownership import OwnershipStatus
-from kube.objects import ObjectKey
-from zonemodel.model import Model
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.model import Model
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 MAX_MOVES: Final = 100
 

@@ -7,8 +7,8 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
-from zonemodel.model import Model
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.model import Model
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 MAX_LISTED_ORPHANS: Final = 100
 MAX_ORPHAN_VALUES: Final = 5

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from kube.objects import ObjectMeta
-from zonemodel.model import Model
+from lib.base.model import Model
+from lib.kube.objects import ObjectMeta
 
 PatchOperation = dict[str, Any]
 

@@ -2,7 +2,7 @@
 
 A restore first holds the Lease for a few seconds at a time, so the pause ends by itself if the command is killed. Just
 before its first write, the restore extends the Lease indefinitely, because the controllers must not act on half of a
-backup. `operations/backup/pause.py` writes these states. The manager, doctor, the lists and the console report them.
+backup. `dns_api/operations/backup/pause.py` writes these states. The manager, doctor, the lists and the console report them.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.group import GROUP, RESTORE_HOLDER
-from kube.objects import ReadOnlyManifest
+from lib.kube.objects import ReadOnlyManifest
 
 LEASE_NAME: Final = "dns-api-manager"
 BRIEF_PAUSE_S: Final = 15

@@ -10,9 +10,9 @@ from controllers.api.condition import ConditionStatus
 from controllers.api.group import PROVIDERS
 from controllers.api.meta import ApiObject, make_parser
 from controllers.api.schema import structural_schema
-from zonemodel.model import Model
-from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.model import Model
+from lib.zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 _MAP_BY_NAME = {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]}
 

@@ -13,8 +13,8 @@ from typing import Annotated, Any, Final, assert_never
 from pydantic import Field, ValidationError
 
 from controllers.api.traits import traits_of
-from zonemodel.model import Model
-from zonemodel.records import RecordType
+from lib.base.model import Model
+from lib.zonemodel.records import RecordType
 
 PROXIABLE_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME})
 _TUNNEL_SUFFIX: Final = ".cfargotunnel.com"

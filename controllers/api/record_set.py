@@ -22,8 +22,8 @@ from controllers.api.group import FALLBACK_ANNOTATION
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
 from controllers.api.proxy import ProxyDecision, read_proxy_decision
 from controllers.api.zone import ProviderData, Zone
-from zonemodel.model import INTERNED, CompactModel, Model
-from zonemodel.records import BODY_FIELDS, MAX_TTL_S, RecordBodies, RecordType
+from lib.base.model import INTERNED, CompactModel, Model
+from lib.zonemodel.records import BODY_FIELDS, MAX_TTL_S, RecordBodies, RecordType
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,10 +17,10 @@ from controllers.api.condition import Conditions, ConditionStatus, ObservedGener
 from controllers.api.group import GROUP, VERSION
 from controllers.api.meta import ApiObject, NamespacedRef, ProviderRef, make_parser
 from controllers.api.zone import ProviderData
-from kube.objects import ObjectKey, ResourceRef
-from zonemodel.model import Model
-from zonemodel.records import RecordType
-from zonemodel.records.address import format_address
+from lib.base.model import Model
+from lib.kube.objects import ObjectKey, ResourceRef
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.address import format_address
 
 RECORD_WITHDRAWAL_WAIVERS: Final = ResourceRef(GROUP, VERSION, "recordwithdrawalwaivers", "RecordWithdrawalWaiver")
 DIGEST_PATTERN: Final = r"^sha256:[0-9a-f]{64}$"

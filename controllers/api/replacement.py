@@ -14,8 +14,8 @@ from itertools import product
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.equal_requests import is_answered_by
 from controllers.api.zone_unit import UnitRecordSet
-from kube.objects import ObjectKey
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordType
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,10 +17,10 @@ from typing import Annotated, Any, Final, TypeVar
 
 from pydantic import ConfigDict, Field, ValidationError
 
-from zonemodel.model import Model
-from zonemodel.name import validate_domain_name
-from zonemodel.records import RecordBodies, RecordType, record_values
-from zonemodel.records.address import format_address
+from lib.base.model import Model
+from lib.zonemodel.name import validate_domain_name
+from lib.zonemodel.records import RecordBodies, RecordType, record_values
+from lib.zonemodel.records.address import format_address
 
 ROUTING: Final = "routing"
 """The key of the routing settings in a RecordSet's `spec.options`."""

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any, Final
 
-from zonemodel.model import Model
+from lib.base.model import Model
 
 _COPIED_KEYWORDS: Final = (
     "type",

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 SERVER_GROUP_FIELD: Final = "serverGroup"
 """The field that names the server group, in a ZoneClass's parameters and in a Zone's provider data."""

@@ -13,7 +13,7 @@ from types import MappingProxyType
 from typing import Final
 
 from controllers.api.group import EXTERNAL, GROUP
-from zonemodel.hosted_zone import GROUP as HOSTED
+from lib.zonemodel.hosted_zone import GROUP as HOSTED
 
 
 class SettingScope(StrEnum):

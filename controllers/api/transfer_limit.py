@@ -13,8 +13,8 @@ from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
 from controllers.api.traits import traits_of
-from zonemodel.records import RecordBodies, RecordType, record_values
-from zonemodel.records.strict import CHECKED_TYPES, find_strict_problem
+from lib.zonemodel.records import RecordBodies, RecordType, record_values
+from lib.zonemodel.records.strict import CHECKED_TYPES, find_strict_problem
 
 MAX_TRANSFERABLE_RECORDS: Final = 100
 

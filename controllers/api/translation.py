@@ -14,8 +14,8 @@ from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import ROUTING, Routing, WeightedRouting, parse_routing
 from controllers.api.traits import Aliases, traits_of
 from controllers.api.ttl import DEFAULT_TTL_S
-from zonemodel.name import APEX
-from zonemodel.records import RecordType
+from lib.zonemodel.name import APEX
+from lib.zonemodel.records import RecordType
 
 _PORTABLE_OPTIONS: Final = frozenset({"proxied", "ttl", "comment", "tags"})
 """The provider options that a translation may drop. Except for `proxied`, dropping them changes no record values."""

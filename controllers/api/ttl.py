@@ -11,8 +11,8 @@ from typing import Annotated, Any, Final
 from pydantic import Field, ValidationError
 
 from controllers.api.zone_class import ZoneClass
-from zonemodel.model import Model
-from zonemodel.records import MAX_TTL_S
+from lib.base.model import Model
+from lib.zonemodel.records import MAX_TTL_S
 
 DEFAULT_TTL_S: Final = 300
 AUTOMATIC_TTL: Final = 1

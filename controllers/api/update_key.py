@@ -11,10 +11,10 @@ from pydantic import Field
 from controllers.api.condition import Conditions, ObservedGeneration
 from controllers.api.group import GROUP, VERSION
 from controllers.api.meta import ApiObject, NamespacedRef, make_parser
-from kube.objects import ObjectKey, ResourceRef
-from zonemodel.model import Model
-from zonemodel.records import MAX_LISTED_TYPES, MAX_TTL_S, RecordType
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.model import Model
+from lib.kube.objects import ObjectKey, ResourceRef
+from lib.zonemodel.records import MAX_LISTED_TYPES, MAX_TTL_S, RecordType
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 UPDATE_KEYS: Final = ResourceRef(GROUP, VERSION, "updatekeys", "UpdateKey")
 

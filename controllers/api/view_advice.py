@@ -19,7 +19,7 @@ from typing import Final
 from controllers.api.source_history import NO_SETTINGS, find_settings, specific_selectors
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import ALL_SOURCES, SourceSettings, ZoneSources
-from kube.text import format_list
+from lib.base.text import format_list
 
 MAX_LISTED_ZONES: Final = 3
 _EXAMPLE: Final = "[{ingressClasses: [PUBLIC_CLASS]}]"

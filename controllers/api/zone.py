@@ -24,10 +24,10 @@ from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, Provid
 from controllers.api.move import Move, MoveStatus, MoveStep, Place, place_name
 from controllers.api.ownership import OwnershipStatus
 from controllers.api.zone_sources import SourceHistory, ZoneSources
-from kube.objects import ObjectKey
-from zonemodel.hostname import hostnames_of
-from zonemodel.model import Model
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.model import Model
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hostname import hostnames_of
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 DEFAULT_DELEGATION_TTL_S: Final = 300
 MAX_DELEGATION_TTL_S: Final = 7 * 86400

@@ -9,9 +9,9 @@ from pydantic import Field
 
 from controllers.api.condition import Conditions, ObservedGeneration
 from controllers.api.meta import ApiObject, LabelSelector, ProviderRef, make_parser
-from zonemodel.model import Model
-from zonemodel.name import is_at_or_below
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.model import Model
+from lib.zonemodel.name import is_at_or_below
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 
 class NamespacesFrom(StrEnum):

@@ -22,9 +22,9 @@ from pydantic import Field
 
 from controllers.api.group import GROUP, VERSION
 from controllers.api.zone_unit import UnitRecordSet, part_name
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
-from zonemodel.model import Model, encode_canonical
-from zonemodel.records import BODY_FIELDS
+from lib.base.model import Model, encode_canonical
+from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from lib.zonemodel.records import BODY_FIELDS
 
 ZONE_HISTORIES: Final = ResourceRef(GROUP, VERSION, "zonehistories", "ZoneHistory")
 MAX_REVISIONS: Final = 1000

@@ -15,10 +15,10 @@ from pydantic import Field, WithJsonSchema
 from controllers.api.endpoint_group import ENDPOINT_GROUP, MANAGED_BY_LABEL
 from controllers.api.meta import LabelSelector, NamespacedRef
 from controllers.api.traits import Aliases, traits_of
-from kube.objects import ObjectKey
-from zonemodel.model import Model, encode_canonical
-from zonemodel.records import MAX_TTL_S
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.model import Model, encode_canonical
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import MAX_TTL_S
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 if TYPE_CHECKING:
     from controllers.api.pattern import Pattern

@@ -42,10 +42,10 @@ from controllers.api.server_group import PRIVATE_GROUP, group_of_class
 from controllers.api.traits import traits_of
 from controllers.api.zone import ReachableFrom, Zone, pending_move
 from controllers.api.zone_sources import is_private_address
-from kube.objects import ObjectKey
-from zonemodel.field import Field
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
-from zonemodel.name import ancestors, with_ancestors
+from lib.base.field import Field
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
+from lib.zonemodel.name import ancestors, with_ancestors
 
 if TYPE_CHECKING:
     from controllers.api.zone_class import ZoneClass

@@ -40,12 +40,12 @@ from controllers.api.ttl import TTL_ADJUSTMENT
 from controllers.api.zone import Secondary, Takeover
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_sources import HostnameFilter
-from kube.objects import ObjectKey
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
-from zonemodel.model import INTERNED, CompactModel, Model
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn
-from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.model import INTERNED, CompactModel, Model
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
+from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn
+from lib.zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 PART_NAME: Final = re.compile(r".+\.(part|place)-[0-9]+\Z")
 """Matches the names of a zone's additional parts and places, such as `example.part-1`. No Zone may have such a name."""

@@ -25,7 +25,7 @@ from controllers.apps.source.service import SERVICE_SOURCES
 from controllers.apps.source.traefik import INGRESS_ROUTES, TRAEFIK_SOURCE
 from controllers.apps.source.writer import NO_TARGETS_GRACE_S, manager_label
 from controllers.runtime.controller import Controller
-from kube.informer import Informer
+from lib.kube.informer import Informer
 
 _SOURCES_BY_KIND: Final = {
     "Service": SERVICE_SOURCES,

@@ -25,12 +25,12 @@ from controllers.probe.client import BoundedDnsClient
 from controllers.runtime import metrics
 from controllers.runtime.controller import Controller, Requeue, Watches
 from controllers.runtime.recorder import EventRecorder, EventType
-from kube import system
-from kube.fairness import FairScheduler, TimeSlice
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey, ObjectReference
-from kube.ratelimit import TokenBucket, map_concurrently
-from zonemodel.chain import ChainEnd
+from lib.base import system
+from lib.base.fairness import FairScheduler, TimeSlice
+from lib.base.ratelimit import TokenBucket, map_concurrently
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey, ObjectReference
+from lib.zonemodel.chain import ChainEnd
 
 SETTLE_S: Final = 60.0
 """How long a finding must last before it is reported. Records and their targets are created in any order."""

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from controllers.audit.advice import advise_ending_chain, advise_missing_target
-from kube.objects import ObjectKey
-from zonemodel.audit import (
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.audit import (
     HOST_TYPES,
     UNKNOWN_VALUE,
     Cause,
@@ -21,10 +21,10 @@ from zonemodel.audit import (
     check_record,
     target_of,
 )
-from zonemodel.chain import ChainEnd, Outcome, ZoneContent
-from zonemodel.name import ancestors
-from zonemodel.records import RecordType
-from zonemodel.records.rdata import format_rdata
+from lib.zonemodel.chain import ChainEnd, Outcome, ZoneContent
+from lib.zonemodel.name import ancestors
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.rdata import format_rdata
 
 MAX_NAMES_PER_RECORD: Final = 128
 """The most names that the check of one record set visits. What lies beyond is unknown."""

@@ -19,14 +19,14 @@ from controllers.api.transfer_limit import find_transfer_problem
 from controllers.api.zone import Zone
 from controllers.api.zone_tree import Servers
 from controllers.audit.findings import AuditedRecord, AuditedZone
-from kube.objects import ObjectKey
-from zonemodel.audit import CHECKED_TYPES, MAX_CHECKED_VALUES, Problem, Scope, check_record, format_value
-from zonemodel.chain import ZoneContent
-from zonemodel.field import Field
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
-from zonemodel.name import APEX, Fqdn, OwnerName, owner_fqdn, to_wire
-from zonemodel.records import RecordBodies, RecordType, encode_bodies
-from zonemodel.records.model import name_text
+from lib.base.field import Field
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.audit import CHECKED_TYPES, MAX_CHECKED_VALUES, Problem, Scope, check_record, format_value
+from lib.zonemodel.chain import ZoneContent
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
+from lib.zonemodel.name import APEX, Fqdn, OwnerName, owner_fqdn, to_wire
+from lib.zonemodel.records import RecordBodies, RecordType, encode_bodies
+from lib.zonemodel.records.model import name_text
 
 if TYPE_CHECKING:  # Building the model would slow the record commands.
     from controllers.api.record_set import RecordSet

@@ -21,10 +21,10 @@ from controllers.audit.findings import Lookup
 from controllers.probe.address import Address
 from controllers.probe.answer import Question
 from controllers.probe.client import TIMEOUT_S, DnsClient, NetworkDnsClient
-from zonemodel.chain import ChainEnd, Node, Outcome
-from zonemodel.name import NAME_PATTERN
-from zonemodel.policies import MAX_POLICY_CHARS, SPF_POLICY
-from zonemodel.records.model import labels_text
+from lib.zonemodel.chain import ChainEnd, Node, Outcome
+from lib.zonemodel.name import NAME_PATTERN
+from lib.zonemodel.policies import MAX_POLICY_CHARS, SPF_POLICY
+from lib.zonemodel.records.model import labels_text
 
 DEFAULT_LOOKUP_LIMIT: Final = 200
 CONCURRENT_LOOKUPS: Final = 8

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from zonemodel.name import Fqdn, validate_host_name
-from zonemodel.records.address import format_address
+from lib.zonemodel.name import Fqdn, validate_host_name
+from lib.zonemodel.records.address import format_address
 
 DNS_PORT: Final = 53
 ADDRESS_SYNTAX: Final = "an IP address or hostname with an optional :port (for IPv6, [address]:port)"

@@ -19,9 +19,9 @@ import dns.rdataclass
 import dns.rdatatype
 import dns.rrset
 
-from zonemodel.name import MAX_NAME_OCTETS, Fqdn, OwnerName, owner_fqdn
-from zonemodel.records import RecordType
-from zonemodel.records.model import labels_text
+from lib.zonemodel.name import MAX_NAME_OCTETS, Fqdn, OwnerName, owner_fqdn
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.model import labels_text
 
 MAX_CNAME_CHAIN: Final = 16
 MAX_RECORDS: Final = 512

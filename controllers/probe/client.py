@@ -29,10 +29,10 @@ import dns.rdatatype
 from controllers.probe.address import Address
 from controllers.probe.answer import DEADLINE_EXCEEDED, MALFORMED, NO_ROUTE, TIMED_OUT, Answer, Question
 from controllers.runtime.metrics import PROVIDER_CALLS, SUCCESS_CODE
-from kube import system
-from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
-from kube.udp import open_udp_socket
-from zonemodel.protocol.parser import parse_response
+from lib.base import system
+from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.base.udp import open_udp_socket
+from lib.zonemodel.protocol.parser import parse_response
 
 QUERIES_PER_S: Final = 48.0
 """Default rate per name server. The margin below 50 absorbs timer jitter."""

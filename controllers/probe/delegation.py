@@ -34,8 +34,8 @@ from controllers.probe.answer import (
 )
 from controllers.probe.client import TIMEOUT_S, DnsClient
 from controllers.probe.round import UNRESOLVED, Server
-from kube.text import format_list
-from zonemodel.name import Fqdn
+from lib.base.text import format_list
+from lib.zonemodel.name import Fqdn
 
 MAX_ADDRESSES: Final = 16
 """Maximum number of addresses queried per name server."""

@@ -20,10 +20,10 @@ from controllers.probe.client import TIMEOUT_S, BoundedDnsClient, DnsClient
 from controllers.probe.delegation import Delegation, DelegationResolver, system_resolvers
 from controllers.probe.round import AnswerCache, Answers, ProbeRound, Server, apex_questions, probe, query_servers
 from controllers.runtime.controller import Controller, Requeue
-from kube import system
-from kube.objects import ObjectKey
-from kube.timestamp import utc_now
-from zonemodel.name import Fqdn
+from lib.base import system
+from lib.base.timestamp import utc_now
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 
 MAX_CNAME_HOPS: Final = 8
 LABEL_OCTETS: Final = 10

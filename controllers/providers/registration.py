@@ -24,12 +24,12 @@ from controllers.providers.shared.record_style import RecordStyle
 from controllers.runtime.controller import Channel, Controller
 from controllers.runtime.rbac import Permission
 from controllers.runtime.recorder import EventRecorder
-from kube import system
-from kube.client import Client
-from kube.informer import Informer
-from kube.objects import ObjectKey, ResourceRef
-from kube.timestamp import utc_now
-from zonemodel.extras import missing_extra_message
+from lib.base import system
+from lib.base.extras import missing_extra_message
+from lib.base.timestamp import utc_now
+from lib.kube.client import Client
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey, ResourceRef
 
 FlagValue = str | int | float | bool
 

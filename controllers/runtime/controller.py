@@ -13,8 +13,9 @@ from typing import Final, Generic, Protocol, TypeVar
 import structlog
 
 from controllers.runtime import metrics
-from kube import own_writes
-from kube.errors import (
+from lib.base.ratelimit import Backoff
+from lib.kube import own_writes
+from lib.kube.errors import (
     AlreadyExists,
     Conflict,
     Forbidden,
@@ -24,11 +25,10 @@ from kube.errors import (
     Unauthorized,
     is_access_failure,
 )
-from kube.fencing import writes_allowed
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey
-from kube.ratelimit import Backoff
-from kube.workqueue import DEFAULT_BACKOFF, WorkQueue
+from lib.kube.fencing import writes_allowed
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey
+from lib.kube.workqueue import DEFAULT_BACKOFF, WorkQueue
 
 _log = structlog.get_logger(__name__)
 
@@ -106,7 +106,7 @@ class Controller(Generic[K]):
 
     One namespace can occupy `workers` workers. A few more serve the other namespaces meanwhile.
 
-    After a reconcile, its key waits until the informers show what it wrote (see `kube.own_writes`).
+    After a reconcile, its key waits until the informers show what it wrote (see `lib.kube.own_writes`).
 
     The key then waits `batch_delay_s`, so that the events of a burst share the next one. An idle key
     is reconciled at once, and so are its next `follow_ups` events. A lone change therefore never waits.

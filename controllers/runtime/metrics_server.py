@@ -9,7 +9,7 @@ import structlog
 from aiohttp import web
 from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
 
-from kube.http_server import MonitoringServer
+from lib.base.http_server import MonitoringServer
 
 _log = structlog.get_logger(__name__)
 

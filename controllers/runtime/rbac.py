@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from kube.objects import ResourceRef
+from lib.kube.objects import ResourceRef
 
 OWN_NAMESPACE: Final = "$(POD_NAMESPACE)"
 """Placeholder for the namespace that the manager runs in."""

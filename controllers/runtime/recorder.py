@@ -19,12 +19,12 @@ import structlog
 from cachetools import LRUCache
 
 from controllers.runtime import metrics
-from kube import system
-from kube.client import Client
-from kube.errors import KubeError, NotFound, RetryableError
-from kube.objects import ObjectKey, ObjectReference, ResourceRef
-from kube.ratelimit import Backoff, TokenBucket
-from kube.timestamp import format_time, utc_now
+from lib.base import system
+from lib.base.ratelimit import Backoff, TokenBucket
+from lib.base.timestamp import format_time, utc_now
+from lib.kube.client import Client
+from lib.kube.errors import KubeError, NotFound, RetryableError
+from lib.kube.objects import ObjectKey, ObjectReference, ResourceRef
 
 _log = structlog.get_logger(__name__)
 

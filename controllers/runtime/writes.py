@@ -8,11 +8,11 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 from typing import Any, Final, Generic, TypeVar
 
-from kube import system
-from kube.client import Client
-from kube.errors import Conflict, Invalid, KubeError, NotFound
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
-from zonemodel.model import Model
+from lib.base import system
+from lib.base.model import Model
+from lib.kube.client import Client
+from lib.kube.errors import Conflict, Invalid, KubeError, NotFound
+from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
 MAX_CONCURRENT_WRITES: Final = 16
 DUPLICATE_CAUSE: Final = "FieldValueDuplicate"

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Awaitable, Collection, Sequence
 from typing import NamedTuple, Protocol, runtime_checkable
 
+from lib.zonemodel.name import Fqdn
 from ownership.entry import Entry
 from ownership.errors import BackendError, ConflictError, NotStoredError, OutcomeUnknownError
 from ownership.naming import OwnerID
-from zonemodel.name import Fqdn
 
 
 class TxtRecord(NamedTuple):

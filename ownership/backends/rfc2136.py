@@ -19,19 +19,19 @@ import dns.tsig
 import dns.update
 from dns.rdtypes.ANY.TXT import TXT
 
+from lib.zonemodel.name import Fqdn, WireName, to_wire, wire_labels
+from lib.zonemodel.protocol.client import Budget, Client, Failure, PrimaryError, System
+from lib.zonemodel.protocol.message_reader import Message
+from lib.zonemodel.protocol.record import Record
+from lib.zonemodel.protocol.tsig import TsigKey, tsig_bytes
+from lib.zonemodel.records.model import labels_text
+from lib.zonemodel.records.txt import split_strings
 from ownership.backends.protocol import TxtEdit, TxtRecord
 from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.codec.snapshot import MANIFEST_PREFIX, PAGE_PREFIX
 from ownership.entry import Entry
 from ownership.errors import ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
 from ownership.naming import CATALOG_PREFIX, OwnerID, is_marker_name, state_names
-from zonemodel.name import Fqdn, WireName, to_wire, wire_labels
-from zonemodel.protocol.client import Budget, Client, Failure, PrimaryError, System
-from zonemodel.protocol.message_reader import Message
-from zonemodel.protocol.record import Record
-from zonemodel.protocol.tsig import TsigKey, tsig_bytes
-from zonemodel.records.model import labels_text
-from zonemodel.records.txt import split_strings
 
 _OWNERSHIP_PREFIXES: Final = (MANIFEST_PREFIX, PAGE_PREFIX, b"heritage=dnsweaver")
 _PREREQUISITE_RCODES: Final = frozenset({dns.rcode.YXDOMAIN, dns.rcode.YXRRSET, dns.rcode.NXRRSET, dns.rcode.NXDOMAIN})

@@ -21,17 +21,17 @@ from typing import Final
 
 import dns.name
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import Fqdn, WireName, to_wire
+from lib.zonemodel.records.txt import encode_text, join_strings
+from lib.zonemodel.rrset import RRset, ZoneData
+from lib.zonemodel.zonefile.codec import format_zone_file, read_zone_file
+from lib.zonemodel.zonefile.reader import ZoneFileError
+from lib.zonemodel.zonefile.scope import ALL_FILES
 from ownership.backends.protocol import TxtRecord
 from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.errors import ConflictError, RejectedError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name, state_hash
-from zonemodel import rdtype
-from zonemodel.name import Fqdn, WireName, to_wire
-from zonemodel.records.txt import encode_text, join_strings
-from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.codec import format_zone_file, read_zone_file
-from zonemodel.zonefile.reader import ZoneFileError
-from zonemodel.zonefile.scope import ALL_FILES
 
 _SERIAL: Final = slice(-20, -16)
 

@@ -6,10 +6,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName, to_wire
 from server.protocol.address import LOOPBACK, NetworkSet
 from server.zone.encode import AUTHORITATIVE, Answer, encode_headers
-from zonemodel import rdtype
-from zonemodel.name import WireName, to_wire
 
 CLASS_CHAOS: Final = 3
 _VERSION_NAMES: Final = frozenset(map(to_wire, ("version.bind", "version.server")))

@@ -13,14 +13,14 @@ import structlog
 from cachetools import FIFOCache
 from dns.rcode import Rcode
 
-from kube import system
-from kube.ratelimit import TokenBucket
-from kube.remote_client import client_key
+from lib.base import system
+from lib.base.ratelimit import TokenBucket
+from lib.base.remote_client import client_key
+from lib.zonemodel.name import WireName
+from lib.zonemodel.protocol.tsig import read_tsig
 from server.answer.query import Query
 from server.protocol.keyring import KeyStore
 from server.protocol.wire import ForwardedReply
-from zonemodel.name import WireName
-from zonemodel.protocol.tsig import read_tsig
 
 Gateway = Callable[[bytes, str], AsyncGenerator[bytes]]
 """A function that takes a request and the client's address, and yields the responses."""

@@ -14,9 +14,9 @@ from typing import Final
 
 from dns.rcode import Rcode
 
-from kube import system
+from lib.base import system
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, GROUP_PREAMBLE
 from server.protocol.address import Address
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, GROUP_PREAMBLE
 
 LEADER_WAIT_S: Final = 30.0
 """How long a signed request waits for a leader. A new one takes over within 20 seconds of a crash."""

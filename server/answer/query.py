@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from lib.zonemodel import rdtype
 from server.protocol.edns import OptionHandler
 from server.protocol.wire import (
     HEADER_BYTES,
@@ -18,7 +19,6 @@ from server.protocol.wire import (
     read_question,
     section_count,
 )
-from zonemodel import rdtype
 
 _TRANSFER_TYPES: Final = frozenset({rdtype.AXFR, rdtype.IXFR})
 

@@ -7,6 +7,9 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final, Protocol
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName
+from lib.zonemodel.rrset import RRset
 from server.answer.chaos import CLASS_CHAOS, ChaosConfig
 from server.answer.forward import UpdateForwarder
 from server.answer.query import Query, parse_query
@@ -34,9 +37,6 @@ from server.zone.dnssec import DnssecProofs
 from server.zone.encode import TRUNCATED, Answer, encode_headers, encode_reply
 from server.zone.lookup import SERVICE_TARGET_OFFSETS, LookupResult, join_parts, resolve
 from server.zone.version import Zone
-from zonemodel import rdtype
-from zonemodel.name import WireName
-from zonemodel.rrset import RRset
 
 
 class QueryDelegate(Protocol):

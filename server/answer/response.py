@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final
 
+from lib.zonemodel.name import MAX_LABEL_OCTETS
 from server.protocol.edns import EdeCode
 from server.zone.encode import TRUNCATED, Answer, HeaderVariants, encode_headers
-from zonemodel.name import MAX_LABEL_OCTETS
 
 _EXTENDED_RCODE_OFFSET: Final = 5
 _RDLENGTH_OFFSET: Final = 9

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Final
 
-from kube import system
-from kube.remote_client import TCP_NOTSENT_LOWAT, limit_kernel_buffers
+from lib.base import system
+from lib.base.remote_client import TCP_NOTSENT_LOWAT, limit_kernel_buffers
 from server.config import Address
 
 _RECEIVE_BUFFER_BYTES: Final = 4 * 1024 * 1024

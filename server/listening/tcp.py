@@ -11,8 +11,8 @@ from typing import Final, TypeVar, cast
 
 import structlog
 
-from kube.remote_client import client_key
-from kube.system import monotonic
+from lib.base.remote_client import client_key
+from lib.base.system import monotonic
 from server.config import Address
 from server.listening.connection_limit import BUFFER_THRESHOLD_BYTES
 from server.listening.context import ListenerContext

@@ -9,7 +9,7 @@ from typing import Final
 
 import structlog
 
-from kube.tls import file_stamp
+from lib.base.tls import file_stamp
 from server.config import TlsConfig
 
 _READ_BYTES: Final = 65536

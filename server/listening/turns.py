@@ -7,7 +7,7 @@ from collections import OrderedDict, deque
 from collections.abc import Callable
 from typing import Final
 
-from kube.system import monotonic
+from lib.base.system import monotonic
 
 TIME_SLICE_S: Final = 0.002
 """The time after which a batch ends, and after which no more batches start in an iteration of the event loop."""

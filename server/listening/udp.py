@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import structlog
 
-from kube.system import monotonic, random
+from lib.base.system import monotonic, random
 from server.answer.rate_limit import RrlAction
 from server.config import Address
 from server.listening.context import ListenerContext

@@ -12,11 +12,11 @@ from typing import Final
 
 import structlog
 
-from kube.ratelimit import Backoff
+from lib.base.extras import missing_extra_message
+from lib.base.ratelimit import Backoff
 from server.observe.query_log import Exchange, Observer
 from server.protocol.address import pack_address
 from server.protocol.wire import Transport
-from zonemodel.extras import missing_extra_message
 
 _LENGTH_BYTES: Final = 4
 _CONTENT_TYPE_FIELD: Final = 1

@@ -13,9 +13,9 @@ import dns.rcode
 import dns.rdataclass
 import structlog
 
-from kube import system
+from lib.base import system
+from lib.zonemodel.presentation import format_name, format_type
 from server.protocol.wire import MalformedQueryError, Transport, read_question, read_rcode
-from zonemodel.presentation import format_name, format_type
 
 Endpoint = tuple[str, int]
 """An IP address and a port."""

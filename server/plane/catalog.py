@@ -10,6 +10,11 @@ from typing import Final
 
 import structlog
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName, is_within
+from lib.zonemodel.presentation import format_name
+from lib.zonemodel.rrset import RRset
+from lib.zonemodel.zonefile.reader import parse_entry
 from server._native import BulkZone, BulkZoneBuilder, Tables, ZoneWeights
 from server.answer.responder import META_TYPES
 from server.answer.response import NOT_AUTHORITATIVE, NOT_READY, NOTIMP, ErrorResponse
@@ -17,11 +22,6 @@ from server.plane.index import NativeIndex
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
 from server.zone.weights import WeightedSet, Weights
-from zonemodel import rdtype
-from zonemodel.name import WireName, is_within
-from zonemodel.presentation import format_name
-from zonemodel.rrset import RRset
-from zonemodel.zonefile.reader import parse_entry
 
 log = structlog.get_logger(__name__)
 

@@ -6,12 +6,12 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 from typing import Final
 
+from lib.zonemodel.name import WireName
+from lib.zonemodel.presentation import format_name
+from lib.zonemodel.rrset import RRset
 from server._native import BulkZone
 from server.zone.index import RRsetsByType, ZoneChanges, ZoneIndex
 from server.zone.validation import InvalidZoneError
-from zonemodel.name import WireName
-from zonemodel.presentation import format_name
-from zonemodel.rrset import RRset
 
 _BATCH_SIZE: Final = 1000
 """Owners per native call, which bounds how long the GIL is held."""

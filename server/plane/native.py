@@ -10,7 +10,9 @@ from math import inf
 from operator import add
 from typing import Final
 
-from kube.system import monotonic
+from lib.base.system import monotonic
+from lib.zonemodel import rdtype
+from lib.zonemodel.protocol.record import Record
 from server._native import Limiter, MessageWriter, Tables, Worker
 from server.answer.matcher import Matcher
 from server.answer.rate_limit import ResponseRateLimiter, RrlAction
@@ -30,8 +32,6 @@ from server.protocol.wire import ForwardedReply, Reply, Transport
 from server.transfer.message_writer import TransferEncoder
 from server.transfer.record import iter_records, soa_record
 from server.zone.index import ZoneIndex
-from zonemodel import rdtype
-from zonemodel.protocol.record import Record
 
 
 def _prefixes(networks: NetworkSet) -> list[tuple[bytes, int]]:

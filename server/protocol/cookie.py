@@ -9,7 +9,7 @@ from typing import Final
 
 from siphashc import siphash
 
-from kube import system
+from lib.base import system
 from server.protocol.address import pack_address
 
 SECRET_BYTES: Final = 16

@@ -12,9 +12,9 @@ from typing import Final
 
 import structlog
 
-from zonemodel.name import WireName, to_wire
-from zonemodel.presentation import format_name
-from zonemodel.protocol.tsig import TsigAlgorithm, TsigKey
+from lib.zonemodel.name import WireName, to_wire
+from lib.zonemodel.presentation import format_name
+from lib.zonemodel.protocol.tsig import TsigAlgorithm, TsigKey
 
 _KEY_SYNTAX: Final = 'ALGORITHM:NAME:BASE64 or key "NAME" { algorithm ALGORITHM; secret "BASE64"; };'
 _STATEMENT: Final = re.compile(r'key\s+"?([^\s"{;]+)"?\s*\{([^}]*)\}\s*;?')

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final
 
-from zonemodel import rdtype
-from zonemodel.name import MAX_LABEL_OCTETS, MAX_NAME_OCTETS, WireName
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import MAX_LABEL_OCTETS, MAX_NAME_OCTETS, WireName
 
 
 class Transport(IntEnum):

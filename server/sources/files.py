@@ -9,16 +9,16 @@ from typing import Final
 
 import structlog
 
-from kube import system
+from lib.base import system
+from lib.zonemodel.name import WireName
+from lib.zonemodel.presentation import format_name
+from lib.zonemodel.zonefile.codec import read_zone_file
+from lib.zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError
+from lib.zonemodel.zonefile.scope import ALL_FILES
 from server.config import ZoneFile
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError, validate_zone
 from server.zone.version import Zone
-from zonemodel.name import WireName
-from zonemodel.presentation import format_name
-from zonemodel.zonefile.codec import read_zone_file
-from zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError
-from zonemodel.zonefile.scope import ALL_FILES
 
 _SUFFIX: Final = ".zone"
 _BATCH_S: Final = 0.025

@@ -9,11 +9,11 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Final
 
+from lib.zonemodel.hosted_zone import Transfer
+from lib.zonemodel.name import WireName
+from lib.zonemodel.presentation import format_name
 from server.protocol.address import Address, NetworkSet
 from server.protocol.keyring import parse_key_name
-from zonemodel.hosted_zone import Transfer
-from zonemodel.name import WireName
-from zonemodel.presentation import format_name
 
 DNS_PORT: Final = 53
 PEER_SYNTAX: Final = "ADDRESS[:PORT][#KEY], such as 192.0.2.1, [2001:db8::1]:5300 or 192.0.2.1:5300#transfer.example"

@@ -11,11 +11,11 @@ from hashlib import blake2b
 from struct import Struct, error
 from typing import Final
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName
+from lib.zonemodel.protocol.record import Record, ZoneDiff
 from server.transfer.record import decode_records, encode_record, encode_records, iter_records, soa_record, zone_records
 from server.zone.index import ZoneIndex
-from zonemodel import rdtype
-from zonemodel.name import WireName
-from zonemodel.protocol.record import Record, ZoneDiff
 
 _LENGTHS: Final = Struct("!III")
 

@@ -14,8 +14,24 @@ from typing import Final
 
 import structlog
 
-from kube import system
-from kube.remote_client import client_key
+from lib.base import system
+from lib.base.remote_client import client_key
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName
+from lib.zonemodel.presentation import format_name
+from lib.zonemodel.protocol.rdata import locate_records, read_rdata
+from lib.zonemodel.protocol.record import Record, ZoneDiff, is_newer, read_soa
+from lib.zonemodel.protocol.tsig import (
+    MacChain,
+    Tsig,
+    TsigKey,
+    TsigRcode,
+    append_tsig,
+    new_tsig,
+    read_tsig,
+    strip_tsig,
+    tsig_bytes,
+)
 from server.answer.query import Query
 from server.answer.responder import DECLINED, Declined
 from server.answer.response import (
@@ -53,22 +69,6 @@ from server.transfer.record import soa_record, zone_serial
 from server.transfer.warning_log import RefusalLog
 from server.zone.catalog import Catalog
 from server.zone.index import ZoneIndex
-from zonemodel import rdtype
-from zonemodel.name import WireName
-from zonemodel.presentation import format_name
-from zonemodel.protocol.rdata import locate_records, read_rdata
-from zonemodel.protocol.record import Record, ZoneDiff, is_newer, read_soa
-from zonemodel.protocol.tsig import (
-    MacChain,
-    Tsig,
-    TsigKey,
-    TsigRcode,
-    append_tsig,
-    new_tsig,
-    read_tsig,
-    strip_tsig,
-    tsig_bytes,
-)
 
 _MIN_MAC_BYTES: Final = 10
 _TIME_BYTES: Final = 6

@@ -13,16 +13,16 @@ from typing import Final
 
 import structlog
 
-from kube.workqueue import WorkerPool
+from lib.kube.workqueue import WorkerPool
+from lib.zonemodel.name import WireName
+from lib.zonemodel.presentation import format_name
+from lib.zonemodel.protocol.record import ZoneDiff, is_newer
 from server.transfer.diff import diff_zones, update_fingerprint, zone_fingerprint
 from server.transfer.journal import MAX_JOURNAL_BYTES, Journal, JournalEntry, TransferStorage
 from server.transfer.record import zone_serial
 from server.zone.catalog import Catalog
 from server.zone.index import ZoneIndex
 from server.zone.version import Zone
-from zonemodel.name import WireName
-from zonemodel.presentation import format_name
-from zonemodel.protocol.record import ZoneDiff, is_newer
 
 _MAX_FILE_BYTES: Final = 2 * MAX_JOURNAL_BYTES
 

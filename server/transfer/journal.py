@@ -13,10 +13,10 @@ from typing import Final
 
 import structlog
 
+from lib.zonemodel.name import WireName
+from lib.zonemodel.protocol.record import ZoneDiff
 from server.storage import CacheDirectory, fsync_directory, write_atomic
 from server.transfer.diff import FINGERPRINT_BYTES, decode_diff, encode_diff
-from zonemodel.name import WireName
-from zonemodel.protocol.record import ZoneDiff
 
 MAX_JOURNAL_BYTES: Final = 1024 * 1024
 MAX_JOURNAL_ENTRIES: Final = 2000

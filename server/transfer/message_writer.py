@@ -10,10 +10,10 @@ from itertools import chain
 from struct import Struct
 from typing import Final
 
+from lib.zonemodel.protocol.record import Record
 from server.transfer.record import soa_record, zone_records
 from server.zone.encode import COMPRESSIBLE_LAYOUTS
 from server.zone.index import ZoneIndex
-from zonemodel.protocol.record import Record
 
 HEADER_BYTES: Final = 12
 TARGET_BYTES: Final = 16 * 1024

@@ -12,9 +12,14 @@ from typing import Final
 import dns.rcode
 import structlog
 
-from kube import system
-from kube.ratelimit import Backoff
-from kube.udp import open_udp_socket
+from lib.base import system
+from lib.base.ratelimit import Backoff
+from lib.base.udp import open_udp_socket
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName
+from lib.zonemodel.presentation import format_name
+from lib.zonemodel.protocol.message_reader import read_message
+from lib.zonemodel.protocol.tsig import SignatureError, TsigVerifier, sign_request
 from server.observe.counters import TransferCounters
 from server.protocol.address import Address
 from server.protocol.keyring import KeyStore
@@ -25,11 +30,6 @@ from server.transfer.policy import TransferPolicies
 from server.transfer.quota import TransferQuota
 from server.transfer.record import soa_record, zone_serial
 from server.zone.catalog import Catalog
-from zonemodel import rdtype
-from zonemodel.name import WireName
-from zonemodel.presentation import format_name
-from zonemodel.protocol.message_reader import read_message
-from zonemodel.protocol.tsig import SignatureError, TsigVerifier, sign_request
 
 _MAX_ATTEMPTS: Final = 9
 _REPLY_TIMEOUT_S: Final = 3.0

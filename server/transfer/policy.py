@@ -9,9 +9,9 @@ from typing import Final, TypeVar
 
 import structlog
 
+from lib.zonemodel.name import WireName
 from server.transfer.config import Peer, TransferAcl, TransferConfig, parse_peer
 from server.zone.catalog import Catalog
-from zonemodel.name import WireName
 
 _CACHE_SIZE: Final = 10_000
 

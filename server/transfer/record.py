@@ -6,11 +6,11 @@ from collections.abc import Iterable, Iterator
 from struct import Struct, error
 from typing import Final
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName
+from lib.zonemodel.protocol.record import Record, read_soa
+from lib.zonemodel.rrset import RRset
 from server.zone.index import RRsetsByType, ZoneIndex
-from zonemodel import rdtype
-from zonemodel.name import WireName
-from zonemodel.protocol.record import Record, read_soa
-from zonemodel.rrset import RRset
 
 
 def apex_soa(index: ZoneIndex) -> RRset:

@@ -8,13 +8,13 @@ from typing import Final
 
 import structlog
 
-from kube import system
+from lib.base import system
+from lib.zonemodel.name import WireName
+from lib.zonemodel.presentation import format_name
 from server.protocol.keyring import KeyStore
 from server.transfer.policy import TransferPolicies
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
-from zonemodel.name import WireName
-from zonemodel.presentation import format_name
 
 REFUSAL_INTERVAL_S: Final = 10.0
 UNKNOWN_KEY_INTERVAL_S: Final = 60.0

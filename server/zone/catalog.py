@@ -10,13 +10,13 @@ from contextlib import contextmanager
 from operator import add
 from pathlib import Path
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.hosted_zone import Transfer
+from lib.zonemodel.name import WireName, is_within
+from lib.zonemodel.rdtype import OTHER_QTYPE_INDEX, QTYPE_INDEX, new_qtype_counts
+from lib.zonemodel.rrset import RRset
 from server.zone.index import parent
 from server.zone.version import Zone
-from zonemodel import rdtype
-from zonemodel.hosted_zone import Transfer
-from zonemodel.name import WireName, is_within
-from zonemodel.rdtype import OTHER_QTYPE_INDEX, QTYPE_INDEX, new_qtype_counts
-from zonemodel.rrset import RRset
 
 ZoneChangeHandler = Callable[[WireName, Zone | None, Zone | None], None]
 """A callback that receives the apex, the old zone and the new zone. Either zone can be None."""

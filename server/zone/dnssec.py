@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Final, Protocol
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName
+from lib.zonemodel.rrset import RRset
 from server.zone.index import NSEC_CHAIN, RRsetsByType, ZoneIndex, hash_parameters, wildcard_name
 from server.zone.lookup import NXDOMAIN, LookupResult
-from zonemodel import rdtype
-from zonemodel.name import WireName
-from zonemodel.rrset import RRset
 
 
 @dataclass(frozen=True, slots=True)

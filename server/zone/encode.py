@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName
+from lib.zonemodel.rrset import RRset
 from server.zone.lookup import LookupResult
-from zonemodel import rdtype
-from zonemodel.name import WireName
-from zonemodel.rrset import RRset
 
 _HEADER: Final = 12
 _QUESTION_TAIL: Final = 4

@@ -12,10 +12,11 @@ from collections.abc import Iterator, Mapping, MutableMapping
 from dataclasses import dataclass
 from typing import Final
 
-from server.zone.persistent import PersistentMap
-from zonemodel import rdtype
-from zonemodel.name import WireName, wire_labels
-from zonemodel.rrset import RRset, ZoneData
+from immutables import Map
+
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName, wire_labels
+from lib.zonemodel.rrset import RRset, ZoneData
 
 RRsetsByType = Mapping[int, RRset]
 """The RRsets of one owner, by type."""
@@ -72,7 +73,7 @@ class ZoneIndex(ABC):
                 chains.setdefault(key, []).append(owner)
         for chain in chains.values():
             chain.sort(key=_canonical_order)
-        return PythonIndex(zone.origin, PersistentMap.from_mapping(sets), PersistentMap.from_mapping(children), chains)
+        return PythonIndex(zone.origin, Map(sets), Map(children), chains)
 
     @abstractmethod
     def with_changes(self, changes: ZoneChanges) -> ZoneIndex:
@@ -136,12 +137,12 @@ class PythonIndex(ZoneIndex):
     """An index of Python objects. `children` has every existing name, including empty non-terminals."""
 
     origin: WireName
-    sets: PersistentMap[WireName, RRsetsByType]
-    children: PersistentMap[WireName, int]
+    sets: Map[WireName, RRsetsByType]
+    children: Map[WireName, int]
     chains: Mapping[bytes, list[WireName]]
 
     def with_changes(self, changes: ZoneChanges) -> PythonIndex:
-        sets, children = self.sets.edit(), self.children.edit()
+        sets, children = self.sets.mutate(), self.children.mutate()
         chains = {key: chain.copy() for key, chain in self.chains.items() if chain}
         for owner, rrsets in self._edited_owners(changes).items():
             if rrsets:

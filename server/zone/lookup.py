@@ -7,11 +7,11 @@ from dataclasses import dataclass, field, replace
 from itertools import groupby
 from typing import Final
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import MAX_LABEL_OCTETS, MAX_NAME_OCTETS, WireName, is_within
+from lib.zonemodel.rrset import RRset
 from server.zone.index import NO_RRSETS, RRsetsByType, ZoneIndex, wildcard_name
 from server.zone.weights import Weights
-from zonemodel import rdtype
-from zonemodel.name import MAX_LABEL_OCTETS, MAX_NAME_OCTETS, WireName, is_within
-from zonemodel.rrset import RRset
 
 NOERROR: Final = 0
 NXDOMAIN: Final = 3

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
+from lib.zonemodel import nsec3, rdtype
+from lib.zonemodel.name import WireName, is_within
+from lib.zonemodel.presentation import format_name, format_type
+from lib.zonemodel.rrset import MAX_ANSWER_OCTETS, ZoneData, answer_octets
 from server.zone.index import RRsetsByType, ZoneChanges, ZoneIndex
-from zonemodel import nsec3, rdtype
-from zonemodel.name import WireName, is_within
-from zonemodel.presentation import format_name, format_type
-from zonemodel.rrset import MAX_ANSWER_OCTETS, ZoneData, answer_octets
 
 Rule = Callable[[ZoneIndex, WireName, RRsetsByType], str | None]
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from lib.zonemodel.name import WireName
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.weights import NO_WEIGHTS, Weights
-from zonemodel.name import WireName
 
 
 @dataclass(frozen=True, slots=True)

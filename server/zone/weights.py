@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from itertools import accumulate
 from typing import Final
 
-from kube import system
-from zonemodel.name import WireName
-from zonemodel.rrset import RRsetVariant
+from lib.base import system
+from lib.zonemodel.name import WireName
+from lib.zonemodel.rrset import RRsetVariant
 
 
 @dataclass(frozen=True, slots=True)

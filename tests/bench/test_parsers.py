@@ -12,7 +12,7 @@ import pytest
 
 from bench.hostile_messages import HOSTILE, ordinary
 from bench.parsers import FORWARDED_QUERY, MAX_RATIO, TARGETS, build_soa_query
-from zonemodel.records.rdata import canonical_rdata, format_rdata
+from lib.zonemodel.records.rdata import canonical_rdata, format_rdata
 
 
 def count_lines(function: Callable[[bytes], object], wire: bytes) -> int:

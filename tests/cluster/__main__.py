@@ -28,15 +28,15 @@ STANDALONE: Final = (
     *sorted(
         str(path.relative_to(ROOT))
         for name in ("apiserver", "store")
-        for path in (ROOT / "tests/standalone" / name).rglob("test_*.py")
+        for path in (ROOT / "tests/dns_api/standalone" / name).rglob("test_*.py")
     ),
-    "tests/standalone/test_differential.py",
-    "tests/standalone/test_helm.py",
-    *sorted(str(path.relative_to(ROOT)) for path in (ROOT / "tests/standalone").glob("test_kubectl_*.py")),
+    "tests/dns_api/standalone/test_differential.py",
+    "tests/dns_api/standalone/test_helm.py",
+    *sorted(str(path.relative_to(ROOT)) for path in (ROOT / "tests/dns_api/standalone").glob("test_kubectl_*.py")),
 )
-COLLECTOR: Final = "tests/standalone/apiserver/cleanup/test_garbage_collector.py"
+COLLECTOR: Final = "tests/dns_api/standalone/apiserver/cleanup/test_garbage_collector.py"
 """Takes minutes, because kube-controller-manager discovers new kinds only every 30 seconds."""
-FUZZ: Final = "tests/standalone/apiserver/test_robustness.py"
+FUZZ: Final = "tests/dns_api/standalone/apiserver/test_robustness.py"
 """Sends random requests, to which kube-apiserver's responses vary."""
 LARGE_DELETION: Final = "tests/product/test_deletion.py::test_multipart_zone_shrinks_and_grows"
 """Makes kube-apiserver store hundreds of objects of 40 KB. Beside other control planes, that outlasts the test's wait."""
@@ -145,7 +145,7 @@ def _pytest(name: str, args: Sequence[str], environment: Mapping[str, str], prog
     print(f"==> {name}", flush=True)
     with ExitStack() as stack:
         own = dict(environment)
-        if any(each.startswith(("tests/standalone", "tests/helm")) for each in args):
+        if any(each.startswith(("tests/dns_api/standalone", "tests/helm")) for each in args):
             state = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="dns-api-kube-")))
             plane = stack.enter_context(run_control_plane(programs, state))
             own |= {"DNS_API_KUBE_URL": plane.url, "DNS_API_KUBE_TOKEN": plane.token}

@@ -26,15 +26,15 @@ import yaml
 from aiohttp import web
 
 from controllers.api.group import ZONES
-from kube.client import Client
-from kube.objects import ResourceRef
-from kube.tls import client_context
-from kube.transport import ClientConfig, config_with_token
-from standalone.apiserver.server import ApiServer
-from standalone.up.install import install
+from dns_api.standalone.apiserver.server import ApiServer
+from dns_api.standalone.up.install import install
+from lib.base.tls import client_context
+from lib.kube.client import Client
+from lib.kube.objects import ResourceRef
+from lib.kube.transport import ClientConfig, config_with_token
 from tests.cluster.audit import new_log_path
 from tests.cluster.installation import Installation, host_address
-from tests.standalone.preinstalled import Installer, preinstalled_api
+from tests.dns_api.standalone.preinstalled import Installer, preinstalled_api
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.chart import CHART
 from tools.chart import NAMESPACE as SYSTEM

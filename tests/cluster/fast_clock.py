@@ -8,7 +8,7 @@ import time
 from collections.abc import Coroutine
 from typing import Any, Final
 
-from kube import event_loop, system
+from lib.base import event_loop, system
 
 SPEED: Final = 20
 
@@ -52,7 +52,7 @@ def run(main: Coroutine[Any, Any, object]) -> None:
 if __name__ == "__main__":
     time.monotonic = fast_monotonic  # The event loop reads this one.
     event_loop.run_event_loop = run  # type: ignore[assignment]  # The replacement has a narrower signature.
-    from cli.main import main
+    from dns_api.cli.main import main
 
     with system.replaced_by(FastSystem()):
         main()

@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.product import ClusterProduct
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.rbac_proxy import background_loop
-from tests.standalone.kubectl.command import Command
 from tools.chart import BIN
 
 

@@ -11,11 +11,11 @@ from typing import Any, Final
 
 import yaml
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.controllers.apps.gateway_api import definitions as gateway_definitions
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.chart import PROVIDERS, container, find_object, only_providers
 from tests.helm.rbac import Permission, granted_permissions
-from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.chart import BIN, CHART, NAMESPACE, helm, render

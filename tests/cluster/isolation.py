@@ -23,7 +23,7 @@ from typing import Final
 import pytest
 
 from controllers.api.zone_history import ZoneHistorySpec
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.site import Api, ApiError, HostedDomain, Site, condition, grant, new_object, object_path, wait_until
 from tools.chart import NAMESPACE
 

@@ -17,13 +17,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from kube.client import Client
-from kube.config import connect
-from standalone.up.config import SERVER_NAME
-from standalone.up.install import publish_server_endpoint
-from tests.cli.command import with_overrides
+from dns_api.standalone.up.config import SERVER_NAME
+from dns_api.standalone.up.install import publish_server_endpoint
+from lib.kube.client import Client
+from lib.kube.config import connect
 from tests.cluster.audit import new_log_path
 from tests.cluster.installation import Installation, host_address
+from tests.dns_api.cli.command import with_overrides
 from tests.product.product import Product
 from tools.chart import NAMESPACE
 from tools.control_plane import START_TIMEOUT_S, ControlPlane

@@ -9,10 +9,10 @@ from typing import Final
 
 import yaml
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.installation import ADMISSION, INJECTED, Installation
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.chart import FOREIGN_KINDS, foreign_definition, only_providers
-from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
 from tools.chart import BIN, CHART, NAMESPACE
 from tools.control_plane import ControlPlane

@@ -18,10 +18,10 @@ import dns.query
 import dns.rcode
 import urllib3
 
-from kube.objects import Manifest
-from kube.tls import client_context
+from lib.base.tls import client_context
+from lib.kube.objects import Manifest
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.product import claim
-from tests.standalone.kubectl.command import Command
 from tests.support import objects
 from tools.polling import poll_until
 

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS
-from kube.client import Client
-from kube.errors import Invalid, KubeError
+from lib.kube.client import Client
+from lib.kube.errors import Invalid, KubeError
 from tests.product.availability.cluster import Cluster, RealApi, run_cluster, wait_for_leader
 from tests.product.availability.publications import watch_publications
 from tests.product.claim import Claim, claim

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.cli.command import Cli
 from tests.cluster.harness import run_cluster
 from tests.controllers.providers.cloudflare.harness import TOKEN
+from tests.dns_api.cli.command import Cli
 
 
 def test_zone_is_connected_only_to_an_account_that_the_manager_can_use(tmp_path: Path, programs: Path) -> None:

@@ -10,16 +10,16 @@ from pathlib import Path
 import aiohttp
 import pytest
 
-from kube.config import connect
-from kube.errors import Forbidden
-from operations.read.identity import read_identity
-from tests.cli.command import spawn, with_overrides
-from tests.cli.console.roles import SECRET, proxy_headers, submit
-from tests.cli.console.session import Session, form_value
+from dns_api.operations.read.identity import read_identity
+from lib.kube.config import connect
+from lib.kube.errors import Forbidden
 from tests.cluster.installation import WITH_UPDATE_GATEWAY, Installation
 from tests.cluster.product import ClusterProduct
+from tests.dns_api.cli.command import spawn, with_overrides
+from tests.dns_api.cli.console.roles import SECRET, proxy_headers, submit
+from tests.dns_api.cli.console.session import Session, form_value
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.chart import container
-from tests.standalone.kubectl.command import Command
 from tests.support.objects import to_yaml, zone, zone_class
 from tools.chart import BIN, NAMESPACE, render
 from tools.ports import free_port

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.cli.command import Cli
 from tests.cluster.installation import Installation
+from tests.dns_api.cli.command import Cli
 from tools.chart import NAMESPACE
 from tools.control_plane import ControlPlane
 

@@ -12,8 +12,8 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from tests.cluster.product import ClusterProduct
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET, Bind
 from tests.controllers.providers.webhook.services import FakeWebhook, Service
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.product.existing_zones import provider, serving, zone_class
-from tests.standalone.kubectl.command import Command
 from tests.support.name_servers import HOST
 from tests.support.objects import manifest
 from tools.chart import BIN

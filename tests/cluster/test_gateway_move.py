@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.cli.command import with_overrides
 from tests.cluster.installation import ValuesInstallation
 from tests.cluster.product import ClusterProduct
 from tests.controllers.apps.gateway_api import definitions
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
+from tests.dns_api.cli.command import with_overrides
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.documented import documented_values
 from tests.readme.shell import code_blocks, read_page
-from tests.standalone.kubectl.command import Command
 from tests.support.gateway_move import GatewayMove, Object
 from tools.chart import BIN, CHART, NAMESPACE
 from tools.polling import poll_until

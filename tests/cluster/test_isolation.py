@@ -12,7 +12,7 @@ from tests.cluster.installation import DNSSEC, SETTINGS, Installation
 from tests.cluster.isolation import *  # noqa: F403 - pytest collects the tests and their fixture from here
 from tests.cluster.product import ClusterProduct
 from tests.cluster.site import Api, Site
-from tests.standalone.kubectl.command import Command
+from tests.dns_api.standalone.kubectl.command import Command
 from tools.chart import BIN
 
 
@@ -41,4 +41,4 @@ def is_full_size() -> bool:
 
 @pytest.fixture
 def restart_managers(product: ClusterProduct) -> Callable[[], None]:
-    return partial(product.replace_manager, ("-m", "cli.main"))
+    return partial(product.replace_manager, ("-m", "dns_api.cli.main"))

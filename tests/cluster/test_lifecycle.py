@@ -11,7 +11,7 @@ from controllers.api.endpoint import CONVERSION_PLURAL
 from controllers.api.group import SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.writer import endpoint_key
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.cluster.audit import read_requests, used_permissions
 from tests.cluster.harness import ClusterHarness, run_cluster
 from tests.cluster.installation import SETTINGS

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.cli.command import Cli, printed_restore
 from tests.cluster.harness import ClusterHarness, run_cluster
 from tests.cluster.site import Api, ApiError, Site, grant, new_object, object_path
 from tests.controllers.providers.route53 import harness as route53
+from tests.dns_api.cli.command import Cli, printed_restore
 from tests.product import claim
 from tools.polling import poll_until
 

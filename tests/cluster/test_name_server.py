@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import SECRETS
-from kube.client import Client
-from kube.errors import Forbidden
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden
 from server.credential import JOIN_VARIABLE, JoinCode
-from tests.cli.command import Cli
 from tests.cluster.installation import Installation
 from tests.cluster.product import ClusterProduct
+from tests.dns_api.cli.command import Cli
 from tests.product.existing_zones import zone_text
 from tests.product.server_process import run_server
 from tests.server.transfer.daemon import KEY_LINE, Bind, Role

@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.cli.command import Cli
 from tests.cluster.release import store
+from tests.dns_api.cli.command import Cli
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.chart import FOREIGN_KINDS, foreign_definition
 from tests.helm.confirmation import run_confirmed
 from tests.readme.shell import code_blocks, read_page
-from tests.standalone.kubectl.command import Command
 from tools.chart import BIN, CHART, NAMESPACE
 from tools.control_plane import run_control_plane
 

@@ -10,11 +10,11 @@ from typing import Any, Final
 
 import pytest
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.release import store
+from tests.dns_api.standalone.kubectl.command import Command, Result
 from tests.helm.chart import FOREIGN_KINDS, foreign_definition
 from tests.helm.confirmation import confirm, find_confirmations, keeps_name_servers
-from tests.standalone.kubectl.command import Command, Result
 from tools.chart import BIN, CHART, NAMESPACE
 from tools.control_plane import run_control_plane
 from tools.polling import poll_until

@@ -13,7 +13,7 @@ import pytest
 
 from tests.cluster.product import ClusterProduct
 from tests.cluster.release import CHANGED_CRD, SETTINGS, Release
-from tests.standalone.kubectl.command import Command
+from tests.dns_api.standalone.kubectl.command import Command
 from tools.chart import NAMESPACE, ROOT, helm
 from tools.control_plane import ControlPlane
 

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import yaml
 
-from tests.cli.command import Cli
 from tests.cluster.harness import run_cluster
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
+from tests.dns_api.cli.command import Cli
 from tests.helm.lifecycle import create_everything
 from tools.polling import poll_until
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from controllers.api.crd import KINDS
-from tests.cli.command import Cli
 from tests.cluster.harness import run_cluster
 from tests.cluster.site import Api, ApiError, Site, grant
+from tests.dns_api.cli.command import Cli
 
 pytestmark = pytest.mark.real_process
 _CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

@@ -13,13 +13,13 @@ from typing import Any, Final
 import pytest
 import yaml
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.installation import ADMISSION
 from tests.cluster.release import MANAGER, as_list, store
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.chart import ALL_ENABLED, CONSOLE_GROUPS, FOREIGN_KINDS, foreign_definition
 from tests.helm.confirmation import keeps_name_servers
 from tests.helm.documented import PRESETS, documented_values, documented_views
-from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
 from tools.chart import BIN, CHART, NAMESPACE, helm
 from tools.control_plane import run_control_plane

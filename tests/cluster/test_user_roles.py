@@ -13,15 +13,15 @@ import pytest
 import yaml
 from aiohttp.test_utils import TestServer as AppServer
 
-from cli.connection import connect
-from cli.console.cluster import Cluster
-from cli.console.command import VIEWS
-from cli.console.server import Console
-from tests.cli.command import TIMEOUT_S, Cli
-from tests.cli.console.session import Session, form_value, sign_in
+from dns_api.cli.connection import connect
+from dns_api.cli.console.cluster import Cluster
+from dns_api.cli.console.command import VIEWS
+from dns_api.cli.console.server import Console
 from tests.cluster.installation import DNSSEC, WITH_UPDATE_GATEWAY, Installation
 from tests.cluster.product import ClusterProduct
-from tests.standalone.kubectl.command import Command
+from tests.dns_api.cli.command import TIMEOUT_S, Cli
+from tests.dns_api.cli.console.session import Session, form_value, sign_in
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.support.objects import to_yaml, zone, zone_class
 from tools.chart import BIN
 from tools.polling import poll_until
@@ -125,7 +125,7 @@ async def open_console(user: Cli) -> AsyncIterator[Session]:
 
 
 async def test_console(users: Users, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("cli.console.review.WAIT_S", TIMEOUT_S)
+    monkeypatch.setattr("dns_api.cli.console.review.WAIT_S", TIMEOUT_S)
     await asyncio.to_thread(share_zone, users["owner"], "ui")
     path = "/zones/web/ui"
     async with open_console(users["tenant"]) as session:

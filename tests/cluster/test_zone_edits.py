@@ -12,14 +12,14 @@ import pytest
 import yaml
 
 from controllers.apps.shared.deletion_delay import DELETION_DELAY_S
-from tests.cli.command import Cli, with_overrides
 from tests.cluster.installation import Installation
 from tests.cluster.product import ClusterProduct
 from tests.cluster.release import for_any_server
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
+from tests.dns_api.cli.command import Cli, with_overrides
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.readme.shell import code_blocks, read_page
-from tests.standalone.kubectl.command import Command
 from tests.support.advice import find_advised_selector
 from tests.support.gateway_move import Object, ingress, without
 from tests.support.objects import new_namespace

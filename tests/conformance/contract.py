@@ -6,11 +6,11 @@ import dns.rdata
 import pytest
 
 from controllers.api.group import PROVIDERS, RECORD_SETS
+from lib.zonemodel.records import RecordType, decode_rrset
 from tests.conformance.drivers import Object, SharedZoneDriver, rrset
 from tests.conformance.harness import DRIVERS, EXISTING_ZONES, Harness
 from tests.conformance.scenario import Scenario
-from tests.zonemodel.samples import EXTENDED_SAMPLES
-from zonemodel.records import RecordType, decode_rrset
+from tests.lib.zonemodel.samples import EXTENDED_SAMPLES
 
 OLD, NEW, FOREIGN = "192.0.2.1", "192.0.2.2", "198.51.100.1"
 UNAVAILABLE = ("False/ProviderUnavailable", "Unknown/ProviderUnavailable")

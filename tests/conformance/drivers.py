@@ -30,10 +30,10 @@ from controllers.providers.hosted.registration import enable_hosted
 from controllers.providers.registration import EnabledProvider
 from controllers.providers.route53.config import Route53Config
 from controllers.providers.route53.registration import enable_route53
-from kube.client import Client
+from dns_api.standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
+from dns_api.standalone.up.install import publish_server_endpoint
+from lib.kube.client import Client
 from server.config import ServerConfig
-from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
-from standalone.up.install import publish_server_endpoint
 from tests.controllers.probe.fake_network import SOA, authoritative_reply
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.cloudflare.fake.errors import ApiError

@@ -18,8 +18,8 @@ import uvloop
 
 from controllers.api.group import RECONCILE_REQUEST
 from controllers.runtime.controller import Controller
-from kube.errors import NotFound
-from kube.objects import ResourceRef
+from lib.kube.errors import NotFound
+from lib.kube.objects import ResourceRef
 from tests.conformance.accounts import selected_account
 from tests.conformance.drivers import (
     CloudflareDriver,

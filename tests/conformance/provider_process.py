@@ -18,16 +18,16 @@ import yaml
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.record_set import parse_record_set
-from kube.config import connect
-from kube.discovery import Discovery
-from kube.objects import ResourceRef
+from lib.kube.config import connect
+from lib.kube.discovery import Discovery
+from lib.kube.objects import ResourceRef
+from lib.zonemodel.records import encode_bodies
 from tests.conformance.drivers import TTL, Driver, Object, RRset, rrset
 from tests.conformance.harness import OWNER, PLATFORM, Harness, key_of
 from tests.conformance.scenario import Scenario
 from tests.support.installation import REFS, current_condition
 from tests.support.objects import new_namespace
 from tools.process import ROOT, ManagedProcess
-from zonemodel.records import encode_bodies
 
 EXAMPLE = ROOT / "examples" / "provider"
 COMMAND = os.environ.get("DNS_API_PROVIDER_COMMAND")

@@ -7,7 +7,7 @@ from ipaddress import IPv4Address
 
 import pytest
 
-from tests.cli.command import Cli, load_command
+from tests.dns_api.cli.command import Cli, load_command
 from tests.helm.chart import find_object, names, only_providers, render_error
 from tests.product.run import Products
 from tests.support.objects import to_yaml

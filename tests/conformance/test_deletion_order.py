@@ -10,7 +10,7 @@ from itertools import product
 import pytest
 
 from controllers.api.group import CONFIRM_CHANGE
-from kube.errors import Invalid
+from lib.kube.errors import Invalid
 from tests.conformance.drivers import Object, rrset
 from tests.conformance.harness import CLOUDS, PLATFORM, Harness, start_harness
 from tests.conformance.scenario import Scenario

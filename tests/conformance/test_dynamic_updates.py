@@ -25,8 +25,8 @@ from controllers.core.state.inputs import CoreInformers
 from controllers.core.zoneunit.writer import ZoneUnitWriter
 from controllers.manager import build_update_gateway
 from controllers.providers.hosted.zoneunit.publisher import SnapshotPublisher
-from kube.client import Client
-from kube.errors import Conflict, Forbidden, Unavailable
+from lib.kube.client import Client
+from lib.kube.errors import Conflict, Forbidden, Unavailable
 from server.answer.gateway_client import exchange
 from server.config import Address, ServerConfig
 from tests.conformance.drivers import rrset

@@ -22,15 +22,15 @@ from controllers.api.zone_history import (
     ZoneHistorySpec,
     archive_name,
 )
-from kube.client import Client
-from kube.errors import Forbidden, Unavailable
-from kube.objects import ObjectKey, ResourceRef
-from operations.change.diff import format_values
-from operations.change.proposal import Proposal, WriteContext
-from operations.change.review import apply, review
-from operations.output.errors import CommandError
-from operations.read.reader import Reader
-from operations.zones.history import History, propose_rollback, read_history
+from dns_api.operations.change.diff import format_values
+from dns_api.operations.change.proposal import Proposal, WriteContext
+from dns_api.operations.change.review import apply, review
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.reader import Reader
+from dns_api.operations.zones.history import History, propose_rollback, read_history
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, Unavailable
+from lib.kube.objects import ObjectKey, ResourceRef
 from tests.conformance.harness import (
     EXISTING_ZONES,
     INTRUDER,
@@ -55,7 +55,7 @@ def harness(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Harness]:
     with pytest.MonkeyPatch.context() as patch, start_harness(tmp_path_factory.mktemp("history")) as harness:
         patch.setattr("controllers.core.history.controller.QUIET_S", 0.01)
         patch.setattr("controllers.core.history.controller.ARCHIVE_PAUSE_S", 0.01)
-        patch.setattr("operations.zones.history.CATCH_UP_DELAYS_S", (0, *[0.1] * 600))
+        patch.setattr("dns_api.operations.zones.history.CATCH_UP_DELAYS_S", (0, *[0.1] * 600))
         harness.record_history = True
         harness.restart_manager()
         yield harness
@@ -213,7 +213,7 @@ def test_changes_wait_after_an_archive_is_written(harness: Harness, monkeypatch:
     harness.publish(record_set(OWNER, case.zone, "large", "TXT", secrets.token_urlsafe(2900)))
     assert case.history().latest == start + 1
     harness.publish(case.a("small"))
-    with mock.patch("operations.zones.history.CATCH_UP_DELAYS_S", (0, 0.5)):
+    with mock.patch("dns_api.operations.zones.history.CATCH_UP_DELAYS_S", (0, 0.5)):
         assert not case.history().is_current
     harness.restart_manager()
     assert [name for name, *_ in case.changes_after(start)] == ["large", "small"]

@@ -15,14 +15,14 @@ from controllers.providers.registration import EnabledProvider
 from controllers.providers.shared.lifecycle.abilities import CodecAbilities
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.lifecycle.rrset import RRset, RRsetCodec
-from kube.errors import Invalid
+from lib.kube.errors import Invalid
+from lib.zonemodel.records import RecordType
 from tests.conformance import contract
 from tests.conformance.drivers import TTL, Driver, Object
 from tests.conformance.existing_zones import INTERVALS
 from tests.conformance.harness import Harness, start_harness
 from tests.conformance.minimal_provider import Service, enable_minimal, provider_manifest
 from tests.conformance.scenario import Scenario
-from zonemodel.records import RecordType
 
 pytestmark = pytest.mark.slow
 

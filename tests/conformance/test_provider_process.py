@@ -29,9 +29,9 @@ from tests.conformance.provider_process import (
     attach_provider,
     has_condition,
 )
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.effort import effort
 from tests.product.run import run_product
-from tests.standalone.kubectl.command import Command
 from tools.chart import BIN
 
 pytestmark = pytest.mark.slow

@@ -14,7 +14,8 @@ import pytest
 from controllers.api.group import CORE_FINALIZER, KEEP_RECORDS, PROVIDERS
 from controllers.core.zoneunit.writer import ZoneUnitWriter
 from controllers.providers.route53.client import Route53Api
-from kube.errors import Conflict, Invalid
+from lib.kube.errors import Conflict, Invalid
+from lib.zonemodel.name import Fqdn
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
@@ -45,8 +46,7 @@ from tests.conformance.contract import (
 from tests.conformance.drivers import CloudDriver, Route53Driver, SharedZoneDriver, rrset
 from tests.conformance.harness import DRIVERS, EXISTING_ZONES, Harness, start_harness
 from tests.conformance.scenario import Scenario
-from tests.zonemodel.samples import EXTENDED_SAMPLES
-from zonemodel.name import Fqdn
+from tests.lib.zonemodel.samples import EXTENDED_SAMPLES
 
 # These tests are defined in contract.py. Importing them makes pytest run them here, on every provider.
 __all__ = [

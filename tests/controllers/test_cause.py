@@ -35,7 +35,7 @@ from controllers.providers.shared.lifecycle.record_set import DEFERRED, SUBMITTE
 from controllers.providers.shared.lifecycle.state import NO_RECORDS
 from controllers.providers.shared.ownership import ownership_error_condition
 from controllers.providers.shared.status import ItemResult, StatusDelay, ZoneResult, basic_items, compute_statuses
-from operations.diagnose.runbook import find_action, find_cause, load_runbook
+from dns_api.operations.diagnose.runbook import find_action, find_cause, load_runbook
 from ownership.errors import QuotaError
 from tests.controllers.core.build import NOW, ZONE, inputs, record_set, units, zone
 

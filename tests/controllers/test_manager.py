@@ -13,8 +13,8 @@ from controllers.api.pause import LEASE_NAME
 from controllers.core.webhook.handler import AdmissionHook, ReviewError
 from controllers.core.webhook.manifests import webhook_manifests
 from controllers.core.webhook.server import ListenError
-from kube.errors import Forbidden, Invalid
-from kube.objects import ResourceRef
+from lib.kube.errors import Forbidden, Invalid
+from lib.kube.objects import ResourceRef
 from tests.controllers.admission_corpus import reviews
 from tests.controllers.core.webhook.build import Manifest, record_set, review, zone, zone_class, zone_unit
 from tests.controllers.manager_harness import SYSTEM_NAMESPACE, Harness, harness

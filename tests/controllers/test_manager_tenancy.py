@@ -16,7 +16,7 @@ from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASS
 from controllers.api.pattern import Pattern
 from controllers.core.webhook.claims import MAX_PATTERN_INSTRUCTIONS, MAX_PATTERNS
 from controllers.core.webhook.provider import validate_provider
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.core.webhook.build import Manifest, provider, record_set, review, zone, zone_class
 from tests.controllers.core.webhook.hostile_manifests import HUGE, put
 from tests.controllers.manager_harness import Harness, harness

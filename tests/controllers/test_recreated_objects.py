@@ -10,7 +10,7 @@ import pytest
 
 from controllers.apps.source.controller import SourceController
 from controllers.core.zoneunit.controller import CoreReconciler
-from kube.informer import Change
+from lib.kube.informer import Change
 from tests.controllers.core import build
 
 

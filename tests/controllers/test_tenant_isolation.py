@@ -20,7 +20,7 @@ from hypothesis.stateful import (
 from controllers.api.condition import ACCEPTED
 from controllers.core.declaration.owner import OcclusionIndex
 from controllers.core.state.authority import AuthorityResult, ZoneDirectory
-from kube.errors import Forbidden, Invalid, RetryableError
+from lib.kube.errors import Forbidden, Invalid, RetryableError
 from tests.conformance.harness import (
     CLASSES,
     INTRUDER,

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from kube.errors import Forbidden, Invalid, RetryableError
+from lib.kube.errors import Forbidden, Invalid, RetryableError
 from tests.conformance.harness import (
     CLOUDS,
     INTRUDER,

@@ -26,7 +26,10 @@ ON_ONE_WORKER: Final = pytest.mark.xdist_group("growth")
 Send = Callable[[int], Awaitable[int]]
 """Sends a request of the given size, and returns the length of the response."""
 
-_PACKAGES: Final = ("standalone", "controllers", "zonemodel", "kube.untrusted", "operations", "cli.console", "dns.name")
+_PACKAGES: Final = (
+    *("dns_api.standalone", "dns_api.operations", "dns_api.cli.console", "controllers", "lib.zonemodel", "dns.name"),
+    *(f"lib.base.{name}" for name in ("field", "model", "overlay", "spelling", "untrusted")),
+)
 _SCANNING_FUNCTIONS: Final = {"dict", "enumerate", "frozenset", "list", "map", "set", "sorted", "sum", "tuple", "zip"}
 _SCANNING_METHODS: Final = {"copy", "count", "index", "items", "values"}
 _RESPONSE_BYTES_PER_STEP: Final = 16

@@ -10,15 +10,15 @@ from typing import Any, Final
 import pytest
 import yaml
 
-from standalone.apiserver.roles import RULES
-from standalone.openapi.builtin import OBJECT_META
-from standalone.resource import Resource
+from dns_api.standalone.apiserver.roles import RULES
+from dns_api.standalone.openapi.builtin import OBJECT_META
+from dns_api.standalone.resource import Resource
+from tests.dns_api.standalone.apiserver.malformed import PARAMETERS
+from tests.dns_api.standalone.rest_client import JSON_PATCH, STRATEGIC_PATCH, Response, RestClient
+from tests.dns_api.standalone.roles import OWN, Installation, build_object, path_of, up
 from tests.effort import effort, vary_seed
 from tests.growth.documents import Grow, build_sample, list_growths
 from tests.growth.steps import ON_ONE_WORKER, StepCounter
-from tests.standalone.apiserver.malformed import PARAMETERS
-from tests.standalone.rest_client import JSON_PATCH, STRATEGIC_PATCH, Response, RestClient
-from tests.standalone.roles import OWN, Installation, build_object, path_of, up
 
 pytestmark = ON_ONE_WORKER
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import yaml
 
-from kube.objects import Manifest
-from tests.standalone.kubectl.command import Command, Result
+from lib.kube.objects import Manifest
+from tests.dns_api.standalone.kubectl.command import Command, Result
 from tools.chart import BIN, CHART, NAMESPACE, template
 
 ALL_ENABLED = (

@@ -16,19 +16,19 @@ import yaml
 
 from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.registry import REGISTRATIONS
-from kube.objects import Manifest
-from standalone.apiserver.server import ApiServer
-from standalone.up.controllers import serve_conversions
-from tests.cli.command import Process, spawn
+from dns_api.standalone.apiserver.server import ApiServer
+from dns_api.standalone.up.controllers import serve_conversions
+from lib.kube.objects import Manifest
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
+from tests.dns_api.cli.command import Process, spawn
+from tests.dns_api.standalone.insecure import InsecureApiServer
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.chart import PROVIDERS, container, only_providers
 from tests.helm.rbac import Permission, granted_permissions
 from tests.helm.rbac_proxy import RbacProxy, background_loop, write_kubeconfig
-from tests.standalone.insecure import InsecureApiServer
-from tests.standalone.kubectl.command import Command
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.chart import BIN, NAMESPACE, render
 from tools.ports import free_port

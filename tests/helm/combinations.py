@@ -9,7 +9,7 @@ from typing import Final
 
 import yaml
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tools.chart import NAMESPACE, template
 
 SERVER: Final = "providers.hosted.server"

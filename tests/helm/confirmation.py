@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Callable
 from dataclasses import replace
 
-from tests.standalone.kubectl.command import Command, Result
+from tests.dns_api.standalone.kubectl.command import Command, Result
 from tools.polling import poll_until
 
 _COMMAND = re.compile(r"retry \(a rollback by its number\): kubectl (delete \w+ [\w-]+|-n [^']+'[^']+')")

@@ -11,8 +11,8 @@ import typer.core
 import typer.exceptions
 import typer.main
 
-from kube.objects import Manifest
-from tests.cli.command import load_command
+from lib.kube.objects import Manifest
+from tests.dns_api.cli.command import load_command
 
 _PRIVILEGED: Final = 1024
 _PORT_SYSCTL: Final = "net.ipv4.ip_unprivileged_port_start"

@@ -6,7 +6,7 @@ from typing import Final
 
 import yaml
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.readme.shell import code_blocks, read_page
 
 PRESETS: Final = ("hosted", "route53", "cloudflare")

@@ -11,10 +11,10 @@ from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL, R
 from controllers.api.group import SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.writer import endpoint_key
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
-from tests.standalone.kubectl.command import Command
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.support import objects
 from tools.polling import poll_until
 

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import yaml
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.helm.promtool import History, Labels, Vector, find_mismatches, firing
 from tools.chart import CHART
 

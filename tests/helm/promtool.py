@@ -12,7 +12,7 @@ from typing import Final
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.support.requirements import require
 
 Labels = frozenset[tuple[str, str]]

@@ -14,7 +14,7 @@ from controllers.apps.endpoint.limit import MAX_HOSTNAMES_PER_NAMESPACE
 from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
 from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.registry import REGISTRATIONS
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.effort import effort
 from tests.helm.chart import (
     ALL_DISABLED,

@@ -17,9 +17,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kube.objects import Manifest
-from standalone.apiserver.kinds.resources import BUILTIN_RESOURCES
-from standalone.resource import Resource
+from dns_api.standalone.apiserver.kinds.resources import BUILTIN_RESOURCES
+from dns_api.standalone.resource import Resource
+from lib.kube.objects import Manifest
+from tests.dns_api.standalone.insecure import InsecureApiServer
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.chart import (
     ALL_DISABLED,
     ALL_ENABLED,
@@ -31,8 +33,6 @@ from tests.helm.chart import (
 )
 from tests.helm.combinations import ROWS, rendered
 from tests.helm.rbac_proxy import background_loop
-from tests.standalone.insecure import InsecureApiServer
-from tests.standalone.kubectl.command import Command
 from tools.chart import BIN, CHART, KUSTOMIZE, NAMESPACE, render
 
 REAL_URL = os.environ.get("DNS_API_KUBE_URL", "")
@@ -71,7 +71,8 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, str]
         return
     with pytest.MonkeyPatch.context() as patch, background_loop() as loop:
         patch.setattr(
-            "standalone.registry.BUILTIN_RESOURCES", (*BUILTIN_RESOURCES, *(extra_kind(*each) for each in EXTRA_KINDS))
+            "dns_api.standalone.registry.BUILTIN_RESOURCES",
+            (*BUILTIN_RESOURCES, *(extra_kind(*each) for each in EXTRA_KINDS)),
         )
         api = InsecureApiServer(tmp_path_factory.mktemp("api"))
         asyncio.run_coroutine_threadsafe(api.start(), loop).result(30)

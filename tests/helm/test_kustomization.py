@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import yaml
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.helm.chart import container
 from tests.helm.validation import validate_object
 from tests.support.objects import new_namespace

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.helm.chart import CONSOLE_GROUPS, find_object, only_providers
 from tools.chart import render
 

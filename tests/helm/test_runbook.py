@@ -7,7 +7,7 @@ from controllers.api.endpoint import EndpointReason
 from controllers.api.record_withdrawal import WithdrawalReason
 from controllers.providers.cloudflare.identity.resource import IdentityReason as CloudflareReason
 from controllers.providers.route53.identity.resource import IdentityReason as Route53Reason
-from operations.diagnose.runbook import load_runbook
+from dns_api.operations.diagnose.runbook import load_runbook
 from tools.runbook import conditions_by_reason
 
 ENUMS = (Reason, WithdrawalReason, EndpointReason, CloudflareReason, Route53Reason)

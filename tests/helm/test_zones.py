@@ -11,11 +11,11 @@ import yaml
 from controllers.api.provider import Provider, parse_provider
 from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.registry import REGISTRATIONS
+from tests.dns_api.standalone.kubectl.command import Command, Result
 from tests.helm.chart import find_object, names, parse_manifests, template_values
 from tests.helm.documented import PRESETS, documented_values, documented_views
 from tests.helm.rbac import Permission, granted_permissions
 from tests.readme.shell import read_page
-from tests.standalone.kubectl.command import Command, Result
 from tools.chart import BIN, CHART, NAMESPACE
 from tools.chart_files import NO_PRUNE_ANNOTATIONS
 

@@ -13,7 +13,7 @@ from kubernetes.client import models
 from pydantic import ValidationError
 
 from controllers.manifests import definitions
-from standalone.schema.structural import StructuralSchema
+from dns_api.standalone.schema.structural import StructuralSchema
 
 _TEXT: Final = {"type": "string", "minLength": 1}
 _REFERENCE: Final = {

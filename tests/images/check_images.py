@@ -18,7 +18,7 @@ import dns.query
 import pytest
 import yaml
 
-from tests.cli.command import Process, spawn
+from tests.dns_api.cli.command import Process, spawn
 from tests.helm.chart import ALL_ENABLED, container, find_object
 from tests.server.threaded_server import ZONES
 from tools.chart import ROOT, render

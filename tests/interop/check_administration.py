@@ -19,8 +19,8 @@ import pytest
 import pytest_asyncio
 from playwright.async_api import Page
 
-from tests.cli.command import Cli, spawn
-from tests.cli.console.browser import User, browser, page
+from tests.dns_api.cli.command import Cli, spawn
+from tests.dns_api.cli.console.browser import User, browser, page
 from tests.server.transfer.daemon import ALGORITHM, KEY_LINE, KEY_NAME, SECRET, Role, run_daemon
 from tests.support.name_servers import HOST
 from tools.polling import poll_until

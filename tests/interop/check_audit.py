@@ -15,11 +15,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from controllers.audit.findings import AuditFinding
-from kube import system
-from kube.config import connect
-from operations.diagnose.audit import list_findings
-from operations.read.reader import Reader
-from tests.cli.command import Cli
+from dns_api.operations.diagnose.audit import list_findings
+from dns_api.operations.read.reader import Reader
+from lib.base import system
+from lib.kube.config import connect
+from tests.dns_api.cli.command import Cli
 from tests.interop.signed_network import answers, run
 from tests.product.product import ROOT, Product
 from tests.server.client import DnsClient

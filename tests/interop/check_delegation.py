@@ -20,8 +20,8 @@ import dns.query
 import dns.update
 
 from controllers.api.group import RECONCILE_REQUEST
-from tests.cli.command import Cli
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY, KEY_NAME, SECRET
+from tests.dns_api.cli.command import Cli
 from tests.interop.daemons import (
     BIND,
     HOSTED,

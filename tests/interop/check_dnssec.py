@@ -22,7 +22,7 @@ import dns.update
 import pytest
 
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONES
-from kube.config import connect
+from lib.kube.config import connect
 from tests.interop.signed_network import (
     CHILD,
     DATA_TTL_S,

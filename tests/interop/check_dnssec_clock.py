@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 
-from kube.config import connect
+from lib.kube.config import connect
 from tests.interop.daemons import CLOCK_DOMAIN, unbound
 from tests.interop.signed_network import resolve
 from tests.product.claim import claim

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from operations.read.store import dnssec_status
+from dns_api.operations.read.store import dnssec_status
 from tests.conformance.drivers import rrset
 from tests.conformance.harness import CLOUDS, OWNER, record_set, start_harness, zone, zone_class
 from tests.product.claim import NAME_SERVERS

@@ -20,8 +20,8 @@ import yaml
 from bench.dns_zone import ORIGIN
 from bench.name_server import BIND
 from bench.rfc2136 import run_primary
-from kube.config import connect
-from tests.cli.command import Cli
+from lib.kube.config import connect
+from tests.dns_api.cli.command import Cli
 from tests.interop.pebble import certificate_names, run_pebble
 from tests.product.conftest import new_harness
 from tests.product.product import Product

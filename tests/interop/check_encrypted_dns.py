@@ -55,7 +55,7 @@ def run_examples() -> None:
     Path("dnsdist.conf").write_text(dnsdist)
     with ExitStack() as stack:
         for command, dig in (
-            ([sys.executable, "-m", "cli.main", *split(server)[1:]], over_tls),
+            ([sys.executable, "-m", "dns_api.cli.main", *split(server)[1:]], over_tls),
             (split("named -g -n 1 -c named.conf"), "dig @127.0.0.1 -p 5454 example.org SOA"),
             (split("dnsdist --supervised --disable-syslog -C dnsdist.conf"), over_https),
         ):

@@ -14,7 +14,7 @@ import sys
 import pytest
 
 from bench.external_dns import DEFAULT_VERSION, MODULE, find_binary
-from operations.imports.external_dns.flags import CURRENT_FLAGS
+from dns_api.operations.imports.external_dns.flags import CURRENT_FLAGS
 from tests.interop.go_modules import GATEWAY_API, crd_directory, download_module
 from tools.process import ROOT
 

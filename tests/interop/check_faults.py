@@ -26,8 +26,8 @@ import dns.update
 import pytest
 
 from server.credential import JOIN_VARIABLE
-from tests.cli.command import Cli
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY, KEY_NAME, SECRET
+from tests.dns_api.cli.command import Cli
 from tests.interop.daemons import start, start_knot
 from tests.interop.signed_network import answers, run
 from tests.product.product import ENTRY, ROOT, Product

@@ -17,18 +17,18 @@ from typing import Final
 import pytest
 import yaml
 
-from tests.cli.command import Cli
 from tests.cluster.installation import SERVER_SERVICE, ValuesInstallation, host_address
 from tests.cluster.product import ClusterProduct
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare, serving_in_thread
 from tests.controllers.providers.cloudflare.harness import TOKEN
+from tests.dns_api.cli.command import Cli
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.interop.forwarders import Network
 from tests.interop.machines import TIMEOUT_S, Machine
 from tests.interop.recipes import documented
 from tests.product.product import Product
 from tests.readme.shell import read_section
 from tests.server.client import DnsClient
-from tests.standalone.kubectl.command import Command
 from tests.support.gateway_move import ingress, without
 from tools.chart import BIN, CHART, NAMESPACE
 from tools.control_plane import binary_dir

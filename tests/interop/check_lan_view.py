@@ -22,17 +22,17 @@ import yaml
 
 from bench import coredns
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS
-from kube.objects import Manifest
-from kube.timestamp import format_now
+from lib.base.timestamp import format_now
+from lib.kube.objects import Manifest
 from tests.controllers.apps.gateway_api import definition, definitions
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.harness import TOKEN
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.chart import container
 from tests.helm.documented import documented_views
 from tests.helm.rbac_proxy import background_loop
 from tests.interop.recipes import CLUSTER_SERVER, documented
 from tests.product.product import Product
-from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
 from tools.chart import BIN, CHART, NAMESPACE, helm
 from tools.polling import poll_until

@@ -28,10 +28,10 @@ import pytest
 
 from controllers.api.group import RECORD_SETS
 from controllers.apps.source.ingress import INGRESSES
-from kube.config import connect
-from tests.cli.command import Cli
-from tests.cli.leaving import DOMAIN, ZONE_TEXT, import_from_server
+from lib.kube.config import connect
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
+from tests.dns_api.cli.command import Cli
+from tests.dns_api.cli.leaving import DOMAIN, ZONE_TEXT, import_from_server
 from tests.interop.daemons import start
 from tests.interop.signed_network import answers, run
 from tests.product.product import ROOT, Product

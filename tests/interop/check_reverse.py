@@ -14,15 +14,15 @@ from controllers.api.meta import ApiObject
 from controllers.api.zone_unit import ZoneUnitSpec, ZoneUnitStatus
 from controllers.apps.reverse.index import AddressIndex
 from controllers.apps.reverse.plan import Candidate, choose
-from controllers.generated.forward_zones import ForwardZone
-from kube.objects import ObjectKey, ObjectMeta
+from controllers.derived.forward_zones import ForwardZone
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.name import Fqdn
 from tests.interop.kea import run_kea
 from tests.interop.recipes import DHCP, DHCP_SETTINGS, dig, wait_until_registered
 from tests.readme.shell import code_blocks
 from tests.readme.tutorials import run_up
 from tests.support.data import ZONE_NAMES, find_zone_file
 from tools.polling import poll_until
-from zonemodel.name import Fqdn
 
 INGRESS = {
     "apiVersion": "networking.k8s.io/v1",

@@ -14,7 +14,7 @@ from pathlib import Path
 import dns.flags
 import pytest
 
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.interop.daemons import PRIVATE_ROOT, RESOLVER, TOP, start_unbound
 from tests.interop.signed_network import resolve
 from tests.product.product import ROOT, Product

@@ -17,7 +17,7 @@ from typing import Final
 import pytest
 from playwright.sync_api import Page, expect, sync_playwright
 
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.product.product import EXAMPLE, Product
 from tests.support.objects import record_set, to_yaml
 from tests.support.requirements import require

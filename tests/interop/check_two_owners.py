@@ -16,8 +16,8 @@ import dns.query
 
 from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.providers.rfc2136.identity.resource import RFC2136_IDENTITIES
-from tests.cli.command import Cli
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET, Bind
+from tests.dns_api.cli.command import Cli
 from tests.product.harness import condition, is_programmed
 from tests.product.product import Product
 from tests.simulator.site import manifest, provider_ref

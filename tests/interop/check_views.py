@@ -22,9 +22,9 @@ from moto.server import ThreadedMotoServer
 from bench.external_dns import find_binary
 from controllers.api.group import ZONE_CLASSES
 from controllers.apps.source.ingress import INGRESSES
-from tests.cli.command import Cli
-from tests.cli.console.session import sign_in
 from tests.controllers.providers.route53 import harness as route53
+from tests.dns_api.cli.command import Cli
+from tests.dns_api.cli.console.session import sign_in
 from tests.interop.daemons import CLOCK_DOMAIN, unbound
 from tests.interop.external_dns.scenario import wait_until_equal
 from tests.interop.external_dns.workloads import DOMAIN, hosts, ingress, with_metadata

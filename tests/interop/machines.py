@@ -12,7 +12,7 @@ from pathlib import Path
 from tools.process import ROOT
 
 FIRST, SECOND = "10.255.254.1", "10.255.254.2"
-DNS_API = f"{sys.executable} -m cli.main"
+DNS_API = f"{sys.executable} -m dns_api.cli.main"
 TIMEOUT_S = 90
 
 

@@ -21,9 +21,9 @@ import dns.rcode
 import dns.update
 
 from controllers.api.group import RECORD_SETS, ZONES
-from kube.config import connect
-from kube.errors import RetryableError
-from operations.read.store import dnssec_status
+from dns_api.operations.read.store import dnssec_status
+from lib.kube.config import connect
+from lib.kube.errors import RetryableError
 from tests.product.claim import ZONE, claim, zone_class
 from tests.product.commands import run_cli
 from tests.product.dnssec.signed import transfer

@@ -23,7 +23,7 @@ import dns.exception
 import dns.resolver
 import pytest
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.installation import ValuesInstallation, host_address
 from tests.cluster.product import ClusterProduct
 from tests.readme.shell import Shell, code_blocks, read_page, read_section

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import Backend, TxtRecord, delete_all_and_verify
 from ownership.codec.snapshot import next_snapshot
 from ownership.entry import Entry, build_entry, sorted_entries
@@ -18,7 +19,6 @@ from ownership.publish import Publisher
 from ownership.state import read_state
 from ownership.view import read_ownership
 from tests.ownership import golden
-from zonemodel.name import Fqdn
 
 PROD, TEST = OwnerID("prod"), OwnerID("test")
 

@@ -10,11 +10,11 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, TypeVar
 
+from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import TxtRecord
 from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.errors import ConflictError, OutcomeUnknownError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name, state_hash, state_names
-from zonemodel.name import Fqdn
 
 T = TypeVar("T")
 ZONE = Fqdn("example.com")

@@ -6,11 +6,11 @@ import json
 from pathlib import Path
 from typing import Any
 
+from lib.zonemodel.name import Fqdn
 from ownership.entry import Entry, build_entry, sorted_entries
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
-from tests.cli.command import Cli
-from zonemodel.name import Fqdn
+from tests.dns_api.cli.command import Cli
 
 TEXT = """$ORIGIN example.com.
 $TTL 300

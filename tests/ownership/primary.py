@@ -15,11 +15,11 @@ import dns.opcode
 import dns.rdatatype
 import dns.tsig
 
-from kube import system
+from lib.base import system
+from lib.zonemodel.name import Fqdn
 from ownership.backends.rfc2136 import Rfc2136Backend
 from tests.server.transfer.daemon import KEY
 from tests.support.name_servers import HOST, ThirdPartyServer
-from zonemodel.name import Fqdn
 
 ZONE = Fqdn("example.com")
 ZONE_TEXT = f"""$ORIGIN {ZONE}.

@@ -6,6 +6,7 @@ import asyncio
 
 import pytest
 
+from lib.zonemodel.name import Fqdn
 from ownership import capacity
 from ownership.capacity import EntryChange, find_excess
 from ownership.codec.encoding import MAX_VALUE_BYTES
@@ -13,7 +14,6 @@ from ownership.entry import TENANT_KEY, build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
 from ownership.state import ZoneState
-from zonemodel.name import Fqdn
 
 OWNER = OwnerID("prod")
 

@@ -11,6 +11,7 @@ import dns.asyncquery
 import dns.message
 import pytest
 
+from lib.zonemodel.name import Fqdn
 from ownership.backends.zone_file import open_zone_file
 from ownership.codec.snapshot import decode_page
 from ownership.entry import ALIAS_KEY, build_entry, parse_entry, sorted_entries
@@ -29,7 +30,6 @@ from tests.ownership.master_files import document
 from tests.ownership.primary import ZONE_TEXT, is_update, lossy, run_primary
 from tests.support.name_servers import HOST
 from tests.support.requirements import require_data
-from zonemodel.name import Fqdn
 
 ADDRESS = Member(MemberType.A, "192.0.2.1")
 WWW = build_entry(PROD, Fqdn(f"www.{ZONE}"), ADDRESS)

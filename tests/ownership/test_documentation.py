@@ -12,7 +12,7 @@ import pytest
 from ownership.codec.encoding import Digest
 from ownership.codec.snapshot import assemble_snapshot, decode_manifest, decode_page
 from ownership.errors import FormatError
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.ownership import golden
 
 DOCS = Path(__file__).parents[2] / "docs"

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from lib.zonemodel.name import Fqdn
 from ownership.entry import AmbiguousMarker, Marker, encode_marker, parse_marker
 from ownership.errors import FormatError
 from ownership.member import Https, Member, MemberType, Srv
 from ownership.naming import OwnerID, is_marker_name, state_hash
 from tests.ownership.golden import b64, marker
-from zonemodel.name import Fqdn
 
 
 def test_marker_parses_owner_record_and_metadata() -> None:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import LegacyDiscovery
 from ownership.entry import AmbiguousMarker, Entry, build_entry
 from ownership.errors import AmbiguousError, BackendError, ConflictError, FormatError, OwnershipError, UnavailableError
@@ -26,7 +27,6 @@ from tests.ownership import golden
 from tests.ownership.fake_zone import ZONE, CallOutcome, FakeBackend, FakeZone, run, run_until
 from tests.ownership.golden import marker
 from tests.ownership.legacy_markers import PROD, TEST, all_markers, owned_entries
-from zonemodel.name import Fqdn
 
 KINDS = [True, False]
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from lib.zonemodel.name import Fqdn
 from ownership.entry import TENANT_KEY, build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import Layout, OwnerID, owner_state_name
@@ -13,7 +14,6 @@ from ownership.policy import RecordSetPolicy, check_zone_deletion, mark_withdraw
 from ownership.publish import Publisher
 from ownership.view import read_ownership
 from tests.ownership.fake_zone import ZONE, FakeBackend, FakeZone, run
-from zonemodel.name import Fqdn
 
 ME, OTHER = OwnerID("prod"), OwnerID("test")
 NAME = Fqdn(f"www.{ZONE}")

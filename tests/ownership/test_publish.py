@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from lib.zonemodel.name import Fqdn
 from ownership.entry import Entry, build_entry, sorted_entries
 from ownership.errors import AmbiguousError, BackendError, HistoryChangedError, OwnershipError, SnapshotTooLargeError
 from ownership.member import Member, MemberType
@@ -19,7 +20,6 @@ from ownership.state import AmbiguityReason, read_state
 from tests.effort import effort
 from tests.ownership import golden
 from tests.ownership.fake_zone import ZONE, CallOutcome, FakeBackend, FakeZone, run, run_until
-from zonemodel.name import Fqdn
 
 PROD, TEST = OwnerID("prod"), OwnerID("test")
 SETTINGS = [(True, True), (False, True), (True, False)]

@@ -6,6 +6,7 @@ import contextlib
 
 import pytest
 
+from lib.zonemodel.name import Fqdn
 from ownership.entry import Entry, build_entry, build_name_entry
 from ownership.errors import AmbiguousError, BackendError, FormatError, OwnershipError, UnknownOwnerError
 from ownership.legacy import name_markers, parse_markers
@@ -19,7 +20,6 @@ from tests.ownership import golden
 from tests.ownership.fake_zone import ZONE, CallOutcome, FakeBackend, FakeZone, run, run_until
 from tests.ownership.golden import marker
 from tests.ownership.legacy_markers import all_markers, owned_entries
-from zonemodel.name import Fqdn
 
 OLD, NEW, OTHER = OwnerID("old"), OwnerID("new"), OwnerID("other")
 OUTSIDE = {

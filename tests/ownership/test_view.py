@@ -6,6 +6,7 @@ import hashlib
 
 import pytest
 
+from lib.zonemodel.name import Fqdn
 from ownership.entry import Entry, build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
@@ -15,7 +16,6 @@ from tests.ownership import golden
 from tests.ownership.contract import lose_page
 from tests.ownership.fake_zone import ZONE, FakeBackend, FakeZone, run
 from tests.ownership.golden import marker
-from zonemodel.name import Fqdn
 
 ME, OTHER = OwnerID("prod"), OwnerID("test")
 A = MemberType.A

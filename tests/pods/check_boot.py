@@ -10,7 +10,7 @@ from typing import Final
 
 import pytest
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.site import HostedDomain, Site, wait_until
 from tests.pods.cluster import Cluster, on_node, setting
 from tools.chart import NAMESPACE, ROOT

@@ -9,7 +9,7 @@ from typing import Final
 
 import pytest
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.site import HostedDomain, Site, condition, object_path, wait_until
 from tests.pods.cluster import Cluster, dropping, is_ready
 from tests.pods.load import errors, repeated

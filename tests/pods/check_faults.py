@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import pytest
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.site import ApiError, Site, condition, grant, object_path, wait_until
 from tests.pods.cluster import Cluster, is_ready
 

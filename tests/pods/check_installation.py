@@ -8,7 +8,7 @@ from typing import Final
 
 import pytest
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.site import ApiError, HostedDomain, Site, new_object, object_path, wait_until
 from tests.pods.cluster import COMPONENTS, Cluster, memory_limit_bytes
 from tests.pods.updates import create_update_key, nsupdate

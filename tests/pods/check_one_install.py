@@ -13,6 +13,7 @@ import yaml
 from tests.cluster.site import ApiError, collection_path, condition, new_object
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.harness import TOKEN
+from tests.dns_api.standalone.kubectl.command import Result
 from tests.helm.documented import gitops_specs
 from tests.helm.rbac_proxy import background_loop
 from tests.pods.cloud_install import (
@@ -35,7 +36,6 @@ from tests.pods.cloud_install import (
     wait_for_state,
 )
 from tests.pods.cluster import Cluster
-from tests.standalone.kubectl.command import Result
 from tools import node
 from tools.chart import NAMESPACE, ROOT
 

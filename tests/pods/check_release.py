@@ -14,12 +14,12 @@ import pytest
 import yaml
 
 from tests.controllers.providers.route53.harness import runtime_credentials
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.documented import documented_values
 from tests.interop.external_dns.workloads import deployment
 from tests.pods.cloud_install import ADDRESS, DOMAIN, HOST, SHOP, Route53, cluster, route53, succeeds, wait_for_state
 from tests.pods.cluster import Cluster
 from tests.pods.release import ASSETS, REGISTRY, REGISTRY_ADDRESS, SCRIPT, VERSION, WHEEL_ENVIRONMENT
-from tests.standalone.kubectl.command import Command
 from tools import node
 from tools.polling import poll_until
 from tools.process import ManagedProcess

@@ -8,7 +8,7 @@ from typing import Final
 
 import pytest
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.site import HostedDomain, Site, new_object, object_path, wait_until
 from tests.pods.cluster import Cluster
 from tools.chart import NAMESPACE

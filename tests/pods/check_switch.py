@@ -18,7 +18,7 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from bench.external_dns import binary_path
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.site import new_object, object_path
 from tests.controllers.apps.gateway_api import definitions
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare

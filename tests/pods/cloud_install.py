@@ -15,9 +15,9 @@ import pytest
 from tests.cluster.site import wait_until
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.controllers.providers.route53.harness import KEY_ID, SECRET, runtime_credentials
+from tests.dns_api.standalone.kubectl.command import Result
 from tests.helm.documented import documented_values
 from tests.pods.cluster import Cluster, namespace
-from tests.standalone.kubectl.command import Result
 from tools import node
 from tools.chart import CHART, NAMESPACE
 

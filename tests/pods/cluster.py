@@ -13,11 +13,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.site import Api, ApiError, Site, condition, new_object, object_path, wait_until
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.confirmation import run_confirmed
 from tests.product.claim import zone_class
-from tests.standalone.kubectl.command import Command
 from tools.chart import BIN, CHART, NAMESPACE
 
 COMPONENTS: Final = ("manager", "server", "update-gateway")

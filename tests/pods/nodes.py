@@ -8,7 +8,7 @@ from typing import Final
 
 import pytest
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.site import condition, wait_until
 from tests.pods.cluster import PODS, Cluster, dropping, setting
 from tools import second_node

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.cluster.site import wait_until
 from tests.helm.chart import find_object
 from tests.pods.cluster import FEATURES, Cluster

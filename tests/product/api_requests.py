@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from typing import Any
 from unittest.mock import patch
 
-from kube import system
-from standalone.apiserver.request import ApiRequest, RequestTarget
-from standalone.apiserver.response import Response
-from standalone.apiserver.router import Router
+from dns_api.standalone.apiserver.request import ApiRequest, RequestTarget
+from dns_api.standalone.apiserver.response import Response
+from dns_api.standalone.apiserver.router import Router
+from lib.base import system
 
 
 @dataclass(frozen=True, slots=True)

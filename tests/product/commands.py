@@ -6,9 +6,9 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
-from kube.config import connect
-from kube.objects import ResourceRef
-from tests.cli.command import Cli, Result
+from lib.kube.config import connect
+from lib.kube.objects import ResourceRef
+from tests.dns_api.cli.command import Cli, Result
 from tests.product.product import Product, Up
 
 

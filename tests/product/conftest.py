@@ -10,14 +10,14 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import NAMESPACES
-from kube import system
-from kube.client import Client
-from kube.config import connect
+from lib.base import system
+from lib.kube.client import Client
+from lib.kube.config import connect
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.product.api_requests import ApiRequests
 from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.run import Products, SharedProducts
-from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
 
 

@@ -17,9 +17,9 @@ import dns.rcode
 
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.runtime.recorder import EVENTS
-from kube.client import Client, ObjectList
-from kube.errors import NotFound, TooManyRequests
-from kube.objects import ResourceRef
+from lib.kube.client import Client, ObjectList
+from lib.kube.errors import NotFound, TooManyRequests
+from lib.kube.objects import ResourceRef
 from tests.product.claim import ZONE, Claim, Record, zone_class
 from tests.server.client import DnsClient, records
 from tests.support.events import is_shown_for_name

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import IO, Protocol
 
-from standalone.up.dns import MAIN_MODULE
+from dns_api.standalone.up.dns import MAIN_MODULE
 from tests.server.client import DnsClient
 from tools.fork import ForkedCommand
 from tools.ports import free_port
@@ -18,7 +18,7 @@ from tools.ports import free_port
 ROOT = Path(__file__).resolve().parents[2]
 START_S = 90.0
 END_S = 30.0
-ENTRY = (sys.executable, "-m", "cli.main")
+ENTRY = (sys.executable, "-m", "dns_api.cli.main")
 EXAMPLE = f"--example={ROOT}/examples/hosted"
 """The option with which `make run` creates example.com."""
 READY = "Stop with Ctrl-C"

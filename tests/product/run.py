@@ -14,16 +14,16 @@ from unittest.mock import patch
 
 import pytest
 
-from kube import system
-from kube.client import Client
-from kube.transport import ClientConfig
-from standalone.up.install import install
+from dns_api.standalone.up.install import install
+from lib.base import system
+from lib.kube.client import Client
+from lib.kube.transport import ClientConfig
 from tests.cluster.installation import SETTINGS, Installation
 from tests.cluster.product import ClusterProduct
+from tests.dns_api.standalone.insecure import InsecureApiServer
 from tests.product.product import Product, Up
 from tests.simulator.up import SimulatedUp
 from tests.simulator.world import World, active_world
-from tests.standalone.insecure import InsecureApiServer
 from tools.control_plane import binary_dir
 
 Before = Callable[[Client], Awaitable[None]]

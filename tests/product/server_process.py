@@ -33,7 +33,7 @@ class ServerProcess:
 
     def start(self) -> None:
         """Start the server and wait for its health endpoint to respond."""
-        command = [sys.executable, "-m", "cli.main", "server", "--listen", f"{self.dns.host}:{self.dns.port}"]
+        command = [sys.executable, "-m", "dns_api.cli.main", "server", "--listen", f"{self.dns.host}:{self.dns.port}"]
         command += ["--http", f"127.0.0.1:{self.http_port}", *self._options]
         with self.log.open("ab") as log:
             self._process = ForkedCommand(command, cwd=ROOT, stdout=log, stderr=log)

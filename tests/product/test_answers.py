@@ -7,7 +7,7 @@ import dns.rcode
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
-from kube.errors import Invalid
+from lib.kube.errors import Invalid
 from tests.product.claim import NAME_SERVERS, ZONE, ZONE_CLASS, claim, records_of, zone_class
 from tests.product.harness import Harness, condition, is_programmed
 from tests.server.client import records

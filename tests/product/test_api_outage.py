@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS
-from kube.client import Client
-from kube.config import connect
+from lib.kube.client import Client
+from lib.kube.config import connect
 from tests.effort import effort
 from tests.product.claim import ZONE, claim
 from tests.product.conftest import new_harness

@@ -8,8 +8,8 @@ import pytest
 
 from controllers.api.group import CRDS, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.core.zoneunit.cascade import RECORD_SET_CRD
-from kube.config import connect
-from tests.cli.command import Cli
+from lib.kube.config import connect
+from tests.dns_api.cli.command import Cli
 from tests.product.change_guard import annotate, until_blocked
 from tests.product.claim import ZONE, claim, zone_class
 from tests.product.conftest import new_harness

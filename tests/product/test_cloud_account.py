@@ -14,12 +14,12 @@ from typing import Any
 
 import pytest
 
-from cli.zone.apply import EXIT_SKIPPED
-from kube import system
-from tests.cli.command import Cli, printed_restore
+from dns_api.cli.zone.apply import EXIT_SKIPPED
+from lib.base import system
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.controllers.providers.route53.harness import ACCOUNT, KEY_ID, SECRET, foreign_zone
-from tests.operations.zone_files import HEAD
+from tests.dns_api.cli.command import Cli, printed_restore
+from tests.dns_api.operations.zone_files import HEAD
 from tests.simulator.backends import BACKENDS
 from tests.simulator.up import SimulatedUp
 from tests.simulator.world import TIMEOUT_S, active_world

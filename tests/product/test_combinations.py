@@ -17,7 +17,7 @@ import dns.zone
 import pytest
 
 from controllers.core.zoneunit.pacing import SHARE_OBJECTS
-from tests.cli.command import Cli, Result
+from tests.dns_api.cli.command import Cli, Result
 from tests.product.update.client import Updater
 from tests.simulator.up import SimulatedUp
 from tests.simulator.world import active_world

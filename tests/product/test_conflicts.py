@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONES
-from kube.client import Client
+from lib.kube.client import Client
 from tests.product.claim import ZONE, Claim, claim, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness

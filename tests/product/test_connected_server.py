@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.cli.command import Cli, printed_restore
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET
+from tests.dns_api.cli.command import Cli, printed_restore
 from tests.product.run import Products
 from tests.simulator.primary import FakePrimary
 from tests.simulator.world import active_world

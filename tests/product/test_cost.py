@@ -14,10 +14,10 @@ import pytest
 from controllers.api.group import CORE_FINALIZER, LEASES, RECORD_SETS
 from controllers.runtime.controller import BATCH_DELAY_S, Controller
 from controllers.runtime.recorder import EVENTS
-from kube import system
-from kube.config import connect
-from tests.cli.command import Cli
+from lib.base import system
+from lib.kube.config import connect
 from tests.cost import CallCounter
+from tests.dns_api.cli.command import Cli
 from tests.effort import effort
 from tests.product.api_requests import ApiRequests, Request
 from tests.product.claim import claim

@@ -11,7 +11,7 @@ import dns.message
 import pytest
 
 from controllers.api.group import HOSTED_ZONES
-from kube.config import connect
+from lib.kube.config import connect
 from tests.effort import effort
 from tests.product.claim import ZONE
 from tests.product.conftest import new_harness

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
-from kube.errors import Forbidden
+from lib.kube.errors import Forbidden
 from tests.effort import effort
 from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone_class
 from tests.product.harness import Harness

@@ -8,7 +8,7 @@ import pytest
 
 from controllers.api.group import HOSTED_ZONES, PROVIDERS, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.manifests import manifests
-from kube.config import connect
+from lib.kube.config import connect
 from tests.product.claim import ZONE, claim
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, Object, is_programmed

@@ -20,11 +20,11 @@ import dns.tsig
 import dns.update
 import pytest
 
-from kube import system
-from kube.client import Client
+from dns_api.standalone.up.install import install
+from lib.base import system
+from lib.kube.client import Client
 from server.sources.hosted.cache import SnapshotCache
-from standalone.up.install import install
-from tests.cli.command import ROOT, Cli
+from tests.dns_api.cli.command import ROOT, Cli
 from tests.product.product import EXAMPLE, READY, Product
 from tests.product.run import Products
 from tests.server.client import DnsClient
@@ -62,7 +62,7 @@ class Site:
             await asyncio.sleep(API_DELAY_S)
             await install(client)
 
-        self.monkeypatch.setattr("standalone.up.run.install", install_late)
+        self.monkeypatch.setattr("dns_api.standalone.up.run.install", install_late)
         self.up.launch()
         assert self.up.world.run_until(lambda: "API server" in self.up.banner, TIMEOUT_S)
         yield
@@ -174,7 +174,7 @@ def test_name_server_that_hangs_at_the_start_does_not_delay_a_stop_for_ten_minut
     world = site.up.world
     site.up.stop()
     with site.monkeypatch.context() as patches:
-        patches.setattr("standalone.up.dns.groups.GroupServers.start_early", lambda _: asyncio.Future())
+        patches.setattr("dns_api.standalone.up.dns.groups.GroupServers.start_early", lambda _: asyncio.Future())
         parent = site.up.launch()
         world.sleep(1.0)
     site.up.name_server.is_paused = True
@@ -215,7 +215,7 @@ def test_dynamic_updates_fail_until_the_gateway_has_started(site: Site) -> None:
 LAUNCHER = """
 import sys
 import dns.message, dns.query
-from cli.main import main
+from dns_api.cli.main import main
 
 def probe(event, args):
     if event == "import" and args[0].startswith("controllers") and "controllers" not in sys.modules:

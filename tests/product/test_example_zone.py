@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from operations.change.manifests import FIELD_MANAGER
-from standalone.up.example import APPLY_FIELD_MANAGER
-from tests.cli.command import Cli
+from dns_api.operations.change.manifests import FIELD_MANAGER
+from dns_api.standalone.up.example import APPLY_FIELD_MANAGER
+from tests.dns_api.cli.command import Cli
 from tests.product.product import EXAMPLE, ROOT, Product
 
 MANIFESTS = ROOT / "examples/hosted"

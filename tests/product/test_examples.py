@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from controllers.api.group import RECORD_SETS, ZONES
-from kube.config import connect
+from lib.kube.config import connect
 from tests.product.claim import Claim, claim
 from tests.product.harness import Harness, Object
 from tests.product.product import ROOT, Up

@@ -15,12 +15,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from operations.imports.external_dns.values import declared_objects
-from tests.cli.command import run_process
-from tests.cli.console.session import confirm, sign_in
+from dns_api.operations.imports.external_dns.values import declared_objects
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET, Bind
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.webhook.services import FakeWebhook, Service
+from tests.dns_api.cli.command import run_process
+from tests.dns_api.cli.console.session import confirm, sign_in
 from tests.product.availability.cloud import Cloud, serving_route53
 from tests.product.existing_zones import Object, provider, serving, zone_class
 from tests.product.product import Product

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import CORE_FINALIZER, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
-from kube.config import connect
-from kube.errors import Invalid
-from tests.cli.command import Cli
+from lib.kube.config import connect
+from lib.kube.errors import Invalid
+from tests.dns_api.cli.command import Cli
 from tests.product.change_guard import annotate, guarded, until_blocked, until_unblocked
 from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone_class
 from tests.product.conftest import new_harness

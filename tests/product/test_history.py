@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES
-from tests.cli.command import Cli, Result
+from tests.dns_api.cli.command import Cli, Result
 from tests.product.change_guard import annotate, guarded, until_blocked, until_unblocked
 from tests.product.claim import ZONE_CLASS, claim
 from tests.product.harness import Harness
@@ -24,7 +24,7 @@ MOVED = replace(WWW, values=("192.0.2.2",))
 async def test_rollback_needs_confirmation_and_obeys_the_guard(
     product: Up, harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("operations.zones.history.CATCH_UP_DELAYS_S", (0, *[0.2] * 300))
+    monkeypatch.setattr("dns_api.operations.zones.history.CATCH_UP_DELAYS_S", (0, *[0.2] * 300))
     cli = Cli({"KUBECONFIG": str(product.kubeconfig)}, harness.namespace)
 
     async def run(command: str, *args: str, stdin: str = "", code: int = 0) -> Result:

@@ -12,11 +12,11 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from operations.read.zone_transfer import TransferError, resolve_server, transfer_zone
-from tests.cli.command import documents, run_import
+from dns_api.operations.imports.zone_transfer import TransferError, resolve_server, transfer_zone
+from tests.dns_api.cli.command import documents, run_import
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.effort import effort
 from tests.product.product import Up
-from tests.standalone.kubectl.command import Command
 from tests.support.data import DATA
 from tools.polling import poll_until
 

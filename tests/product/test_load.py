@@ -9,7 +9,7 @@ from contextlib import AsyncExitStack
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from kube.config import connect
+from lib.kube.config import connect
 from tests.product.claim import claim
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness

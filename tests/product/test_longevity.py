@@ -12,9 +12,9 @@ from collections.abc import Iterator
 import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS, SERVICES, ZONES
-from kube.client import Client
-from standalone.apiserver.server import ApiServer
-from standalone.store.history import StoreLimits
+from dns_api.standalone.apiserver.server import ApiServer
+from dns_api.standalone.store.history import StoreLimits
+from lib.kube.client import Client
 from tests.product.claim import ZONE, claim
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness
@@ -38,9 +38,9 @@ def product(products: Products, monkeypatch: pytest.MonkeyPatch) -> Iterator[Up]
     monkeypatch.setattr(ApiServer, "__init__", functools.partialmethod(ApiServer.__init__, limits=limits))
     monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 10)
     monkeypatch.setattr("server.transfer.journal.MAX_JOURNAL_ENTRIES", 10)
-    monkeypatch.setattr("zonemodel.model._MAX_INTERNED", 1)
+    monkeypatch.setattr("lib.base.model._MAX_INTERNED", 1)
     monkeypatch.setattr("controllers.runtime.recorder._CACHE_SIZE", 10)
-    monkeypatch.setattr("standalone.apiserver.context.MAX_FRAME_CACHE_BYTES", 0)
+    monkeypatch.setattr("dns_api.standalone.apiserver.context.MAX_FRAME_CACHE_BYTES", 0)
     with products.run() as product:
         yield product
 

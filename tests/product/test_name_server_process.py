@@ -15,7 +15,7 @@ import dns.query
 import pytest
 
 from server.process import raise_open_file_limit
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.product.product import EXAMPLE, Product, Up
 from tests.server.certificate import NAME, client_context, peer_serial, write_certificate
 from tests.server.client import DnsClient, framed

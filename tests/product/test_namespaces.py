@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
-from kube.client import Client
+from lib.kube.client import Client
 from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, Object, condition

@@ -8,7 +8,7 @@ import random
 import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
-from kube.errors import Forbidden, NotFound
+from lib.kube.errors import Forbidden, NotFound
 from tests.effort import effort
 from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone_class
 from tests.product.harness import Harness

@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 from controllers.api.group import RECORD_SETS, ZONES
-from kube.config import connect
+from lib.kube.config import connect
 from tests.product.conftest import new_harness
 from tests.product.harness import Object
 from tests.product.product import ROOT, Up
@@ -82,6 +82,6 @@ def owner_of(claim: Object, origin: dns.name.Name) -> dns.name.Name:
 def run(*args: str, code: int = 0) -> None:
     """Run `dns-api` in a subprocess and check its exit code."""
     done = subprocess.run(
-        [sys.executable, "-m", "cli.main", *args], cwd=ROOT, capture_output=True, text=True, check=False
+        [sys.executable, "-m", "dns_api.cli.main", *args], cwd=ROOT, capture_output=True, text=True, check=False
     )
     assert done.returncode == code, done.stderr

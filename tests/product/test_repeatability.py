@@ -22,12 +22,12 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import NAMESPACES
-from kube.client import Client
-from kube.config import connect
-from kube.transport import ClientConfig
+from lib.kube.client import Client
+from lib.kube.config import connect
+from lib.kube.transport import ClientConfig
 from tests.product.claim import claim
 from tests.product.conftest import api_requests, new_harness, own_product, product
-from tests.standalone.preinstalled import preinstalled_api
+from tests.dns_api.standalone.preinstalled import preinstalled_api
 from tests.support.objects import new_namespace
 
 

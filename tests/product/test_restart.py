@@ -11,8 +11,8 @@ from operator import methodcaller
 import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONES
-from kube.config import connect
-from kube.errors import RetryableError
+from lib.kube.config import connect
+from lib.kube.errors import RetryableError
 from tests.effort import effort
 from tests.product.claim import ZONE, ZONE_CLASS, claim
 from tests.product.conftest import new_harness

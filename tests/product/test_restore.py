@@ -18,12 +18,12 @@ import pytest
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, SERVICES, ZONE_UNITS, ZONES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.runtime.writes import Patch, send_patch
-from kube.config import connect
-from kube.errors import Conflict
-from kube.objects import ObjectKey
-from operations.zones.history import read_history
-from standalone.store.database import FILE_NAME, Database
-from standalone.store.errors import DataDirUnusableError
+from dns_api.operations.zones.history import read_history
+from dns_api.standalone.store.database import FILE_NAME, Database
+from dns_api.standalone.store.errors import DataDirUnusableError
+from lib.kube.config import connect
+from lib.kube.errors import Conflict
+from lib.kube.objects import ObjectKey
 from tests.cluster.product import ClusterProduct
 from tests.helm.lifecycle import load_balancer
 from tests.product.claim import ZONE, claim, zone_class

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from kube.config import connect
-from kube.errors import KubeError
+from lib.kube.config import connect
+from lib.kube.errors import KubeError
 from tests.cluster.installation import DNSSEC
 from tests.product.claim import claim
 from tests.product.conftest import new_harness

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from server.credential import JOIN_VARIABLE
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.product.commands import run_cli
 from tests.product.product import Up
 from tests.product.server_process import run_server

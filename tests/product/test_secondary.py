@@ -14,8 +14,8 @@ import dns.rcode
 import pytest
 
 from controllers.api.group import SECRETS, SERVICES, ZONES
-from kube.config import connect
-from tests.cli.command import Cli
+from lib.kube.config import connect
+from tests.dns_api.cli.command import Cli
 from tests.product.commands import run_cli
 from tests.product.conftest import new_harness
 from tests.product.existing_zones import zone_text

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONES
-from kube.config import connect
-from operations.diagnose.zone_servers import list_ready_servers
+from dns_api.operations.diagnose.zone_servers import list_ready_servers
+from lib.kube.config import connect
 from server.registration import expire_registrations, reachable_address
 from server.service import NAMESPACE
 from tests.product.claim import ZONE, claim

@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from kube.config import connect
-from kube.errors import Unavailable
-from tests.cli.command import Cli, Result
-from tests.cli.console.session import sign_in
+from lib.kube.config import connect
+from lib.kube.errors import Unavailable
+from tests.dns_api.cli.command import Cli, Result
+from tests.dns_api.cli.console.session import sign_in
 from tests.product.claim import claim
 from tests.product.harness import Harness
 from tests.product.product import ENTRY, READY, START_S, LineReader, Product

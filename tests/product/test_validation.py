@@ -11,10 +11,10 @@ import pytest
 import yaml
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
-from kube.errors import Invalid
+from lib.kube.errors import Invalid
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.product.claim import ZONE, ZONE_CLASS, claim, zone_class
 from tests.product.harness import Harness
-from tests.standalone.kubectl.command import Command
 from tests.support import objects
 from tests.support.objects import PROVIDER, manifest, zone
 

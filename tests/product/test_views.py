@@ -18,15 +18,15 @@ import dns.zone
 import pytest
 
 from controllers.api.group import HOSTED_ZONES
-from tests.cli.command import Cli
-from tests.cli.console.session import form_value, sign_in
+from lib.zonemodel.hosted_zone import SERVER_GROUP_LABEL
+from tests.dns_api.cli.command import Cli
+from tests.dns_api.cli.console.session import form_value, sign_in
 from tests.product.commands import patch
 from tests.product.product import READY, START_S, Product
 from tests.server.client import DnsClient
 from tests.support.objects import PROVIDER, manifest, new_namespace
 from tools.polling import TIMEOUT_S, poll_until
 from tools.ports import free_port
-from zonemodel.hosted_zone import SERVER_GROUP_LABEL
 
 pytestmark = pytest.mark.slow
 

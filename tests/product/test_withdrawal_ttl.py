@@ -16,7 +16,7 @@ from controllers.api.record_withdrawal import (
     address_label,
 )
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
-from kube.config import connect
+from lib.kube.config import connect
 from tests.helm.lifecycle import load_balancer
 from tests.product.claim import ZONE, claim, zone_class
 from tests.product.conftest import new_harness

@@ -6,9 +6,9 @@ import pytest
 
 from controllers.api.group import RECONCILE_REQUEST, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.runtime.recorder import EVENTS
-from kube.client import Client
-from kube.objects import ObjectKey
-from operations.zones.history import read_history
+from dns_api.operations.zones.history import read_history
+from lib.kube.client import Client
+from lib.kube.objects import ObjectKey
 from tests.product.claim import ZONE, claim
 from tests.product.harness import ALL_RESOURCES, Harness
 from tests.product.write_counter import checkpoint, watchable_resources, writes_since

@@ -9,9 +9,9 @@ from contextlib import aclosing
 from dataclasses import dataclass
 
 from controllers.api.group import LEASES
-from kube.client import Client
-from kube.discovery import Discovery
-from kube.objects import ObjectKey, ResourceRef
+from lib.kube.client import Client
+from lib.kube.discovery import Discovery
+from lib.kube.objects import ObjectKey, ResourceRef
 
 Write = tuple[str, ObjectKey]
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from controllers.api.group import RECORD_SETS
-from kube.errors import AlreadyExists, RetryableError
+from lib.kube.errors import AlreadyExists, RetryableError
 from tests.product.claim import Claim, claim
 from tests.product.harness import Harness, Object
 

@@ -11,10 +11,10 @@ import boto3
 import pytest
 from moto.server import ThreadedMotoServer
 
-from tests.cli.command import Cli
-from tests.cli.console.session import sign_in
 from tests.controllers.providers.cloudflare.fake.server import serving_in_thread
 from tests.controllers.providers.route53.harness import runtime_credentials
+from tests.dns_api.cli.command import Cli
+from tests.dns_api.cli.console.session import sign_in
 from tests.product.run import run_product
 from tests.readme.shell import code_blocks, read_section
 from tests.readme.tutorials import run_up

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.cli.command import spawn
+from tests.dns_api.cli.command import spawn
 from tests.readme.shell import Shell, code_blocks, read_page
 from tests.support.name_servers import ThirdPartyServer
 from tools.polling import poll_until

@@ -12,8 +12,8 @@ from typing import Any, Final
 import typer
 import yaml
 
-from cli.main import COMMANDS
-from tests.cli.command import load_command
+from dns_api.cli.main import COMMANDS
+from tests.dns_api.cli.command import load_command
 from tests.rules.source import ROOT, sources
 
 _FIELD: Final = r"\{[^{}]*\}"
@@ -112,12 +112,12 @@ def find_in_product() -> Iterator[Mention]:
     for source in sources():
         if "dns-api" in source.text:
             yield from find_in_python(str(source.path.relative_to(ROOT)), source.text)
-    templates = [*(ROOT / "cli/console/templates").rglob("*.html"), *(ROOT / "helm/templates").rglob("*.*")]
+    templates = [*(ROOT / "dns_api/cli/console/templates").rglob("*.html"), *(ROOT / "helm/templates").rglob("*.*")]
     templates += (ROOT / "helm/files").rglob("*.yaml")
     for path in sorted(templates):
         text = re.sub(r"\{\{-? *([\w.]+) *-?\}\}", r"{\1}", path.read_text(encoding="utf-8"))
         yield from find_in_text(str(path.relative_to(ROOT)), text)
-    runbook = yaml.safe_load((ROOT / "operations/diagnose/runbooks.yaml").read_text(encoding="utf-8"))
+    runbook = yaml.safe_load((ROOT / "dns_api/operations/diagnose/runbooks.yaml").read_text(encoding="utf-8"))
     for reason, entry in runbook.items():
         for text in entry.values():
             yield from find_in_text(f"runbooks.yaml:{reason}", text)

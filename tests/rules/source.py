@@ -10,7 +10,7 @@ from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PACKAGES = ("zonemodel", "ownership", "kube", "server", "controllers", "standalone", "operations", "cli")
+PACKAGES = ("lib", "ownership", "server", "controllers", "dns_api")
 
 TEST_REFERENCE = re.compile(r"([\w/.]+\.py)::(\w+)")
 
@@ -73,7 +73,8 @@ def _statements(node: ast.AST) -> Iterator[ast.AST]:
 
 @cache
 def _files(package: str) -> tuple[Source, ...]:
-    paths = sorted((ROOT / package).rglob("*.py"))
+    paths = sorted(ROOT.joinpath(*package.split(".")).rglob("*.py"))
+    assert paths, f"there is no package {package}"
     return tuple(parse(path, path.read_text(encoding="utf-8")) for path in paths)
 
 

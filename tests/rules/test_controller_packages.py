@@ -51,7 +51,7 @@ def test_only_controller_packages_register_watches() -> None:
 
 def test_only_controller_packages_send_patches() -> None:
     senders = set(count_by_package(r"\b(send_patch(es)?|patch_json|patch_merge)\("))
-    senders -= {PROVIDERS.parent / "generated"}  # It writes on behalf of the controllers that call it.
+    senders -= {PROVIDERS.parent / "derived"}  # It writes on behalf of the controllers that call it.
     assert {each for each in PACKAGES if each.is_relative_to(PROVIDERS)} <= senders <= PACKAGES
 
 

@@ -111,7 +111,7 @@ def test_every_http_server_uses_the_shared_listener() -> None:
 
 
 def test_messages_from_the_network_are_not_parsed_by_dnspython() -> None:
-    """One crafted message costs dnspython many seconds. `zonemodel.protocol` has the bounded parsers."""
+    """One crafted message costs dnspython many seconds. `lib.zonemodel.protocol` has the bounded parsers."""
     unbounded = re.compile(r"(?<!`)\bdns\.(message\.from_wire|asyncquery|asyncresolver|query\.[a-z]|wire\.Parser\()")
     assert [each.path for each in sources() if unbounded.search(each.text)] == []
 
@@ -128,4 +128,4 @@ def test_time_and_randomness_come_from_one_module() -> None:
 
 def test_no_process_creates_another_uvloop() -> None:
     importers = [str(each.path.relative_to(ROOT)) for each in sources() if "import uvloop" in each.text]
-    assert importers == ["kube/event_loop.py"]
+    assert importers == ["lib/base/event_loop.py"]

@@ -11,14 +11,14 @@ from importlib.metadata import packages_distributions
 import pytest
 
 from controllers.registry import REGISTRATIONS
+from lib.base.extras import EXTRA_BY_MODULE
 from tests.rules.source import PACKAGES, ROOT, sources
-from zonemodel.extras import EXTRA_BY_MODULE
 
 # The extras that each package may use in addition to the base dependencies.
 CLOUD = ("manager", "route53", "cloudflare")
 EXTRAS = {
     "controllers": CLOUD,
-    "standalone": CLOUD,
+    "dns_api.standalone": CLOUD,
     "tests": (*CLOUD, "dnstap", "test", "test-slow"),
     "bench": CLOUD,
     "tools": (*CLOUD, "download", "test"),
@@ -57,7 +57,9 @@ def third_party(module: str) -> bool:
     return module not in OURS and module not in sys.stdlib_module_names
 
 
-@pytest.mark.parametrize("package", sorted(OURS))
+@pytest.mark.parametrize(
+    "package", [*sorted(OURS - {"dns_api"}), "dns_api.cli", "dns_api.operations", "dns_api.standalone"]
+)
 def test_package_imports_only_declared_dependencies(package: str) -> None:
     wanted, providers = declared(package), distributions_by_module()
     violations = []

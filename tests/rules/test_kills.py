@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from cli.main import COMMANDS
-from tests.cli.command import load_command
+from dns_api.cli.main import COMMANDS
+from tests.dns_api.cli.command import load_command
 from tests.simulator.kills import ROWS
 
 WITHOUT_ROW = {

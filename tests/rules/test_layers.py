@@ -13,10 +13,10 @@ from controllers.registry import REGISTRATIONS
 from tests.rules.source import ROOT, sources
 
 ALLOWED_IMPORTERS = {
-    "kubernetes": ("kube.credentials",),
+    "kubernetes": ("lib.kube.credentials",),
     # Provider rules and CRD validation rules share one CEL adapter.
     "cel_expr_python": ("controllers.core.celruntime",),
-    "re2": ("controllers.api.pattern", "standalone.schema"),
+    "re2": ("controllers.api.pattern", "dns_api.standalone.schema"),
     "boto3": ("controllers.providers.route53",),
     "botocore": ("controllers.providers.route53",),
     "cloudflare": ("controllers.providers.cloudflare",),
@@ -48,7 +48,7 @@ def test_operations_do_not_depend_on_a_front_end() -> None:
     front_ends = ("typer", "click", "rich", "jinja2", "aiohttp")
     violations = [
         f"{source.path}:{each.line} imports {each.module}"
-        for source in sources("operations")
+        for source in sources("dns_api.operations")
         for each in source.imports
         if each.module.split(".", 1)[0] in front_ends
     ]
@@ -56,9 +56,9 @@ def test_operations_do_not_depend_on_a_front_end() -> None:
 
 
 def test_front_ends_write_only_through_operations() -> None:
-    """`cli/objects/` is exempt, because its commands handle any object, as those of kubectl do."""
+    """`dns_api/cli/objects/` is exempt, because its commands handle any object, as those of kubectl do."""
     write = re.compile(r"\bclient\.(create|update|patch|apply|delete)\w*\(")
-    paths = (each for each in (ROOT / "cli").rglob("*.py") if each.parent.name != "objects")
+    paths = (each for each in (ROOT / "dns_api/cli").rglob("*.py") if each.parent.name != "objects")
     assert [each for each in paths if write.search(each.read_text(encoding="utf-8"))] == []
 
 

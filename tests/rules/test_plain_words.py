@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from operations.diagnose.runbook import load_runbook
+from dns_api.operations.diagnose.runbook import load_runbook
 from tests.rules.source import PACKAGES, ROOT, sources
 
 FORBIDDEN = re.compile(
@@ -47,23 +47,23 @@ def test_product_strings_need_no_repository_markdown_or_kubectl(package: str) ->
 
 def test_runbook_and_templates_need_no_repository_markdown_or_kubectl() -> None:
     texts = {reason: " ".join(entry) for reason, entry in load_runbook().items()}
-    texts |= {path.name: path.read_text() for path in (ROOT / "cli/console/templates").iterdir()}
+    texts |= {path.name: path.read_text() for path in (ROOT / "dns_api/cli/console/templates").iterdir()}
     assert [name for name, text in texts.items() if FORBIDDEN.search(text)] == []
 
 
 def test_errors_of_everyday_operations_keep_flags_out_of_the_console() -> None:
     """A flag belongs in `cli_fix`, which only the CLI prints."""
     shared = (
-        "operations.records.",
-        "operations.change.",
-        "operations.read.",
-        "operations.access.update_keys",
-        "operations.zones.lifecycle",
-        "operations.zones.settings",
+        "dns_api.operations.records.",
+        "dns_api.operations.change.",
+        "dns_api.operations.read.",
+        "dns_api.operations.access.update_keys",
+        "dns_api.operations.zones.lifecycle",
+        "dns_api.operations.zones.settings",
     )
     found = [
         f"{source.module}:{call.lineno}"
-        for source in sources("operations")
+        for source in sources("dns_api.operations")
         if source.module.startswith(shared)
         for call in ast.walk(ast.parse(source.text))
         if isinstance(call, ast.Call) and ast.unparse(call.func) in ("CommandError", "InputError")

@@ -81,7 +81,7 @@ def find_uses_in_module(text: str, module_globals: Namespace) -> list[int]:
     tree, namespace = ast.parse(text), dict(module_globals)
     for node in ast.walk(tree):
         # The module's globals lack what a function imports.
-        if isinstance(node, ast.ImportFrom) and (node.module or "").startswith(("controllers", "zonemodel")):
+        if isinstance(node, ast.ImportFrom) and (node.module or "").startswith(("controllers", "lib.zonemodel")):
             for alias in node.names:
                 imported = getattr(importlib.import_module(str(node.module)), alias.name, None)
                 namespace.setdefault(alias.asname or alias.name, imported)
@@ -120,7 +120,11 @@ def test_controllers_rarely_name_a_provider() -> None:
         ("from controllers.api.group import GROUP", "return name == 'webhook.' + GROUP", 1),
         ("from controllers.api.group import HOSTED_ZONES", "return name == HOSTED_ZONES.group", 1),
         ("from controllers.api import group", "return name == group.EXTERNAL", 1),
-        ("from zonemodel.hosted_zone import GROUP as OURS\nALIAS = OURS", "return name == ALIAS or ALIAS < name", 2),
+        (
+            "from lib.zonemodel.hosted_zone import GROUP as OURS\nALIAS = OURS",
+            "return name == ALIAS or ALIAS < name",
+            2,
+        ),
         ("CLOUDS = frozenset({'route53.dns.appthrust.io'})", "return name in CLOUDS", 1),
         ("BY_FIELD = {'proxied': ('cloudflare',)}", "return name in BY_FIELD['proxied']", 1),
         ("from controllers.api.traits import TRAITS", "return name in TRAITS", 1),

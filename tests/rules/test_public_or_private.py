@@ -16,11 +16,11 @@ INGREDIENTS: Final = {
         "controllers.core.declaration.zone_rule",
         "controllers.core.webhook.claims",
         # These show or write the field.
-        "cli.zone.lifecycle_command",
-        "cli.zone.settings_command",
-        "operations.read.reach",
-        "operations.zones.creation",
-        "operations.zones.parent",
+        "dns_api.cli.zone.lifecycle_command",
+        "dns_api.cli.zone.settings_command",
+        "dns_api.operations.read.reach",
+        "dns_api.operations.zones.creation",
+        "dns_api.operations.zones.parent",
     },
     # These only notice that the status has changed.
     r"\bstatus\.reachable_from\b": {
@@ -31,7 +31,7 @@ INGREDIENTS: Final = {
     },
     r"(\bis|\bis not|==|!=|\bin) \(?ReachableFrom\.": set(),
     # These ask whether a provider has accounts, or can have two zones on one server.
-    r"\.is_cloud\b": {"operations.zones.connection", "controllers.apps.endpoint.status.reach"},
+    r"\.is_cloud\b": {"dns_api.operations.zones.connection", "controllers.apps.endpoint.status.reach"},
     # Health checks and aliases must not contact any special-purpose address, which is a stricter question.
     r"\.is_global\b": {"controllers.providers.shared.health.networks"},
 }

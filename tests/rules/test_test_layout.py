@@ -69,16 +69,16 @@ def test_every_test_directory_mirrors_a_package() -> None:
 @pytest.mark.parametrize(
     ("path", "reported"),
     [
-        ("tests/operations/zones/test_history.py", []),
-        ("tests/operations/zone/test_history.py", ["tests/operations/zone"]),
-        ("tests/operations/zones/history/check_rollback.py", ["tests/operations/zones/history"]),
-        ("tests/operations/fake/server.py", []),
+        ("tests/dns_api/operations/zones/test_history.py", []),
+        ("tests/dns_api/operations/zone/test_history.py", ["tests/dns_api/operations/zone"]),
+        ("tests/dns_api/operations/zones/history/check_rollback.py", ["tests/dns_api/operations/zones/history"]),
+        ("tests/dns_api/operations/fake/server.py", []),
         ("tests/product/tenancy/test_names.py", []),
     ],
     ids=["package", "no such package", "module instead of a package", "support code", "whole product"],
 )
 def test_directory_without_a_package_is_recognized(tmp_path: Path, path: str, reported: list[str]) -> None:
-    for name in ("operations/zones/__init__.py", "operations/zones/history.py", path):
+    for name in ("dns_api/operations/zones/__init__.py", "dns_api/operations/zones/history.py", path):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).touch()
     assert directories_without_a_package(tmp_path) == reported

@@ -10,8 +10,8 @@ from typing import Any
 import dns.message
 import dns.rcode
 
-from kube.client import Client
-from kube.transport import ClientConfig
+from lib.kube.client import Client
+from lib.kube.transport import ClientConfig
 from server.app import NameServer
 from server.config import Address, ServerConfig
 from tests.server.client import query_udp

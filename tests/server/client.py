@@ -22,7 +22,7 @@ import dns.rdataclass
 import dns.rdatatype
 import dns.rrset
 
-from kube.udp import open_udp_socket
+from lib.base.udp import open_udp_socket
 
 TIMEOUT_S = 20.0
 NO_REPLY_TIMEOUT_S = 0.3

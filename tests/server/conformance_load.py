@@ -34,7 +34,7 @@ def _start(port: int, files: list[str], state: Path, pid_file: Path) -> int:
     command = [
         sys.executable,
         "-m",
-        "cli.main",
+        "dns_api.cli.main",
         "server",
         "--listen",
         f"127.0.0.1:{port}",

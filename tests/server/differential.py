@@ -13,9 +13,9 @@ import dns.rcode
 import dns.rdatatype
 import pytest
 
+from lib.zonemodel.rrset import RRset, ZoneData
+from lib.zonemodel.zonefile.codec import format_zone_file
 from tests.server import zone_strategy
-from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.codec import format_zone_file
 
 KINDS = ("A", "NS", "CNAME", "SOA", "MX", "TXT", "AAAA", "DNAME", "DS", "TYPE65280")
 BATCH_SIZE = 50

@@ -15,6 +15,8 @@ from pathlib import Path
 from types import CodeType, FrameType
 from typing import Any, Final
 
+from lib.zonemodel.protocol.message_reader import read_message
+from lib.zonemodel.zonefile.codec import read_zone_file
 from server.answer.matcher import Matcher
 from server.answer.query import Query
 from server.answer.responder import DECLINED, AnswerPolicy, Declined
@@ -27,8 +29,6 @@ from server.zone.index import ZoneIndex
 from server.zone.version import Zone
 from tests.server import packets
 from tests.server.fuzzing import assert_valid_response
-from zonemodel.protocol.message_reader import read_message
-from zonemodel.zonefile.codec import read_zone_file
 
 TEST_DIR: Final = Path(__file__).parent
 CORPUS: Final = TEST_DIR / "corpus" / "packets.hex"
@@ -45,8 +45,8 @@ TRACED_FILES: Final = tuple(
         "listening/proxy.py",
         "protocol/edns.py",
         "protocol/cookie.py",
-        "../zonemodel/protocol/message_reader.py",
-        "../zonemodel/protocol/rdata.py",
+        "../lib/zonemodel/protocol/message_reader.py",
+        "../lib/zonemodel/protocol/rdata.py",
     )
 )
 MAX_PACKET_BYTES: Final = 2048

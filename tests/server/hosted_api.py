@@ -7,12 +7,12 @@ from typing import Any
 
 from aiohttp import web
 
+from lib.zonemodel.hosted_zone import SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, PageRef, Source, Transfer
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.snapshot import page_name, record_sets_digest, snapshot_digest
 from server.sources.hosted.manifest import HOSTED_ZONES
-from tests.kube.fake_api import FakeApi, Json, Request, error_response
-from tests.zonemodel.pages import paginate
-from zonemodel.hosted_zone import SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, PageRef, Source, Transfer
-from zonemodel.name import Fqdn
-from zonemodel.snapshot import page_name, record_sets_digest, snapshot_digest
+from tests.lib.kube.fake_api import FakeApi, Json, Request, error_response
+from tests.lib.zonemodel.pages import paginate
 
 COLLECTION = HOSTED_ZONES.path()
 NAMESPACE = "team"

@@ -5,6 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+from lib.zonemodel.name import WireName
+from lib.zonemodel.zonefile.codec import read_zone_file
 from server.answer.matcher import Matcher
 from server.answer.responder import AnswerPolicy
 from server.plane.catalog import NativeCatalog
@@ -15,8 +17,6 @@ from server.zone.catalog import Catalog
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.version import Zone
 from tests.server.conftest import ZONES
-from zonemodel.name import WireName
-from zonemodel.zonefile.codec import read_zone_file
 
 CLIENT = "192.0.2.1"
 PAYLOAD_BYTES = 1232

@@ -40,7 +40,7 @@ def run_server_process(zone_files: Sequence[Path], folder: Path, *options: str) 
     command = [
         sys.executable,
         "-m",
-        "cli.main",
+        "dns_api.cli.main",
         "server",
         "--listen",
         "127.0.0.1:0",

@@ -20,6 +20,7 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
+from lib.zonemodel.rrset import ZoneData
 from server.config import ZoneFile
 from server.zone.lookup import MAX_CHAIN
 from tests.effort import effort
@@ -34,7 +35,6 @@ from tests.server.differential import (
 from tests.server.peer import run_peer
 from tests.server.threaded_server import config, run_in_thread
 from tests.support.name_servers import KINDS as PEERS
-from zonemodel.rrset import ZoneData
 
 
 @dataclass(frozen=True)

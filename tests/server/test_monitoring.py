@@ -8,6 +8,7 @@ import dns.message
 import dns.rcode
 import pytest
 
+from lib.zonemodel.name import WireName, to_wire
 from server.config import TlsConfig
 from server.monitoring import MAX_ZONE_SERIES, ZoneSeries
 from server.protocol.wire import read_rcode
@@ -16,7 +17,6 @@ from tests.server.certificate import NAME, client_context, write_certificate
 from tests.server.client import framed, read_framed
 from tests.server.metrics import scrape
 from tests.server.threaded_server import config, run_in_thread
-from zonemodel.name import WireName, to_wire
 
 
 def test_metrics_count_queries_by_type_zone_and_transport(tmp_path: Path) -> None:

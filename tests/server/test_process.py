@@ -21,7 +21,7 @@ import pytest
 
 from server.config import Address, Limits, ServerConfig, ZoneFile
 from server.listening.sockets import ListenError
-from tests.cli.command import Result, run_process
+from tests.dns_api.cli.command import Result, run_process
 from tests.server.async_server import ANY_PORT, query_rdata, query_server, run_server
 from tests.server.client import DnsClient, framed, read_framed
 from tests.server.process import ROOT, ServerProcess, run_server_process
@@ -78,7 +78,7 @@ def test_sighup_during_startup_reloads_after_start(tmp_path: Path) -> None:
     file, log = tmp_path / "shop.zone", tmp_path / "server.log"
     os.mkfifo(file)
     listen = f"127.0.0.1:{free_port()}"
-    command = [sys.executable, "-m", "cli.main", "server", "--listen", listen, "--zonefile", str(file)]
+    command = [sys.executable, "-m", "dns_api.cli.main", "server", "--listen", listen, "--zonefile", str(file)]
     with log.open("wb") as output, subprocess.Popen(command, cwd=ROOT, stdout=output, stderr=output) as process:
         try:
             with file.open("w") as first:  # The FIFO opens when the starting server reads it.

@@ -14,7 +14,7 @@ import dns.asyncquery
 import dns.message
 import pytest
 
-from kube import system
+from lib.base import system
 from server.app import NameServer
 from server.config import Limits
 from tests.server.async_server import ANY_PORT, query_server

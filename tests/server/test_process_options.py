@@ -19,10 +19,10 @@ import pytest
 import structlog
 from typer.testing import CliRunner
 
-from cli.main import build_app
+from dns_api.cli.main import build_app
 from server.config import Address
 from server.listening.sockets import wildcard_addresses
-from tests.cli.command import run_process
+from tests.dns_api.cli.command import run_process
 from tests.server.certificate import NAME, client_context, write_certificate
 from tests.server.client import DnsClient
 from tests.server.edns import COOKIE, KEEPALIVE, NSID, exchange_options
@@ -38,7 +38,7 @@ START_S = 60.0
 def run_command(folder: Path, *options: str) -> Iterator[DnsClient]:
     """Start the command on a free loopback port and wait until it is serving."""
     port = free_port()
-    command = [sys.executable, "-m", "cli.main", "server", "--listen", f"127.0.0.1:{port}", *options]
+    command = [sys.executable, "-m", "dns_api.cli.main", "server", "--listen", f"127.0.0.1:{port}", *options]
     command += ["--zonefile", str(ZONES / "ent.test.zone")]
     with (folder / "log").open("w+b") as log:
         process = ForkedCommand(command, cwd=ROOT, stdout=log, stderr=log)

@@ -23,6 +23,8 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
+from lib.zonemodel.name import WireName
+from lib.zonemodel.rrset import RRset, ZoneData
 from server.config import ZoneFile
 from server.zone.lookup import MAX_CHAIN
 from tests.effort import effort
@@ -32,8 +34,6 @@ from tests.server.differential import BATCH_SIZE, QueryCase, requires_reference_
 from tests.server.peer import run_peer
 from tests.server.threaded_server import config, run_in_thread
 from tests.support.name_servers import KINDS as PEERS
-from zonemodel.name import WireName
-from zonemodel.rrset import RRset, ZoneData
 
 SIGNING_MODES: tuple[tuple[str, ...], ...] = (
     (),

@@ -14,14 +14,14 @@ import dns.rcode
 import dns.rdatatype
 import pytest
 
+from lib.zonemodel.rrset import RRset
+from lib.zonemodel.zonefile.codec import parse_zone_text
 from server.config import ZoneFile
 from server.zone.index import ZoneChanges
 from tests.effort import effort
 from tests.server.client import DnsClient
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from tests.server.zone.versions import with_changes
-from zonemodel.rrset import RRset
-from zonemodel.zonefile.codec import parse_zone_text
 
 VERSIONS = effort(40, full=150)
 QUESTIONS = [

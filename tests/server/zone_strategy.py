@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterator
 
 from hypothesis import strategies as st
 
+from lib.zonemodel.name import WireName
+from lib.zonemodel.rrset import RRset, ZoneData
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.validation import InvalidZoneError, validate_zone
 from tests.support.wire_names import from_labels
-from zonemodel.name import WireName
-from zonemodel.rrset import RRset, ZoneData
 
 APEX_LABELS = [b"z", b"test"]
 APEX = from_labels(APEX_LABELS)

@@ -8,10 +8,10 @@ from contextlib import asynccontextmanager
 
 from aiohttp.test_utils import make_mocked_request
 
-from cli.connection import Connection
-from cli.console.cluster import Cluster as ConsoleReader
-from cli.console.command import VIEWS
-from cli.console.server import Console, Page, Redirect, Request
+from dns_api.cli.connection import Connection
+from dns_api.cli.console.cluster import Cluster as ConsoleReader
+from dns_api.cli.console.command import VIEWS
+from dns_api.cli.console.server import Console, Page, Redirect, Request
 from tests.simulator.cluster import Cluster
 from tests.simulator.site import (
     PLATFORM,

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from controllers.api.group import LEASES, RECORD_SETS
-from standalone.store.record import Event
+from dns_api.standalone.store.record import Event
 from tests.product.harness import condition
 from tests.simulator.cluster import MANAGERS, Cluster, Features, Object, run_cluster
 from tests.simulator.paths import PATHS

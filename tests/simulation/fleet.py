@@ -11,7 +11,7 @@ from unittest.mock import patch
 
 from controllers.api.condition import ORDINARY_CHANGE_S
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
-from standalone.store.record import Event
+from dns_api.standalone.store.record import Event
 from tests.simulation.tracked_zones import expose
 from tests.simulator.backends import Route53Backend
 from tests.simulator.cluster import SMALL_SIZES, Cluster, Features, run_cluster

@@ -7,10 +7,10 @@ from typing import Any, cast
 
 import yaml
 
-from operations.imports.external_dns.values import declared_objects
-from tests.cli.command import Cli, Result
+from dns_api.operations.imports.external_dns.values import declared_objects
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
+from tests.dns_api.cli.command import Cli, Result
 from tests.simulator.cluster import Cluster, Object
 from tests.simulator.promises import QUIET_S
 from tests.simulator.site import PLATFORM, SHOP

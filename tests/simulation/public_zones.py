@@ -9,7 +9,7 @@ from typing import Final
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONES
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.simulator.cluster import Cluster, Features, Object, run_cluster
 from tests.simulator.site import HOSTED, PLATFORM, View, create_namespaces
 from tests.support.gateway_move import ingress, without

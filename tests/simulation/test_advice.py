@@ -9,7 +9,7 @@ from typing import Final, cast
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.conformance.drivers import CloudDriver
 from tests.controllers.providers.route53.fake.zone import NAME_SERVERS
 from tests.simulation.two_views import HOSTED_IN_LAN, PRIMARY, SERVERS, TwoViews, run_two_views

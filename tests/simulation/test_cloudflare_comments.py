@@ -10,13 +10,13 @@ from unittest.mock import patch
 
 import pytest
 
-from cli.console.command import VIEWS
 from controllers.api.group import RECORD_SETS
 from controllers.providers.cloudflare.codec import parse_records
 from controllers.providers.cloudflare.importer import convert_records
-from kube.objects import ObjectKey
-from operations.imports.sources import FoundZones
-from operations.zones.history import read_history
+from dns_api.cli.console.command import VIEWS
+from dns_api.operations.imports.sources import FoundZones
+from dns_api.operations.zones.history import read_history
+from lib.kube.objects import ObjectKey
 from tests.simulation.console_pages import request
 from tests.simulator.backends import CloudflareBackend
 from tests.simulator.cluster import Features, run_cluster
@@ -84,7 +84,7 @@ class User:
 def user(request: pytest.FixtureRequest) -> Iterator[User]:
     with (
         run_cluster(Features(providers={"cloudflare"})) as cluster,
-        patch("cli.zone.apply.verify_import", return_value=None),  # The fake has no name servers to query.
+        patch("dns_api.cli.zone.apply.verify_import", return_value=None),  # The fake has no name servers to query.
     ):
         create_namespaces(cluster)
         site = Site(cluster, "notes", "cloudflare")
@@ -141,7 +141,7 @@ def test_import_from_the_api_keeps_what_the_dashboard_has(user: User) -> None:
         state.add_record(user.zone_id, type="TXT", name=f"mail.{domain}", content=f'"{text}"', ttl=ttl)
     records = parse_records([*user.at_provider(), *user.at_provider("mail")])
     found = FoundZones([convert_records(domain, records, user.zone_id)])
-    with patch("cli.zone.import_command.SourceFlags.read", return_value=found):
+    with patch("dns_api.cli.zone.import_command.SourceFlags.read", return_value=found):
         user.run("zone", "import", "-", "--apply")
     assert user.listed_comment() == "the shop"
     user.run("record", "add", f"mail.{domain}", "TXT", "MS=ms1")

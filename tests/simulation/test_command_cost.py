@@ -15,12 +15,12 @@ import pytest
 
 from controllers.api.group import API_VERSION
 from controllers.core.state.parts import MAX_PART_ITEMS
-from kube.client import Client
-from kube.errors import BadRequest
-from operations.diagnose.references import Neighborhood
-from operations.read.reader import Reader
-from operations.read.selection import ListRequest
-from tests.cli.command import Cli, Result
+from dns_api.operations.diagnose.references import Neighborhood
+from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.selection import ListRequest
+from lib.kube.client import Client
+from lib.kube.errors import BadRequest
+from tests.dns_api.cli.command import Cli, Result
 from tests.simulator.up import SimulatedUp
 from tests.simulator.world import World, simulate
 

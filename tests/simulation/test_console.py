@@ -9,12 +9,12 @@ from typing import Final
 
 import pytest
 
-from cli.console.command import VIEWS
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import DESCRIPTION, RECORD_SETS
-from operations.change.predict.result import Prediction
-from operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS
-from operations.output.errors import CommandError
+from dns_api.cli.console.command import VIEWS
+from dns_api.operations.change.predict.result import Prediction
+from dns_api.operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS
+from dns_api.operations.output.errors import CommandError
 from tests.product.harness import is_programmed
 from tests.simulation.console_pages import open_reader, request
 from tests.simulator.cluster import Cluster, Features, Object, run_cluster
@@ -127,7 +127,7 @@ def test_rejected_name_is_taken_back(site: Site, monkeypatch: pytest.MonkeyPatch
     async def deny(*_: object) -> Prediction:  # A tenant cannot read the grants.
         return Prediction(is_denied=True)
 
-    monkeypatch.setattr("operations.change.predict.predictor.predict_changes", deny)
+    monkeypatch.setattr("dns_api.operations.change.predict.predictor.predict_changes", deny)
     cluster, view = site.cluster, site.public
     old = publish(view, "cart", author=SHOP)
     for name in ("not.granted", FOREIGN):

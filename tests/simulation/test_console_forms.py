@@ -12,9 +12,9 @@ from typing import Final
 
 import pytest
 
-import cli.console
-from cli.console.command import VIEWS
+import dns_api.cli.console
 from controllers.api.group import SECRETS, ZONES
+from dns_api.cli.console.command import VIEWS
 from tests.simulation.console_pages import request
 from tests.simulator.cluster import PRIMARY_PORT, Cluster, Features, run_cluster
 from tests.simulator.site import PLATFORM, View, create_namespaces
@@ -148,7 +148,7 @@ def cluster(form: Form) -> Iterator[Cluster]:
 
 def test_every_form_is_in_a_table() -> None:
     edit_forms, other_forms = {}, {}
-    for template in (Path(cli.console.__file__).parent / "templates").iterdir():
+    for template in (Path(dns_api.cli.console.__file__).parent / "templates").iterdir():
         lines = [each for each in template.read_text().splitlines() if re.search(r'ui\.post\(|method="post"', each)]
         if count := sum("edit=true" in each for each in lines):
             edit_forms[template.stem] = count

@@ -9,10 +9,10 @@ from typing import Final
 
 import pytest
 
-from cli.console.command import VIEWS
 from controllers.api.group import ZONES
 from controllers.api.update_key import UPDATE_KEYS
-from operations.access.key_formats import KeyFormat
+from dns_api.cli.console.command import VIEWS
+from dns_api.operations.access.key_formats import KeyFormat
 from tests.simulation.console_pages import request
 from tests.simulator.cluster import Cluster, Features, run_cluster
 from tests.simulator.site import PLATFORM, View, create_namespaces, manifest
@@ -82,8 +82,8 @@ def test_key_gets_what_its_client_needs(cluster: Cluster, in_console: bool, monk
     async def find_server(*_: object) -> tuple[str, int]:
         return "192.0.2.53", 53
 
-    monkeypatch.setattr("cli.console.keys.find_server", find_server)
-    monkeypatch.setattr("cli.key.find_server", find_server)
+    monkeypatch.setattr("dns_api.cli.console.keys.find_server", find_server)
+    monkeypatch.setattr("dns_api.cli.key.find_server", find_server)
     for client in KeyFormat:
         if in_console:
             text = page(cluster, f"{ZONE}/keys", {"name": client, "client": client, "names": "", "types": ""})

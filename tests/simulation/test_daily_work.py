@@ -12,11 +12,11 @@ from unittest.mock import patch
 
 import pytest
 
-from cli.console.command import VIEWS
 from controllers.api.group import NAMESPACES, RECORD_SETS
-from kube.objects import ObjectKey
-from operations.output.errors import CommandError
-from operations.zones.history import read_history
+from dns_api.cli.console.command import VIEWS
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.zones.history import read_history
+from lib.kube.objects import ObjectKey
 from tests.conformance.drivers import CloudDriver
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.simulation.console_pages import request
@@ -73,7 +73,7 @@ class Commands:
     def paste(self, text: str) -> None:
         with ExitStack() as stack:
             if self.view.provider not in (HOSTED, "rfc2136"):  # The other fakes have no name servers to query.
-                stack.enter_context(patch("cli.zone.apply.verify_import", return_value=None))
+                stack.enter_context(patch("dns_api.cli.zone.apply.verify_import", return_value=None))
             self.run("zone", "import", "-", "--origin", self.view.domain, "--apply", stdin=text)
 
     def plans_nothing(self, text: str) -> bool:

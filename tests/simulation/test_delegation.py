@@ -12,9 +12,9 @@ import pytest
 from controllers.api.delegation import DELEGATION_FINALIZER
 from controllers.api.derived import DELEGATION
 from controllers.api.group import CONFIRM_CHANGE, HOSTED_ZONES, RECORD_SETS
-from kube.errors import KubeError
-from operations.read.store import dnssec_status
-from standalone.store.record import Event
+from dns_api.operations.read.store import dnssec_status
+from dns_api.standalone.store.record import Event
+from lib.kube.errors import KubeError
 from tests.product.harness import condition
 from tests.simulation.delegations import (
     LABEL,

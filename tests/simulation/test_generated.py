@@ -82,7 +82,7 @@ def test_generator_draws_every_counted_situation() -> None:
 
 @pytest.mark.slow
 def test_runs_catch_a_preview_that_omits_derived_records() -> None:
-    with patch("operations.change.predict.consequences.Consequences.list_changes", return_value=[]):
+    with patch("dns_api.operations.change.predict.consequences.Consequences.list_changes", return_value=[]):
         assert run_seed(PREVIEW_SEED, [REVERSE_STEP]).outcome == previews.PROMISE
 
 

@@ -14,8 +14,8 @@ from unittest.mock import patch
 import dns.message
 import pytest
 
-from standalone.store.database import Database
-from tests.cli.command import Cli
+from dns_api.standalone.store.database import Database
+from tests.dns_api.cli.command import Cli
 from tests.product.harness import condition, is_programmed
 from tests.simulator.cluster import CHECKED_IPV6_NETWORK, CHECKED_NETWORK, PRIMARY_PORT
 from tests.simulator.primary import FakePrimary

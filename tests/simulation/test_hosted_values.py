@@ -15,7 +15,7 @@ from prometheus_client import REGISTRY
 
 from controllers.apps.source.gateway_plan import GRPC_ROUTES, LISTENER_SETS, TLS_ROUTES
 from controllers.runtime.recorder import EVENTS
-from operations.diagnose.doctor.rbac import parse_manager_flags
+from dns_api.operations.diagnose.doctor.rbac import parse_manager_flags
 from tests.controllers.apps.gateway_api import definition, definitions
 from tests.helm.chart import container, parse_manifests, template_values
 from tests.helm.documented import documented_values

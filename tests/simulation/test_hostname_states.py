@@ -13,9 +13,9 @@ from controllers.api.condition import ORDINARY_CHANGE_S
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.apps.source.events import MAX_PROBLEMS, REPEAT_S
 from controllers.runtime.recorder import EVENTS
-from kube.client import Client
-from kube.errors import Forbidden, KubeError, Unavailable
-from kube.timestamp import format_now
+from lib.base.timestamp import format_now
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, KubeError, Unavailable
 from tests.simulation.hostnames import ANNOTATION, GATEWAY_API, SETTLE_S, apply, events, findings, gauge, states
 from tests.simulator.cluster import Features, Object, run_cluster
 from tests.simulator.site import (

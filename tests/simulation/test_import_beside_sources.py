@@ -12,7 +12,7 @@ import pytest
 from controllers.api.group import RECORD_SETS
 from controllers.api.record_set import parse_record_set
 from controllers.core.zoneunit.metrics import _pending_reason
-from tests.cli.command import Result
+from tests.dns_api.cli.command import Result
 from tests.simulation.public_zones import EVERYONE, expose
 from tests.simulator.cluster import Features, run_cluster
 from tests.simulator.site import (
@@ -82,7 +82,7 @@ class Shop:
 def shop(request: pytest.FixtureRequest) -> Iterator[Shop]:
     provider, namespace = request.param.split()
     features = Features({provider} - {"hosted"}, sources=frozenset({"ingress"}))
-    with run_cluster(features) as cluster, patch("cli.zone.apply.verify_import", return_value=None):
+    with run_cluster(features) as cluster, patch("dns_api.cli.zone.apply.verify_import", return_value=None):
         create_namespaces(cluster)
         view = View(cluster, "public", DOMAIN, provider)
         records = [{"name": {"pattern": "www"}, "types": ["A", "AAAA", "CNAME"]}]

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from kube.client import Client
+from lib.kube.client import Client
 from server.app import NameServer
 from server.config import Address, ServerConfig
 from server.credential import JOIN_VARIABLE, JoinCode
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.server.client import DnsClient
 from tests.simulator.up import SimulatedUp
 from tests.simulator.world import LOOPBACK, Process, simulate

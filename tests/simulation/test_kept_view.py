@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from cli.console.cluster import _find_zone_problems
-from operations.read.objects import StoredZone
+from dns_api.cli.console.cluster import _find_zone_problems
+from dns_api.operations.read.objects import StoredZone
 from tests.simulation.hostnames import create
 from tests.simulation.orphans import PROVIDERS, ZONE
 from tests.simulation.tracked_zones import NEW, OLD, publications

@@ -11,9 +11,9 @@ from typing import Any, Final, cast
 import pytest
 
 from controllers.api.group import ZONE_UNITS, ZONES
-from kube.objects import ObjectKey
-from operations.backup.items import zone_of_unit
-from operations.read.objects import StoredZone
+from dns_api.operations.backup.items import zone_of_unit
+from dns_api.operations.read.objects import StoredZone
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET
 from tests.simulator.cluster import Cluster, Features, run_cluster
 from tests.simulator.kills import FILES, PRIMARY_TEXT, ROWS, Killer, Row

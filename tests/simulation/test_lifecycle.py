@@ -21,10 +21,10 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.group import CORE_FINALIZER, LEASES, NAMESPACES, PROVIDER_FINALIZER, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.pause import LEASE_NAME
-from kube.client import Client
-from kube.errors import Forbidden, KubeError
-from operations.backup.uninstall import STOP_TIMEOUT_S
-from operations.read.store import guard_message
+from dns_api.operations.backup.uninstall import STOP_TIMEOUT_S
+from dns_api.operations.read.store import guard_message
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, KubeError
 from tests.simulation.site_setups import INGRESS, features, run_protected_site
 from tests.simulator.cluster import Cluster, Object, run_cluster
 from tests.simulator.hostile import with_metadata

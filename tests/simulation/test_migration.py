@@ -17,11 +17,11 @@ import yaml
 
 from controllers.api.group import ZONES
 from controllers.apps.source.writer import EndpointWriter
-from kube.errors import KubeError
-from kube.objects import ObjectKey
-from operations.imports.external_dns.values import declared_objects
-from operations.read.tracking import derive_owner_id
-from tests.cli.command import Cli
+from dns_api.operations.imports.external_dns.values import declared_objects
+from dns_api.operations.read.tracking import derive_owner_id
+from lib.kube.errors import KubeError
+from lib.kube.objects import ObjectKey
+from tests.dns_api.cli.command import Cli
 from tests.simulation.migration import DOMAIN, Migration, entry
 from tests.simulation.site_setups import features
 from tests.simulation.tracked_zones import publications
@@ -592,7 +592,9 @@ def deploy(monkeypatch: pytest.MonkeyPatch, version: str, **arguments: list[str]
     found: list[object] = [
         (ObjectKey("dns", name), {}, {"image": image, "args": args}) for name, args in arguments.items()
     ]
-    monkeypatch.setattr("operations.imports.external_dns.instances._find_containers", AsyncMock(return_value=found))
+    monkeypatch.setattr(
+        "dns_api.operations.imports.external_dns.instances._find_containers", AsyncMock(return_value=found)
+    )
 
 
 def test_annotations_that_the_version_ignores_withhold_the_values(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,7 +12,7 @@ import yaml
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.providers.route53.config import Route53Config
-from tests.cli.command import printed_restore
+from tests.dns_api.cli.command import printed_restore
 from tests.simulation.moving_zones import run_owner
 from tests.simulator.cluster import Object
 from tests.simulator.site import (
@@ -125,7 +125,7 @@ def test_generated_class_inherits_and_other_zones_keep_their_name_server() -> No
             owner.cluster.patch(owner.zone, {"spec": {"moves": moves}})
             owner.cluster.world.poll_until(lambda: owner.zone["status"]["move"]["switched"], lambda: "the switch", 60)
 
-        with patch("cli.change.require_confirmation", finish_meanwhile):
+        with patch("dns_api.cli.change.require_confirmation", finish_meanwhile):
             assert "cannot be cancelled" in owner.run("zone move example --cancel", 1)
         owner.move("--finish")
         generated = owner.classes["example.test-hosted"]
@@ -195,7 +195,7 @@ def test_unimported_records_stop_the_finish_but_a_confined_user_causes_no_transf
     with run_owner("rfc2136", HOSTED) as owner:
         assert "legacy.example.test A" in owner.move("--zone-class next", 1)
         assert "legacy.example.test A" in owner.move("--finish", 1)
-        with patch("operations.diagnose.observer.is_confined", return_value=True):
+        with patch("dns_api.operations.diagnose.observer.is_confined", return_value=True):
             assert "legacy.example.test" not in owner.move("")
 
 

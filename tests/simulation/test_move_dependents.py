@@ -12,11 +12,11 @@ import pytest
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.zone_history import ZONE_HISTORIES
-from kube.client import Client
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from dns_api.standalone.tokens import SHARED_ZONES_EXTRA, Binding, Role, Token
+from dns_api.standalone.up.prune import Pruner
+from lib.kube.client import Client
+from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from server.credential import digest_entry
-from standalone.tokens import SHARED_ZONES_EXTRA, Binding, Role, Token
-from standalone.up.prune import Pruner
 from tests.product.harness import condition, is_programmed
 from tests.simulation.moving_zones import MovingZone, publish, run_moving_site
 from tests.simulator import faults

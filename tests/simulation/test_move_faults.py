@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.cli.command import printed_restore
+from tests.dns_api.cli.command import printed_restore
 from tests.simulation.delegations import child_of
 from tests.simulation.moving_zones import publish, run_moving_site
 from tests.simulator.cluster import INTERNAL_GROUP, Object

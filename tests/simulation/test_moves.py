@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_UNITS
-from kube.errors import Invalid
+from lib.kube.errors import Invalid
 from tests.product.harness import condition
 from tests.simulation.delegations import LABEL, child_of, kill_at_every_write, wait_for_reason, wait_until_gone
 from tests.simulation.moving_zones import MovingZone, publish, run_moving_site

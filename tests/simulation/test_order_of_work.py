@@ -23,9 +23,9 @@ from controllers.providers.shared.lifecycle.ownership.review import Review
 from controllers.providers.shared.lifecycle.plan import Planner
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EVENTS
-from kube import fairness
-from kube.objects import ObjectKey
-from standalone.store.record import Event
+from dns_api.standalone.store.record import Event
+from lib.base import fairness
+from lib.kube.objects import ObjectKey
 from tests.simulation.fleet import Cost, Fleet, run_fleet
 from tests.simulation.orphans import SETTLE_S, run_tracked_zone
 from tests.simulation.tracked_zones import NEW, OLD, expose, ingress, records_at, wait_for_records

@@ -10,11 +10,11 @@ from unittest.mock import patch
 
 import pytest
 
-from cli.zone.command import EXIT_SKIPPED
 from controllers.api.group import RECORD_SETS
-from tests.cli.command import Cli, Result, documents
+from dns_api.cli.zone.command import EXIT_SKIPPED
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
+from tests.dns_api.cli.command import Cli, Result, documents
 from tests.simulator.backends import add_text
 from tests.simulator.cluster import Cluster, Features, run_cluster
 from tests.simulator.neighbor import Neighbor, run_neighbor
@@ -93,7 +93,9 @@ def zone(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
         add_text(backend, DOMAIN, f"_acme-challenge.www.{DOMAIN}", "token")
         backend.set_addresses(DOMAIN, f"manual.{DOMAIN}", "192.0.2.4")
         cluster.world.sleep(120)
-        with patch("cli.zone.apply.verify_import", return_value=None):  # The fakes of the clouds have no name servers.
+        with patch(
+            "dns_api.cli.zone.apply.verify_import", return_value=None
+        ):  # The fakes of the clouds have no name servers.
             yield found
         assert cluster.world.logged_errors() == ""
 

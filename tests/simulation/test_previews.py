@@ -10,7 +10,7 @@ import pytest
 
 from controllers.api.group import ZONE_UNITS
 from controllers.api.zone_sources import is_private_address
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.simulator.cluster import MANAGERS, Cluster, Features, run_cluster
 from tests.simulator.faults import lag_watches
 from tests.simulator.previews import ROWS, SECONDARY_TEXT, ZONE_FILES, Row

@@ -16,7 +16,7 @@ from controllers.api.group import RECORD_SETS
 from controllers.api.zone import parse_zone
 from controllers.audit.records import read_zone
 from controllers.providers.route53.contract import evaluate_parameters
-from kube.errors import KubeError
+from lib.kube.errors import KubeError
 from tests.controllers.providers.route53.harness import foreign_zone
 from tests.simulation.hostnames import SETTLE_S, WEB, WWW, create, run_route53_site, states
 from tests.simulator.cluster import Object

@@ -12,9 +12,9 @@ from unittest.mock import patch
 
 import pytest
 
-from cli.console.command import VIEWS
 from controllers.api.group import RECORD_SETS
 from controllers.runtime.recorder import EVENTS
+from dns_api.cli.console.command import VIEWS
 from tests.simulation.console_pages import request
 from tests.simulation.hostnames import events
 from tests.simulation.orphans import SETTLE_S, rebuild, run_tracked_zone
@@ -302,7 +302,7 @@ def test_console_can_refuse_the_proxy(cloudflare: Cloudflare) -> None:
 def test_import_keeps_an_unproxied_name_out_of_the_wildcards_proxy(cloudflare: Cloudflare, tmp_path: Path) -> None:
     export = tmp_path / "export.txt"
     export.write_text(f"* 1 A {ORIGIN} ; cf_tags=cf-proxied:true\nmail 1 A {ORIGIN} ; cf_tags=cf-proxied:false\n")
-    with patch("cli.zone.apply.verify_import", return_value=None):  # The fake has no name servers to query.
+    with patch("dns_api.cli.zone.apply.verify_import", return_value=None):  # The fake has no name servers to query.
         cloudflare.run("zone", "import", str(export), "--origin", cloudflare.site.domain, "--apply")
     cloudflare.settle()
     assert (cloudflare.at("*"), cloudflare.at("mail")) == ({(ORIGIN, True)}, {(ORIGIN, False)})

@@ -12,10 +12,10 @@ import pytest
 import yaml
 
 from controllers.api.group import ZONE_CLASSES, ZONES
-from kube.errors import KubeError
+from dns_api.standalone.tokens import Binding, Role, Token
+from lib.kube.errors import KubeError
 from server.credential import digest_entry
-from standalone.tokens import Binding, Role, Token
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.helm.chart import parse_manifests, template_values
 from tests.simulation.public_zones import (
     EVERYONE,

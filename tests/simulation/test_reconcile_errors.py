@@ -7,7 +7,7 @@ from unittest.mock import patch
 import pytest
 
 from controllers.providers.shared.lifecycle.steps import Steps
-from kube.workqueue import DEFAULT_BACKOFF
+from lib.kube.workqueue import DEFAULT_BACKOFF
 from tests.product.harness import condition
 from tests.simulation.orphans import publish, run_tracked_zone
 from tests.simulation.zone_edits import SETTLE_S, restart_manager, stored_zone

@@ -6,7 +6,7 @@ import pytest
 
 from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.simulation.competing_requests import IPV6, listing
 from tests.simulation.hostnames import grant
 from tests.simulation.orphans import PROVIDERS, SETTLE_S, change_zone, run_tracked_zone

@@ -12,20 +12,20 @@ from typing import Final
 
 import pytest
 
-from cli.console.command import VIEWS
 from controllers.api.group import DESCRIPTION, RECORD_SETS, ZONES
 from controllers.api.update_key import DYNAMIC_LABEL
-from kube import system
-from operations.backup.archive import load_backup
-from operations.change.records import Change, apply_changes
-from operations.output.errors import StalePlanError
-from operations.read.store import Record
+from dns_api.cli.console.command import VIEWS
+from dns_api.operations.backup.archive import load_backup
+from dns_api.operations.change.records import Change, apply_changes
+from dns_api.operations.output.errors import StalePlanError
+from dns_api.operations.read.store import Record
+from lib.base import system
+from lib.zonemodel.name import Fqdn
 from ownership.backends.zone_file import open_zone_file
 from tests.simulation.console_pages import request
 from tests.simulator.cluster import PRIMARY_PORT, Cluster, Features, run_cluster
 from tests.simulator.site import PLATFORM, SHOP, View, create_namespaces, manifest
 from tests.support.objects import to_yaml
-from zonemodel.name import Fqdn
 
 pytestmark = pytest.mark.slow
 

@@ -12,15 +12,15 @@ import pytest
 from aiohttp import ClientSession, CookieJar, web
 from prometheus_client import REGISTRY
 
-from cli.console.command import VIEWS
-from cli.console.server import Console
 from controllers.api.group import RECORD_SETS, RESTORE_HOLDER, ZONE_UNITS
 from controllers.api.pause import BRIEF_PAUSE_S
-from kube.client import Client
-from operations.backup import restore
-from operations.backup.restore_scope import Scope
-from operations.read.manifests import without
-from tests.cli.command import Cli
+from dns_api.cli.console.command import VIEWS
+from dns_api.cli.console.server import Console
+from dns_api.operations.backup import restore
+from dns_api.operations.backup.restore_scope import Scope
+from dns_api.operations.read.manifests import without
+from lib.kube.client import Client
+from tests.dns_api.cli.command import Cli
 from tests.simulation.console_pages import open_reader
 from tests.simulator.cluster import Cluster, Features, run_cluster
 from tests.simulator.kills import Killer

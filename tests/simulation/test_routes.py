@@ -14,8 +14,8 @@ from controllers.api.group import CRDS
 from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES, LISTENER_SETS
 from controllers.apps.source.writer import NO_TARGETS_GRACE_S
 from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
-from kube.objects import ResourceRef
-from kube.timestamp import format_now
+from lib.base.timestamp import format_now
+from lib.kube.objects import ResourceRef
 from tests.simulation.hostnames import (
     SETTLE_S,
     WEB,

@@ -15,7 +15,7 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, LEAVING_ANNOTAT
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from controllers.api.routing import MAX_MEMBER_VALUES
 from controllers.apps.endpoint.writer import RecordSetWriter
-from kube.objects import MAX_METADATA_ENTRIES
+from lib.kube.objects import MAX_METADATA_ENTRIES
 from tests.product.harness import condition
 from tests.simulation.competing_requests import LABEL, in_namespace, refusals, request
 from tests.simulation.zone_edits import SETTLE_S, publish, run_shared_site

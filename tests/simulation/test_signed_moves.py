@@ -13,7 +13,7 @@ import pytest
 from controllers.api.group import DNSSEC_LABEL, RECORD_SETS, SECRETS
 from controllers.providers.hosted.dnssec.bind import format_key_files
 from controllers.providers.hosted.dnssec.keys import Role, ds_record, generate_key, load_private_key
-from operations.read.store import dnssec_status
+from dns_api.operations.read.store import dnssec_status
 from tests.simulation.moving_zones import LONG_S, MovingZone, publish, run_moving_site, wait_for_problem
 from tests.simulator.backends import RFC2136_PORT, Rfc2136Backend
 from tests.simulator.cluster import INTERNAL_GROUP, Features, Object, run_cluster

@@ -14,8 +14,9 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import HOSTED_ZONES
 from controllers.api.zone import parse_zone
 from controllers.apps.endpoint.watches import changed_domains
-from kube.informer import Change as ZoneChange
-from kube.objects import ObjectKey
+from lib.kube.informer import Change as ZoneChange
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION
 from tests.product.harness import condition, is_programmed
 from tests.simulation.delegations import (
     DB,
@@ -35,7 +36,6 @@ from tests.simulator.paths import PATHS
 from tests.simulator.resolver import proves_zone_cut
 from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, Change, Site, View, create_namespaces, only
 from tests.support.gateway_move import ingress
-from zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION
 
 APP = Change(SHOP, "app.child", "192.0.2.6")
 pytestmark = pytest.mark.slow

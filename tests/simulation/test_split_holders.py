@@ -10,7 +10,7 @@ import pytest
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
-from standalone.store.record import Event
+from dns_api.standalone.store.record import Event
 from tests.conformance.drivers import Route53Driver
 from tests.controllers.providers.route53 import harness as route53
 from tests.simulation.competing_requests import refusals

@@ -15,6 +15,7 @@ import pytest
 from controllers.api.adoption import ADOPTION_REQUIREMENTS
 from controllers.api.endpoint_group import ADOPTION_ANNOTATION, ENDPOINT_RECORD_SETS, LEAVING_ANNOTATION, RELEASED
 from controllers.api.group import NAMESPACES, RECORD_SETS
+from lib.zonemodel.name import Fqdn
 from ownership.entry import build_entry, encode_marker
 from ownership.member import Member, MemberType
 from ownership.naming import MARKER_LABEL, OwnerID
@@ -40,7 +41,6 @@ from tests.simulation.tracked_zones import (
 from tests.simulator.backends import CloudflareBackend, Route53Backend, add_text
 from tests.simulator.cluster import Object
 from tests.simulator.site import FOREIGN, FOREIGN_ADDRESS, OTHER_TEAM, PLATFORM, SHOP, Site
-from zonemodel.name import Fqdn
 
 pytestmark = pytest.mark.slow
 

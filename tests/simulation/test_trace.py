@@ -13,17 +13,17 @@ from controllers.api.group import ZONES
 from controllers.probe.address import Address
 from controllers.probe.answer import Question
 from controllers.probe.client import NetworkDnsClient
-from kube.errors import Forbidden
-from kube.objects import Manifest, ResourceRef
-from operations.diagnose.doctor.checks import build_checks, run_check
-from operations.diagnose.finding import Status
-from operations.diagnose.trace.result import Trace
-from operations.diagnose.trace.run import TraceRequest, trace_name
-from operations.diagnose.verify import VerifyRequest, verify_zone
-from operations.diagnose.zone_servers import published_names
-from operations.read.objects import StoredZone
-from operations.read.reader import Reader
-from operations.read.selection import EVERYTHING, Selection
+from dns_api.operations.diagnose.doctor.checks import build_checks, run_check
+from dns_api.operations.diagnose.finding import Status
+from dns_api.operations.diagnose.trace.result import Trace
+from dns_api.operations.diagnose.trace.run import TraceRequest, trace_name
+from dns_api.operations.diagnose.verify import VerifyRequest, verify_zone
+from dns_api.operations.diagnose.zone_servers import published_names
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.selection import EVERYTHING, Selection
+from lib.kube.errors import Forbidden
+from lib.kube.objects import Manifest, ResourceRef
 from server.service import NAMESPACE
 from tests.controllers.probe.fake_network import RESOLVER, FakeNetwork
 from tests.simulator.cluster import ADDRESSES, NAME_SERVERS, Cluster, Features, run_cluster
@@ -61,7 +61,7 @@ def network(monkeypatch: pytest.MonkeyPatch) -> FakeNetwork:
         return reply
 
     monkeypatch.setattr(NetworkDnsClient, "query", query)
-    monkeypatch.setattr("operations.diagnose.observer.find_tcp_error", AsyncMock(return_value=""))
+    monkeypatch.setattr("dns_api.operations.diagnose.observer.find_tcp_error", AsyncMock(return_value=""))
     return outside
 
 

@@ -8,12 +8,12 @@ import pytest
 
 from controllers.audit.records import record_set_warnings
 from controllers.providers.hosted.alias.lookup import Lookup, combine_families
+from lib.zonemodel.hosted_zone import GROUP as HOSTED
+from lib.zonemodel.records import RecordType
 from tests.product.harness import condition
 from tests.simulation.site_setups import run_reverse_site
 from tests.simulator.cluster import Features
 from tests.simulator.site import PLATFORM, SHOP, Change, only, wait_until_programmed
-from zonemodel.hosted_zone import GROUP as HOSTED
-from zonemodel.records import RecordType
 
 ADDRESSES = [f"198.51.100.{each}" for each in range(1, 102)]
 MEMBERS = [{"id": f"m{each}", "weight": 1, "values": ADDRESSES[each::4]} for each in range(4)]

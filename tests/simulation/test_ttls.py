@@ -8,7 +8,7 @@ from contextlib import contextmanager
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from kube.errors import KubeError
+from lib.kube.errors import KubeError
 from tests.product.harness import condition, is_programmed
 from tests.simulator import faults
 from tests.simulator.cluster import Features, run_cluster

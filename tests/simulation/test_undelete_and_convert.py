@@ -9,12 +9,12 @@ from typing import Final
 
 import pytest
 
-from cli.console.command import VIEWS
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.zone_history import ZONE_HISTORIES
-from operations.change.proposal import WriteContext
-from operations.imports.conversion import StageRecords
-from operations.zones import removed_records
+from dns_api.cli.console.command import VIEWS
+from dns_api.operations.change.proposal import WriteContext
+from dns_api.operations.imports.conversion import StageRecords
+from dns_api.operations.zones import removed_records
 from tests.simulation.console_pages import request
 from tests.simulator.cluster import PRIMARY_PORT, Cluster, Features, run_cluster
 from tests.simulator.site import PLATFORM, SHOP, Change, View, create_namespaces

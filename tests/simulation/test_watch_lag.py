@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
-from kube.client import Client
-from kube.errors import KubeError
+from lib.kube.client import Client
+from lib.kube.errors import KubeError
 from tests.simulation.delegations import run_parent_site
 from tests.simulation.hostnames import states
 from tests.simulation.orphans import run_tracked_zone

@@ -13,10 +13,10 @@ import dns.rdata
 import pytest
 from aiohttp.test_utils import make_mocked_request
 
-from cli.connection import Connection
-from cli.console.cluster import Cluster as ConsoleReader
-from cli.console.command import VIEWS
-from cli.console.server import Console, Page, Request
+from dns_api.cli.connection import Connection
+from dns_api.cli.console.cluster import Cluster as ConsoleReader
+from dns_api.cli.console.command import VIEWS
+from dns_api.cli.console.server import Console, Page, Request
 from tests.simulator.backends import BACKENDS
 from tests.simulator.cluster import Cluster, Features, run_cluster
 from tests.simulator.site import HOSTED, PLATFORM, View, create_namespaces, manifest, wait_until_programmed
@@ -199,7 +199,7 @@ def read_served(view: View, *, is_joined: bool) -> dict[tuple[str, str], set[obj
 @pytest.mark.parametrize("provider", [HOSTED, *BACKENDS])
 def test_every_way_in_serves_the_same_records(provider: str, monkeypatch: pytest.MonkeyPatch) -> None:
     if provider in WITHOUT_NAME_SERVERS:
-        monkeypatch.setattr("cli.zone.apply.verify_import", AsyncMock(return_value=None))
+        monkeypatch.setattr("dns_api.cli.zone.apply.verify_import", AsyncMock(return_value=None))
     is_joined = provider == "cloudflare"
     expected: dict[tuple[str, str], set[object]] = {key: {value} for key, value in OTHERS.items()}
     for label, each in TEXTS.items():

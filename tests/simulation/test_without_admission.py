@@ -14,7 +14,7 @@ import pytest
 from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS
-from kube.errors import Invalid
+from lib.kube.errors import Invalid
 from tests.simulation.hostnames import states
 from tests.simulation.orphans import PROVIDERS, SETTLE_S, run_tracked_zone
 from tests.simulation.tracked_zones import NEW, OLD, THIRD, expose, ingress, records_at, wait_for_records

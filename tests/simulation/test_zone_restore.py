@@ -8,16 +8,16 @@ from pathlib import Path
 
 import pytest
 
-from cli import restore as cli_restore
 from controllers.api.group import LEASES, RECORD_SETS, RESTORE_HOLDER, ZONE_UNITS
 from controllers.api.pause import LASTING_PAUSE_S, LEASE_NAME
-from kube.client import Client
-from kube.objects import ObjectKey
-from operations.backup import restore as backup_restore
-from operations.output.errors import CommandError
-from operations.zones import deletion, undelete
-from tests.cli.command import printed_restore
+from dns_api.cli import restore as cli_restore
+from dns_api.operations.backup import restore as backup_restore
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.zones import deletion, undelete
+from lib.kube.client import Client
+from lib.kube.objects import ObjectKey
 from tests.conformance.drivers import CloudDriver
+from tests.dns_api.cli.command import printed_restore
 from tests.product.harness import condition
 from tests.simulation.delegations import LABEL, child_of, run_parent_site, wait_for_reason, wait_until_gone
 from tests.simulation.zone_edits import INGRESS, SETTLE_S, ZONE, assert_holds, delete_zone, publish, run_shared_site

@@ -14,8 +14,8 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS
 from controllers.apps.source.writer import NO_TARGETS_GRACE_S
 from controllers.runtime.recorder import EVENTS
-from kube.objects import MAX_METADATA_ENTRIES
-from kube.timestamp import format_now
+from lib.base.timestamp import format_now
+from lib.kube.objects import MAX_METADATA_ENTRIES
 from tests.simulation.hostnames import ANNOTATION, GATEWAY_API, SETTLE_S, apply, states
 from tests.simulator.cluster import INTERNAL_GROUP, Features, Object, run_cluster
 from tests.simulator.site import OTHER_TEAM, PLATFORM, SHOP, Change, Site, View, create_namespaces, manifest, only

@@ -11,13 +11,13 @@ from typing import Any, Final, cast
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECONCILE_REQUEST
 from controllers.apps.source.ingress import INGRESSES
+from lib.zonemodel.name import Fqdn
 from ownership.state import read_state
 from tests.ownership.fake_zone import FakeBackend
 from tests.simulation.orphans import SETTLE_S
 from tests.simulator.cluster import Cluster, Object
 from tests.simulator.neighbor import run_neighbor
 from tests.simulator.site import SHOP, Site, create_namespaces, wait_until_programmed
-from zonemodel.name import Fqdn
 
 OLD, NEW, THIRD = "192.0.2.11", "192.0.2.12", "203.0.113.66"
 BALANCER, OTHER_BALANCER = (f"{each}-123.eu-central-1.elb.amazonaws.com" for each in ("old", "new"))

@@ -13,12 +13,12 @@ import dns.rdata
 import dns.rdatatype
 
 from controllers.api.group import ZONE_CLASSES, ZONES
-from kube.objects import ObjectKey
-from operations.read.apex import is_hosted
-from operations.read.objects import StoredZone
-from operations.read.published import read_published_zone
-from tests.cli.command import Result
+from dns_api.operations.read.apex import is_hosted
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.published import read_published_zone
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.route53.harness import api_record_set
+from tests.dns_api.cli.command import Result
 from tests.simulator.cluster import PRIMARY_PORT, Cluster, Features, Object, run_cluster
 from tests.simulator.site import PLATFORM, SHOP, Change, View, create_namespaces
 

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from typing import Final
 
 from controllers.api.group import CONFIRM_CHANGE
-from tests.cli.command import printed_restore
+from tests.dns_api.cli.command import printed_restore
 from tests.simulator.cluster import Features, Object, run_cluster
 from tests.simulator.paths import PATHS
 from tests.simulator.site import HOSTED, PLATFORM, Change, Site, create_namespaces, only

@@ -26,7 +26,7 @@ from controllers.providers.route53.config import Route53Config
 from controllers.providers.route53.registration import enable_route53
 from controllers.providers.webhook.config import WebhookConfig, load_endpoints
 from controllers.providers.webhook.registration import enable_webhook
-from standalone.store.record import Event
+from dns_api.standalone.store.record import Event
 from tests.conformance.drivers import TTL, CloudflareDriver, Object, Route53Driver, SharedZoneDriver
 from tests.conformance.existing_zones import ExistingZoneDriver, Rfc2136Driver, WebhookDriver
 from tests.controllers.providers.cloudflare import harness as cloudflare

@@ -23,7 +23,6 @@ import dns.flags
 import dns.message
 import dns.name
 
-from cli.run import update_gateway
 from controllers.api.group import CRDS, DNSSEC_NAMESPACE, ENDPOINT_SLICES
 from controllers.api.pause import LEASE_NAME
 from controllers.apps.registry import AppsConfig
@@ -39,30 +38,31 @@ from controllers.providers.registration import EnabledProvider
 from controllers.providers.shared.health.monitor import HealthConfig
 from controllers.providers.shared.health.networks import AllowedNetworks
 from controllers.registry import REGISTRATIONS
-from kube.client import Client
-from kube.errors import KubeError, NotFound
-from kube.leader_election import LEASES
-from kube.objects import ResourceRef
-from kube.transport import config_with_token
+from dns_api.cli.run import update_gateway
+from dns_api.standalone.apiserver.server import ApiServer
+from dns_api.standalone.store.record import Event, Key
+from dns_api.standalone.store.store import Store
+from dns_api.standalone.up.config import SYSTEM_NAMESPACE
+from dns_api.standalone.up.controllers import WEBHOOK_NAME, serve_conversions
+from dns_api.standalone.up.install import install
+from dns_api.standalone.up.kubeconfig import write_kubeconfig
+from lib.kube.client import Client
+from lib.kube.errors import KubeError, NotFound
+from lib.kube.leader_election import LEASES
+from lib.kube.objects import ResourceRef
+from lib.kube.transport import config_with_token
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from server.answer.gateway_client import exchange
 from server.app import NameServer
 from server.config import Address, ServerConfig
 from server.protocol.wire import Transport
 from server.registration import build_endpoint_slice
-from standalone.apiserver.server import ApiServer
-from standalone.store.record import Event, Key
-from standalone.store.store import Store
-from standalone.up.config import SYSTEM_NAMESPACE
-from standalone.up.controllers import WEBHOOK_NAME, serve_conversions
-from standalone.up.install import install
-from standalone.up.kubeconfig import write_kubeconfig
-from tests.cli.command import Cli, Result, load_command
 from tests.conformance.drivers import SharedZoneDriver
+from tests.dns_api.cli.command import Cli, Result, load_command
 from tests.effort import effort
 from tests.simulator.backends import BACKENDS, ExternalBackend
 from tests.simulator.primary import FakePrimary
 from tests.simulator.world import LOOPBACK, Process, World, simulate
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 Object = dict[str, Any]
 
@@ -85,8 +85,8 @@ READINESS_PERIOD_S: Final = 0.5
 STABLE_READINESS_S: Final = 60.0
 SMALL_SIZES: Final = {
     "controllers.core.state.parts.MAX_PART_ITEMS": 4,
-    "zonemodel.snapshot.MAX_INLINE_BYTES": 256,
-    "zonemodel.snapshot.PAGE_TARGET_BYTES": 512,
+    "lib.zonemodel.snapshot.MAX_INLINE_BYTES": 256,
+    "lib.zonemodel.snapshot.PAGE_TARGET_BYTES": 512,
 }
 """With these limits, a zone of a few records has several parts and pages."""
 

@@ -9,7 +9,7 @@ from typing import Any, Final
 from unittest.mock import patch
 
 from controllers.api.record_withdrawal import address_label
-from tests.cli.command import Result
+from tests.dns_api.cli.command import Result
 from tests.simulator import faults
 from tests.simulator.backends import RFC2136_PORT
 from tests.simulator.cluster import PRIMARY_PORT, Cluster

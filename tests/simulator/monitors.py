@@ -10,8 +10,8 @@ import dns.rdata
 from controllers.api.derived import DELEGATION_PREFIX
 from controllers.api.group import RECORD_SETS, RESTORE_HOLDER, ZONE_CLASSES, ZONES
 from controllers.runtime.recorder import EVENTS
-from operations.read.store import dnssec_status
-from standalone.store.record import Event
+from dns_api.operations.read.store import dnssec_status
+from dns_api.standalone.store.record import Event
 from tests.product.harness import condition, is_programmed
 from tests.simulator import faults
 from tests.simulator.cluster import API, MANAGERS, NAME_SERVERS, Cluster, Object

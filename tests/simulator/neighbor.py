@@ -8,9 +8,9 @@ from contextlib import contextmanager
 from typing import Final
 
 from controllers.manager import Manager
-from kube.client import Client
-from kube.transport import config_with_token
-from standalone.up.controllers import serve_conversions
+from dns_api.standalone.up.controllers import serve_conversions
+from lib.kube.client import Client
+from lib.kube.transport import config_with_token
 from tests.simulator.cluster import API, API_PORT, Cluster, _Api, _installed_data
 
 NEIGHBOR: Final = "neighbor"

@@ -24,12 +24,12 @@ from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES, PROTOCOL
 from controllers.apps.source.ingress import INGRESSES
 from controllers.apps.source.istio import ISTIO_GATEWAYS, VIRTUAL_SERVICES
 from controllers.apps.source.traefik import INGRESS_ROUTES
-from kube.client import Client
-from kube.errors import KubeError, NotFound
-from kube.objects import ObjectKey, ResourceRef
-from kube.timestamp import format_now
+from dns_api.standalone.tokens import Binding, Role, Token
+from lib.base.timestamp import format_now
+from lib.kube.client import Client
+from lib.kube.errors import KubeError, NotFound
+from lib.kube.objects import ObjectKey, ResourceRef
 from server.credential import digest_entry
-from standalone.tokens import Binding, Role, Token
 from tests.product.harness import condition
 from tests.product.update.client import Updater
 from tests.server.client import DnsClient

@@ -18,7 +18,7 @@ from dns.rcode import Rcode
 from dns.rdataclass import RdataClass
 from dns.rdatatype import RdataType
 
-from kube.udp import UdpSocket, open_udp_socket
+from lib.base.udp import UdpSocket, open_udp_socket
 from tests.controllers.probe.fake_network import authoritative_reply
 from tests.controllers.providers.rfc2136.servers import KEY, ZONE_TEXT, Record
 from tests.support.name_servers import HOST

@@ -21,10 +21,11 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_D
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.metrics import STALE_SERVERS
 from controllers.runtime.recorder import EVENTS
-from kube.errors import KubeError
-from kube.workqueue import DEFAULT_BACKOFF
-from standalone.store.record import Event
-from tests.cli.command import printed_restore
+from dns_api.standalone.store.record import Event
+from lib.kube.errors import KubeError
+from lib.kube.workqueue import DEFAULT_BACKOFF
+from lib.zonemodel.audit import Cause
+from tests.dns_api.cli.command import printed_restore
 from tests.product.harness import condition, is_programmed
 from tests.simulator import faults, provider_errors
 from tests.simulator.backends import IMPORTING, ExternalBackend, register
@@ -57,7 +58,6 @@ from tests.simulator.web_servers import BACKUP, BLUE, CHECK, GREEN, NOTICED_S, W
 from tests.simulator.world import Process
 from tests.support.gateway_move import route_status, without
 from tests.support.objects import new_namespace
-from zonemodel.audit import Cause
 
 CUT_OFF_S: Final = 60.0
 """The documented time within which a cut-off name server stops being ready."""

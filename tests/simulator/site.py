@@ -11,10 +11,10 @@ import dns.rdatatype
 
 from controllers.api.group import API_VERSION, RECORD_SETS
 from controllers.api.zone import parse_zone
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from tests.product.harness import is_programmed
 from tests.simulator.cluster import INTERNAL_GROUP, PRIMARY_PORT, Cluster, Object
 from tests.support.objects import new_namespace
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 PLATFORM, SHOP, OTHER_TEAM, OUTSIDER = "platform", "shop", "rival", "outsider"
 """The platform owns the Zones. They grant GRANTED_NAMES to the shop and the other team, but not to the outsider."""

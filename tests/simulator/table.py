@@ -67,7 +67,7 @@ NOT_APPLICABLE: Final[dict[Cell, str]] = {
     **_cells(
         "disabled_record_is_not_served",
         ("import", "rollback", "restore"),
-        "They write ordinary RecordSets. tests/cli/record/test_command_edits.py runs commands on a disabled one.",
+        "They write ordinary RecordSets. tests/dns_api/cli/record/test_command_edits.py runs commands on a disabled one.",
     ),
     **_cells(
         "generated_record_goes_with_its_namespace",
@@ -269,19 +269,19 @@ FAST: Final = {
 """The cells that `make test` runs. The others are slow tests."""
 
 WRITERS: Final = {
-    "cli/console/pages.py": "recordset",
-    "cli/objects/describe.py": "recordset",
-    "operations/diagnose/audit.py": "recordset",
-    "operations/read/reader.py": "recordset",
-    "operations/change/records.py": "recordset",
-    "operations/change/builder.py": "import",
-    "operations/zones/history.py": "rollback",
-    "operations/zones/removed_records.py": "recordset",
-    "operations/zones/split.py": "recordset",
-    "operations/zones/undelete.py": "recordset",
+    "dns_api/cli/console/pages.py": "recordset",
+    "dns_api/cli/objects/describe.py": "recordset",
+    "dns_api/operations/diagnose/audit.py": "recordset",
+    "dns_api/operations/read/reader.py": "recordset",
+    "dns_api/operations/change/records.py": "recordset",
+    "dns_api/operations/change/builder.py": "import",
+    "dns_api/operations/zones/history.py": "rollback",
+    "dns_api/operations/zones/removed_records.py": "recordset",
+    "dns_api/operations/zones/split.py": "recordset",
+    "dns_api/operations/zones/undelete.py": "recordset",
     "controllers/apps/endpoint/writer.py": "endpointrecordset",
     "controllers/apps/update/writer.py": "update",
-    "controllers/generated/derived.py": "included",
+    "controllers/derived/records.py": "included",
 }
 """The modules that build or write RecordSets, and the path that covers each. Those of `recordset` write ordinary
 RecordSets with the permissions of their user.

@@ -8,7 +8,7 @@ from contextlib import redirect_stdout
 from functools import partial
 from pathlib import Path
 
-from tests.cli.command import load_command, with_defaults
+from tests.dns_api.cli.command import load_command, with_defaults
 from tests.server.client import DnsClient
 from tests.simulator.world import LOOPBACK, TIMEOUT_S, Process, World
 

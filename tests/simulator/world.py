@@ -27,7 +27,7 @@ from unittest.mock import patch
 
 import structlog
 
-from kube import system
+from lib.base import system
 from server.plane.factory import PURE_PYTHON_ENV
 from tests.simulator.loop import SimulatedLoop
 from tests.simulator.network import BlockingSocket, Network, VirtualSocket

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import yaml
 
-from tests.cli.command import Cli, Result
+from tests.dns_api.cli.command import Cli, Result
 
 _QUOTED_COMMAND: Final = re.compile(r"`dns-api ([^`]+)`")
 _AGREEMENT: Final = "y\n"

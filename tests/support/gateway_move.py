@@ -7,7 +7,7 @@ from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from kube.timestamp import format_now
+from lib.base.timestamp import format_now
 from tests.controllers.providers.route53.fake.route53 import Route53
 from tests.support.objects import new_namespace
 

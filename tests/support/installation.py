@@ -35,14 +35,14 @@ from controllers.providers.registration import EnabledProvider
 from controllers.providers.rfc2136.identity.resource import RFC2136_IDENTITIES
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
 from controllers.runtime.recorder import EVENTS
-from kube.client import Client
-from kube.errors import NotFound
-from kube.informer import Informer
-from kube.objects import ResourceRef
-from standalone.up.config import SYSTEM_NAMESPACE
-from standalone.up.install import install
+from dns_api.standalone.up.config import SYSTEM_NAMESPACE
+from dns_api.standalone.up.install import install
+from lib.kube.client import Client
+from lib.kube.errors import NotFound
+from lib.kube.informer import Informer
+from lib.kube.objects import ResourceRef
 from tests.cluster.api import admin_access, installed_api, manager_access_for
-from tests.standalone.preinstalled import Installer, preinstalled_api
+from tests.dns_api.standalone.preinstalled import Installer, preinstalled_api
 from tests.support.events import is_shown_for_name
 from tests.support.objects import Fields, Object, manifest, new_namespace
 from tools.polling import TIMEOUT_S, wait_until

@@ -12,7 +12,7 @@ import yaml
 
 from controllers.api.group import API_VERSION
 from controllers.api.record_withdrawal import ADDRESS_LABEL, address_label
-from kube.objects import ResourceRef
+from lib.kube.objects import ResourceRef
 
 Object = dict[str, Any]
 Fields = Mapping[str, Any]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zonemodel.name import WireName
+from lib.zonemodel.name import WireName
 
 
 def from_labels(labels: list[bytes]) -> WireName:

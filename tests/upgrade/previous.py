@@ -28,7 +28,7 @@ class PreviousVersion:
     def entry(self) -> tuple[str, ...]:
         """The equivalent of `dns-api`. -P keeps the current checkout off the path."""
         # An editable installation would otherwise supply the current Rust extension.
-        return ("env", f"PYTHONPATH={self.root}", "DNS_API_PURE_PYTHON=1", sys.executable, "-P", "-m", "cli.main")
+        return ("env", f"PYTHONPATH={self.root}", "DNS_API_PURE_PYTHON=1", sys.executable, "-P", "-m", "dns_api")
 
     @property
     def version(self) -> tuple[int, ...]:

@@ -21,8 +21,8 @@ from controllers.api.group import RECORD_SETS, SERVICES, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.apps.source.ingress import INGRESSES
-from kube.client import Client
-from operations.read.store import has_frozen_names
+from dns_api.operations.read.store import has_frozen_names
+from lib.kube.client import Client
 from ownership.naming import COMMON_PREFIX as OWNERSHIP_PREFIX
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.product.availability.cloud import Change

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from controllers.core.webhook.manifests import SECRET_NAME
-from kube.config import connect
+from lib.kube.config import connect
 from tests.cluster.conftest import programs as programs
 from tests.cluster.installation import DNSSEC
 from tests.cluster.product import ClusterProduct

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import ZONE_UNITS, ZONES
-from kube.config import connect
+from lib.kube.config import connect
 from tests.product.product import ENTRY, Product
 from tests.upgrade.fields import find_missing_kinds, find_unread_fields, list_provider_state
 from tests.upgrade.outside import serve_outside

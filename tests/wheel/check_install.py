@@ -10,7 +10,7 @@ import sys
 import urllib.request
 from pathlib import Path
 
-from cli.main import COMMANDS
+from dns_api.cli.main import COMMANDS
 from tests.product.product import READY
 from tests.rules.source import ROOT
 from tests.server.client import DnsClient
@@ -52,8 +52,8 @@ def install(folder: Path) -> Path:
     subprocess.run([uv, "tool", "install", *options, f"{wheel}[manager]"], env=os.environ | directories, check=True)
     (packages,) = folder.glob("tools/dns-api/lib/*/site-packages")
     assert {path.name for path in packages.iterdir()} & {"dns_api", "boto3", "cloudflare"} == {"dns_api"}
-    (packages / "kube").mkdir()
-    (packages / "kube/__init__.py").write_text("raise SystemExit('imported the wrong kube')")
+    (packages / "lib").mkdir()
+    (packages / "lib/__init__.py").write_text("raise SystemExit('imported the wrong lib')")
     return folder / "bin/dns-api"
 
 

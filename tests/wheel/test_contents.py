@@ -18,8 +18,8 @@ from tests.wheel.neighbors import write_hostile_modules
 BUILD_FILES = ("pyproject.toml", "setup.py", "MANIFEST.in", "README.md", "LICENSE")
 PLATFORM = sysconfig.get_platform()
 LEFTOVERS = (
-    "build/lib/cli/main/__init__.py",
-    f"build/lib.{PLATFORM}-{sys.implementation.cache_tag}/cli/main/__init__.py",
+    "build/lib/dns_api/cli/main/__init__.py",
+    f"build/lib.{PLATFORM}-{sys.implementation.cache_tag}/dns_api/cli/main/__init__.py",
     f"build/bdist.{PLATFORM}/wheel/removed.py",
     "server/native/target/.rustc_info.json",
     "server/native/target/release/fingerprint.json",
@@ -30,7 +30,7 @@ LEFTOVERS = (
 def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return a copy of the sources that also has the output of earlier builds."""
     folder = tmp_path_factory.mktemp("checkout")
-    for package in (*PACKAGES, "dns_api"):
+    for package in PACKAGES:
         shutil.copytree(
             ROOT / package, folder / package, ignore=shutil.ignore_patterns("__pycache__", "target", "*.so")
         )
@@ -64,8 +64,8 @@ def test_wheel_has_the_current_sources_under_one_name(checkout: Path, installed:
     assert {path.name for path in installed.iterdir()} == {"dns_api", metadata.name}
     assert (metadata / "top_level.txt").read_text().split() == ["dns_api"]
     sources = {name for name in files_in(checkout) if name.partition("/")[0] in PACKAGES}
-    expected = {name for name in sources if not name.startswith("server/native/")}
-    assert files_in(installed / "dns_api") == expected | files_in(checkout / "dns_api")
+    expected = {name.removeprefix("dns_api/") for name in sources if not name.startswith("server/native/")}
+    assert files_in(installed / "dns_api") == expected
 
     hostile = write_hostile_modules(tmp_path / "hostile")
     command = [sys.executable, "-m", "dns_api", "server", "--help"]

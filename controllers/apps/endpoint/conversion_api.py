@@ -31,11 +31,11 @@ from controllers.api.endpoint import (
 )
 from controllers.api.schema import structural_schema
 from controllers.apps.endpoint.routing import convert_endpoint
-from kube.client import Client
-from kube.informer import Informer
-from kube.objects import ObjectKey, ResourceRef
-from kube.timestamp import format_now
-from kube.untrusted import OWNER_LIMITS, DocumentError, decode_json
+from lib.base.timestamp import format_now
+from lib.base.untrusted import OWNER_LIMITS, DocumentError, decode_json
+from lib.kube.client import Client
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey, ResourceRef
 
 _log = structlog.get_logger(__name__)
 

@@ -29,9 +29,11 @@ from controllers.api.endpoint import (
     Fragment,
 )
 from controllers.apps.endpoint.conversion_api import ConversionApi, InvalidConversionRequestError
-from kube import system
-from kube.client import Client
-from kube.errors import (
+from lib.base import system
+from lib.base.field import truncate
+from lib.base.ratelimit import Backoff
+from lib.kube.client import Client
+from lib.kube.errors import (
     BadRequest,
     Forbidden,
     Invalid,
@@ -41,10 +43,8 @@ from kube.errors import (
     RetryableError,
     Unauthorized,
 )
-from kube.objects import ResourceRef
-from kube.ratelimit import Backoff
-from zonemodel.field import truncate
-from zonemodel.records import RecordType
+from lib.kube.objects import ResourceRef
+from lib.zonemodel.records import RecordType
 
 MAX_MESSAGE_CHARS: Final = 512
 MAX_REPORTED_ERRORS: Final = 3

@@ -16,8 +16,8 @@ from controllers.api.zone import Zone
 from controllers.api.zone_sources import ALL_SOURCES
 from controllers.apps.endpoint.defaults import defaults_of, is_of_allowed_family
 from controllers.apps.endpoint.precedent import Precedent
-from kube.text import format_list
-from zonemodel.records import RecordType
+from lib.base.text import format_list
+from lib.zonemodel.records import RecordType
 
 _MAX_LISTED: Final = 3
 

@@ -27,8 +27,8 @@ from controllers.api.zone_sources import SourceSettings, ZoneSources
 from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.plan import Plans, is_replaced, is_unwanted
 from controllers.apps.endpoint.selection import PUBLISHED, Placement, deciding_zones
-from kube.objects import ObjectKey
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordType
 
 
 @dataclass(frozen=True, slots=True)

@@ -41,8 +41,8 @@ from controllers.apps.endpoint.writer import RecordSetWriter
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Blocked, Controller, Requeue, Watches, same_cost
-from kube.fairness import TimeSlice, Turn
-from kube.objects import ObjectKey, ResourceRef
+from lib.base.fairness import TimeSlice, Turn
+from lib.kube.objects import ObjectKey, ResourceRef
 
 _log = structlog.get_logger(__name__)
 

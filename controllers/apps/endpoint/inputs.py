@@ -35,10 +35,10 @@ from controllers.apps.endpoint.precedent import Precedent
 from controllers.apps.endpoint.selection import Placement, Placer, deciding_zones, domain_suffixes, leave_to_child
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, read_skipped_hostnames
-from kube.informer import Informer
-from kube.objects import ObjectKey
-from zonemodel.name import Fqdn, OwnerName, ancestors, owner_fqdn, relative_to
-from zonemodel.records import RecordType
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn, OwnerName, ancestors, owner_fqdn, relative_to
+from lib.zonemodel.records import RecordType
 
 DOMAIN_INDEX: Final = "endpoint/domain"
 OWNER_INDEX: Final = "endpoint/owner"

@@ -22,9 +22,9 @@ from controllers.api.routing import ROUTING
 from controllers.apps.endpoint.budget import count_values
 from controllers.apps.endpoint.conversion_client import EndpointFailure
 from controllers.apps.endpoint.inputs import HostnameInputs, HostnameKey, record_key
-from kube.objects import ObjectKey
-from zonemodel.records import body_field, record_values
-from zonemodel.records.structured import RecordsBody
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import body_field, record_values
+from lib.zonemodel.records.structured import RecordsBody
 
 MAX_HOSTNAMES_PER_NAMESPACE: Final = 5000
 VALUES_PER_HOSTNAME: Final = 10

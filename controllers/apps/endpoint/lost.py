@@ -18,7 +18,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from controllers.api.endpoint import EndpointTarget, HostnameSpec, Origin, TargetType
-from kube.timestamp import parse_time
+from lib.base.timestamp import parse_time
 
 
 class _TargetKind(Enum):

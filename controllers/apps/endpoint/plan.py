@@ -75,10 +75,10 @@ from controllers.apps.endpoint.inputs import (
 from controllers.apps.endpoint.proxy import http_annotation, was_proxied_elsewhere, with_proxy, without_idle_refusal
 from controllers.apps.endpoint.selection import MAX_LISTED, MAX_ZONES_PER_DOMAIN, PUBLISHED, Placement, candidate_zones
 from controllers.apps.shared.names import hashed_name
-from kube.objects import ObjectKey, ResourceRef
-from kube.text import format_list
-from zonemodel.name import Fqdn, ancestors, relative_to, validate_absolute_name
-from zonemodel.records import RecordType
+from lib.base.text import format_list
+from lib.kube.objects import ObjectKey, ResourceRef
+from lib.zonemodel.name import Fqdn, ancestors, relative_to, validate_absolute_name
+from lib.zonemodel.records import RecordType
 
 ALTERNATE_NAMES: Final = 8
 COPIED_ANNOTATIONS: Final = (RETIREMENT_ANNOTATION, PTR_ANNOTATION)

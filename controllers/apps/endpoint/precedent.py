@@ -26,8 +26,8 @@ from controllers.api.zone_tree import Servers, withholds_private_addresses
 from controllers.api.zone_unit import items_of
 from controllers.apps.endpoint.defaults import defaults_of
 from controllers.apps.shared.context import AppContext
-from kube.objects import ObjectKey
-from zonemodel.name import Fqdn, relative_to
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn, relative_to
 
 
 class PublishedRecords(Protocol):

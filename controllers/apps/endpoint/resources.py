@@ -34,8 +34,7 @@ from controllers.core.providercontract.field import (
     validate_integer,
     validate_observed_generation,
 )
-from kube.objects import ReadOnlyManifest
-from zonemodel.field import (
+from lib.base.field import (
     Field,
     FieldError,
     FieldErrorType,
@@ -45,9 +44,10 @@ from zonemodel.field import (
     validate_enum,
     validate_unique,
 )
-from zonemodel.name import validate_absolute_name, validate_domain_name
-from zonemodel.records.model import is_address
-from zonemodel.records.rdata import is_too_large
+from lib.kube.objects import ReadOnlyManifest
+from lib.zonemodel.name import validate_absolute_name, validate_domain_name
+from lib.zonemodel.records.model import is_address
+from lib.zonemodel.records.rdata import is_too_large
 
 MAX_OVERRIDE_TARGETS: Final = 10_000
 """The most targets in all `spec.overrides` of an EndpointRecordSet, which bounds the time that admission takes.

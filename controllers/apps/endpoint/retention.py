@@ -28,8 +28,8 @@ from controllers.apps.endpoint.freezing import FrozenRecordSet, find_frozen
 from controllers.apps.endpoint.inputs import HostnameInputs, owner_key, record_key
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, Plans, is_replaced, is_unwanted
 from controllers.apps.shared.deletion_delay import DeletionDelay
-from kube.objects import ObjectKey
-from zonemodel.name import ancestors
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import ancestors
 
 UNREADABLE_RETRY_S: Final = 60.0
 

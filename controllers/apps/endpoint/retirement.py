@@ -39,10 +39,10 @@ from controllers.apps.endpoint.plan import GeneratedRecordSet
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.names import hashed_name
 from controllers.runtime.recorder import EventType
-from kube.errors import AlreadyExists, Forbidden, Invalid, KubeError, NotFound
-from kube.informer import Change
-from kube.objects import ObjectKey, ObjectReference
-from zonemodel.records.address import format_address
+from lib.kube.errors import AlreadyExists, Forbidden, Invalid, KubeError, NotFound
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey, ObjectReference
+from lib.zonemodel.records.address import format_address
 
 _log = structlog.get_logger(__name__)
 

@@ -23,7 +23,7 @@ from controllers.api.endpoint import (
     Unconvertible,
 )
 from controllers.api.routing import MAX_MEMBERS, ROUTING, dump_compact, parse_health_check
-from zonemodel.records import RecordType
+from lib.zonemodel.records import RecordType
 
 _Converted = tuple[RoutingSet, Fragment]
 

@@ -41,9 +41,9 @@ from controllers.apps.endpoint.plan import hosted_zone_id
 from controllers.apps.endpoint.selection import SOURCE_MANAGERS
 from controllers.apps.shared.context import AppContext
 from controllers.runtime.controller import has_changed, old_and_new
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.name import ancestors
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.name import ancestors
 
 ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION, CONFIRM_CHANGE)
 

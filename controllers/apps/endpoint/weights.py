@@ -39,8 +39,8 @@ from controllers.apps.endpoint.plan import EndpointConversionRequest, HostnamePl
 from controllers.apps.endpoint.portable import Converter
 from controllers.apps.endpoint.routing import has_own_options
 from controllers.apps.endpoint.selection import UNDECIDED, Placement
-from kube.objects import ObjectKey
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordType
 
 _MEMBER_FIELDS: Final = ("weight", "values")
 Pause = Callable[[], Awaitable[None]]

@@ -25,12 +25,12 @@ from controllers.apps.endpoint.inputs import HostnameInputs, has_conflict, recor
 from controllers.apps.endpoint.plan import OPTIONAL_ANNOTATIONS, GeneratedRecordSet, HostnamePlan, Plans
 from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.retirement import AddressRetirer
-from controllers.generated.writes import REJECTION_ERRORS, Admit, leave_to_api_server, write_generated
+from controllers.derived.writes import REJECTION_ERRORS, Admit, leave_to_api_server, write_generated
 from controllers.runtime.writes import delete_unchanged, run_concurrently
-from kube.client import Client
-from kube.errors import KubeError, NotFound
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.records import RecordType
+from lib.kube.client import Client
+from lib.kube.errors import KubeError, NotFound
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.records import RecordType
 
 _log = structlog.get_logger(__name__)
 

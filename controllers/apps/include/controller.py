@@ -19,8 +19,8 @@ from controllers.apps.include.plan import Tenancy, ZoneState, find_include_probl
 from controllers.apps.include.wildcard import plan_next_removals, with_stand_ins
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.derived import is_spec_change, report_problems
-from controllers.generated.derived import DerivedPlan, apply_derived, plan_removal
-from controllers.generated.writes import REJECTION_ERRORS
+from controllers.derived.records import DerivedPlan, apply_derived, plan_removal
+from controllers.derived.writes import REJECTION_ERRORS
 from controllers.runtime.controller import (
     BATCH_DELAY_S,
     FOLLOW_UPS,
@@ -30,8 +30,8 @@ from controllers.runtime.controller import (
     has_changed,
     old_and_new,
 )
-from kube.informer import Change
-from kube.objects import ObjectKey
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey
 
 INCLUDED_INDEX: Final = "include/source"
 

@@ -27,10 +27,10 @@ from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import Servers, withholds_private_addresses
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, find_missing_part, is_published, items_of
 from controllers.apps.shared.names import hashed_name
-from controllers.generated.derived import DerivedPlan, DerivedRecord, RecordKey, plan_derived
-from kube.objects import ObjectKey
-from kube.text import format_list
-from zonemodel.records import RecordBodies
+from controllers.derived.records import DerivedPlan, DerivedRecord, RecordKey, plan_derived
+from lib.base.text import format_list
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordBodies
 
 
 @dataclass(frozen=True, slots=True)

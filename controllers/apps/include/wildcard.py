@@ -19,7 +19,7 @@ from controllers.api.zone_unit import find_missing_part
 from controllers.apps.include.plan import Original, ZoneState, accepted_spec, translate
 from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
 from controllers.apps.shared.names import hashed_name
-from controllers.generated.derived import (
+from controllers.derived.records import (
     DerivedPlan,
     DerivedRecord,
     DerivedWrite,
@@ -27,8 +27,8 @@ from controllers.generated.derived import (
     plan_derived,
     plan_removal,
 )
-from zonemodel.name import APEX, Fqdn, NameTree, OwnerName, ancestors, relative_to, validate_name_length
-from zonemodel.records import RecordType
+from lib.zonemodel.name import APEX, Fqdn, NameTree, OwnerName, ancestors, relative_to, validate_name_length
+from lib.zonemodel.records import RecordType
 
 MAX_DEPTH: Final = 4
 """The number of labels below a wildcard's parent that get stand-ins. A tenant chooses how long its names are."""

@@ -17,11 +17,11 @@ from controllers.apps.reverse.index import find_hidden_items
 from controllers.apps.reverse.plan import Lookups, ReversePlanner
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.derived import REJECTED_RETRY_S, is_spec_change, report_problems
-from controllers.generated.derived import DerivedPlan, apply_derived, plan_removal
+from controllers.derived.records import DerivedPlan, apply_derived, plan_removal
 from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, has_changed, old_and_new
-from kube.informer import Change
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.reverse import is_reverse_domain
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.reverse import is_reverse_domain
 
 NAMESPACE_INDEX: Final = "reverse/namespace"
 CLASS_INDEX: Final = "reverse/class"

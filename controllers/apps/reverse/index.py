@@ -11,11 +11,11 @@ from controllers.api.proxy import is_proxied, leaves_proxy_open
 from controllers.api.routing import ROUTING
 from controllers.api.traits import traits_of
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, items_of
-from controllers.generated.forward_zones import ForwardZone, ServerAddress
-from kube.objects import ObjectKey
-from zonemodel.name import APEX, OwnerName, ancestors
-from zonemodel.records import RecordType
-from zonemodel.reverse import reverse_owner
+from controllers.derived.forward_zones import ForwardZone, ServerAddress
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import APEX, OwnerName, ancestors
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.reverse import reverse_owner
 
 _CUT_TYPES: Final = (RecordType.NS, RecordType.DNAME)
 

@@ -26,13 +26,13 @@ from controllers.api.zone_unit import ZoneUnit, find_missing_part, is_torn_down
 from controllers.apps.reverse.index import AddressIndex
 from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
 from controllers.apps.shared.names import hashed_name
-from controllers.generated.derived import DerivedPlan, DerivedRecord, plan_derived
-from controllers.generated.forward_zones import Origins, select_forward_zones
-from kube.objects import ObjectKey
-from kube.text import format_list
-from zonemodel.name import owner_fqdn
-from zonemodel.records import RecordType
-from zonemodel.records.structured import PTRRecord, RecordsBody
+from controllers.derived.forward_zones import Origins, select_forward_zones
+from controllers.derived.records import DerivedPlan, DerivedRecord, plan_derived
+from lib.base.text import format_list
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import owner_fqdn
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.structured import PTRRecord, RecordsBody
 
 NAME_PREFIX: Final = "automatic-ptr"
 MAX_LISTED_NAMES: Final = 3

@@ -13,8 +13,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
-from kube.informer import Informer
-from kube.objects import ObjectKey
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey
 
 
 class SourceBacklog:

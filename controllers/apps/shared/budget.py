@@ -12,7 +12,7 @@ from collections.abc import Callable, Hashable, Mapping
 
 from controllers.api.grants import GrantLimits, grant_limits
 from controllers.api.zone import Zone
-from kube.objects import ObjectKey, ObjectMeta
+from lib.kube.objects import ObjectKey, ObjectMeta
 
 NamespaceLookup = Callable[[ObjectKey], ObjectMeta | None]
 

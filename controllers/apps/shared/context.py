@@ -26,15 +26,15 @@ from controllers.api.zone_unit import (
 )
 from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.deletion_delay import DeletionDelay
-from controllers.generated.writes import Admit, leave_to_api_server
+from controllers.derived.writes import Admit, leave_to_api_server
 from controllers.runtime.controller import Blocked, Channel, Controller
 from controllers.runtime.recorder import EventRecorder
-from kube import system
-from kube.client import Client
-from kube.fairness import FairScheduler
-from kube.informer import Informer, ObjectCache
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
-from kube.timestamp import utc_now
+from lib.base import system
+from lib.base.fairness import FairScheduler
+from lib.base.timestamp import utc_now
+from lib.kube.client import Client
+from lib.kube.informer import Informer, ObjectCache
+from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
 
 class GrantEvaluator(Protocol):

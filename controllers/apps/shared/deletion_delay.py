@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Final
 
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 DELETION_DELAY_S: Final = 5
 

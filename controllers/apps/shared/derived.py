@@ -10,8 +10,8 @@ from controllers.api.zone import Zone
 from controllers.apps.shared.context import AppContext
 from controllers.runtime.controller import Requeue, has_changed
 from controllers.runtime.recorder import EventType
-from kube.informer import Change
-from kube.objects import ObjectReference
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectReference
 
 MAX_WARNING_EVENTS: Final = 10
 PROBLEM_RETRY_S: Final = 600.0

@@ -15,8 +15,8 @@ from pydantic import Field, ValidationError
 
 from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason, EndpointRecordSet
 from controllers.api.endpoint_group import OMITTED_HOSTNAMES_ANNOTATION
-from zonemodel.model import Model
-from zonemodel.name import validate_absolute_name
+from lib.base.model import Model
+from lib.zonemodel.name import validate_absolute_name
 
 MAX_SKIPPED_HOSTNAMES: Final = 100
 """The most skipped hostnames that an EndpointRecordSet's annotation lists, so that the annotation stays small."""

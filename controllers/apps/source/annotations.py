@@ -31,8 +31,8 @@ from controllers.api.traits import SettingScope
 from controllers.apps.shared.hostnames import SkippedHostname, split_list
 from controllers.apps.source.plan import KEEP, MAX_QUOTED_CHARS, DesiredEndpoint, Published, SourceWarning
 from controllers.apps.source.routing import OWN_ANNOTATIONS, ROUTING_FIELDS, ROUTING_SCOPES, take_routing
-from kube.objects import ObjectReference
-from zonemodel.records import MAX_TTL_S
+from lib.kube.objects import ObjectReference
+from lib.zonemodel.records import MAX_TTL_S
 
 HOSTNAMES_ANNOTATION: Final = f"{ENDPOINT_GROUP}/hostnames"
 PREFIXES: Final = ("external-dns.kubernetes.io/", "external-dns.alpha.kubernetes.io/")

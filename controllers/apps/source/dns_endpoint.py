@@ -39,11 +39,11 @@ from controllers.apps.source.plan import (
     classify_targets,
     read_all_annotations,
 )
-from kube.informer import Informer
-from kube.objects import ObjectMeta, ResourceRef
-from zonemodel.records import RecordType
-from zonemodel.records.rdata import MAX_PARTS, format_rdata, is_too_large
-from zonemodel.records.txt import TEXT_TYPES, parse_text
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectMeta, ResourceRef
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.rdata import MAX_PARTS, format_rdata, is_too_large
+from lib.zonemodel.records.txt import TEXT_TYPES, parse_text
 
 DNS_ENDPOINTS: Final = ResourceRef("externaldns.k8s.io", "v1alpha1", "dnsendpoints", "DNSEndpoint")
 

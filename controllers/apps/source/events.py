@@ -19,9 +19,9 @@ from controllers.apps.shared.context import AppContext
 from controllers.apps.source.grace import Notices
 from controllers.runtime.controller import Blocked
 from controllers.runtime.recorder import EventType
-from kube.objects import ObjectKey, ObjectReference
-from kube.text import format_list
-from kube.timestamp import parse_time
+from lib.base.text import format_list
+from lib.base.timestamp import parse_time
+from lib.kube.objects import ObjectKey, ObjectReference
 
 REPEAT_S: Final = 1800.0
 """How often the Event about a lasting problem is repeated. API servers delete an Event after an hour."""

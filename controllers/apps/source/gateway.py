@@ -31,8 +31,8 @@ from controllers.apps.source.gateway_plan import (
 )
 from controllers.apps.source.plan import DesiredEndpoint, Published
 from controllers.runtime.controller import has_changed
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
 _GATEWAY_INDEX: Final = "gateway"
 _LISTENER_SET_INDEX: Final = "listenerset"

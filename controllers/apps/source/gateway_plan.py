@@ -56,9 +56,9 @@ from controllers.apps.source.plan import (
     skip_without_targets,
     with_discovered,
 )
-from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
-from kube.text import format_list
-from kube.timestamp import parse_time
+from lib.base.text import format_list
+from lib.base.timestamp import parse_time
+from lib.kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 
 GATEWAY_API_GROUP: Final = "gateway.networking.k8s.io"
 GATEWAYS: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "gateways", "Gateway")

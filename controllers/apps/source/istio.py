@@ -46,9 +46,9 @@ from controllers.apps.source.plan import (
 )
 from controllers.apps.source.writer import ISTIO_GROUP
 from controllers.runtime.controller import old_and_new
-from kube.client import Client
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from lib.kube.client import Client
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
 ISTIO_GATEWAYS: Final = ResourceRef(ISTIO_GROUP, "v1", "gateways", "Gateway")
 VIRTUAL_SERVICES: Final = ResourceRef(ISTIO_GROUP, "v1", "virtualservices", "VirtualService")

@@ -29,9 +29,9 @@ from controllers.api.endpoint import (
 )
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, Hostnames, SkippedHostname, partition_hostnames
-from kube.objects import MAX_METADATA_ENTRIES, ObjectReference
-from zonemodel.name import validate_domain_name
-from zonemodel.records.address import format_address
+from lib.kube.objects import MAX_METADATA_ENTRIES, ObjectReference
+from lib.zonemodel.name import validate_domain_name
+from lib.zonemodel.records.address import format_address
 
 MAX_QUOTED_CHARS = 80
 

@@ -35,9 +35,9 @@ from controllers.apps.source.plan import (
     skip_without_targets,
 )
 from controllers.runtime.controller import old_and_new
-from kube.errors import NotFound, ResourceNotServed
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey, ObjectMeta
+from lib.kube.errors import NotFound, ResourceNotServed
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey, ObjectMeta
 
 MAX_CANDIDATES: Final = 20 * MAX_HOSTNAMES
 """The limit on names planned for one annotation of a headless Service, where each hostname gets a name for each Pod."""

@@ -32,8 +32,8 @@ from controllers.apps.source.plan import (
     read_all_annotations,
     skip_without_targets,
 )
-from kube.informer import Informer
-from kube.objects import ObjectMeta, ResourceRef
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectMeta, ResourceRef
 
 INGRESS_ROUTES: Final = tuple(
     ResourceRef("traefik.io", "v1alpha1", f"{kind.lower()}s", kind)

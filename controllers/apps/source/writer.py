@@ -40,14 +40,14 @@ from controllers.apps.source.events import HostnameEvents
 from controllers.apps.source.grace import GracePeriods, Notices, Timers, is_empty
 from controllers.apps.source.plan import DesiredEndpoint, Published, SourceWarning, freeze_unreadable
 from controllers.apps.source.zones import SourceZones
-from controllers.generated.writes import write_generated
+from controllers.derived.writes import write_generated
 from controllers.runtime.controller import Blocked, Requeue
 from controllers.runtime.recorder import EventType
 from controllers.runtime.writes import delete_unchanged
-from kube.errors import BadRequest, Forbidden, Invalid, NotFound, TooLarge, is_access_failure
-from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
-from kube.timestamp import format_time
-from zonemodel.model import Model
+from lib.base.model import Model
+from lib.base.timestamp import format_time
+from lib.kube.errors import BadRequest, Forbidden, Invalid, NotFound, TooLarge, is_access_failure
+from lib.kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 
 _log = structlog.get_logger(__name__)
 

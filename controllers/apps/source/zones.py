@@ -30,7 +30,7 @@ from controllers.apps.endpoint.selection import (
 )
 from controllers.apps.shared.context import AppContext
 from controllers.apps.source.plan import Selectable
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 
 def earlier_settings(zone: Zone) -> list[SourceSettings]:

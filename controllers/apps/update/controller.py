@@ -44,10 +44,11 @@ from controllers.apps.update.view import (
 )
 from controllers.apps.update.writer import PendingError, Transaction, read_undo_log
 from controllers.runtime.controller import Controller, Requeue, Watches
-from kube import own_writes, system
-from kube.errors import BadRequest, Forbidden, Invalid, KubeError, TooLarge
-from kube.fairness import TimeSlice
-from kube.informer import Change
+from lib.base import system
+from lib.base.fairness import TimeSlice
+from lib.kube import own_writes
+from lib.kube.errors import BadRequest, Forbidden, Invalid, KubeError, TooLarge
+from lib.kube.informer import Change
 
 WORKERS: Final = 64
 WORKERS_PER_NAMESPACE: Final = 16

@@ -21,7 +21,7 @@ from controllers.api.update_key import Dyndns, UpdateKey
 from controllers.apps.update.message import Record, RejectedError
 from controllers.apps.update.plan import EMPTY
 from controllers.apps.update.view import ZoneView
-from zonemodel.name import Fqdn, relative_to, validate_host_name
+from lib.zonemodel.name import Fqdn, relative_to, validate_host_name
 
 Address = IPv4Address | IPv6Address
 MAX_HOSTNAMES: Final = 20

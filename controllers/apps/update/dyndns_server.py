@@ -22,7 +22,7 @@ from controllers.api.update_key import DYNDNS_PATH
 from controllers.apps.update.dyndns import AddressRequest, BadRequestError, Code, HostResult, parse_request
 from controllers.apps.update.listener import DRAIN_TIMEOUT_S
 from controllers.apps.update.powerdns import API_PATH, KEY_HEADER, ApiRequest, ApiResponse
-from kube.http_server import HttpLimits, HttpListener, web_page_error
+from lib.base.http_server import HttpLimits, HttpListener, web_page_error
 
 _LIMITS: Final = HttpLimits(connections=256, buffered_bytes=16 * 1024 * 1024, shutdown_s=DRAIN_TIMEOUT_S)
 _RELAY_TIMEOUT_S: Final = 40.0

@@ -17,10 +17,10 @@ from controllers.api.group import GROUP, LEASES
 from controllers.apps.update.message import MAX_FUDGE_S
 from controllers.apps.update.shared_call import SharedCall
 from controllers.apps.update.timing import RETRY_S
-from kube import system
-from kube.client import Client
-from kube.errors import Forbidden, KubeError, NotFound
-from kube.objects import ObjectKey
+from lib.base import system
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, KubeError, NotFound
+from lib.kube.objects import ObjectKey
 
 REPLAY_LEASE_NAME: Final = "dns-api-update-replay"
 _ANNOTATION: Final = f"{GROUP}/signed-until"

@@ -38,12 +38,12 @@ from controllers.apps.update.view import (
     find_standby_units,
     register_indexes,
 )
-from kube import system
-from kube.errors import KubeError
-from kube.fairness import FairScheduler
-from kube.objects import ObjectKey
-from kube.ratelimit import TokenBucket
-from zonemodel.name import APEX, ancestors
+from lib.base import system
+from lib.base.fairness import FairScheduler
+from lib.base.ratelimit import TokenBucket
+from lib.kube.errors import KubeError
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import APEX, ancestors
 
 _DOMAIN_INDEX: Final = "update/domain"
 _MAX_LOGGED_RECORDS: Final = 20

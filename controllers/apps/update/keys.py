@@ -28,13 +28,13 @@ from controllers.apps.update.shared_call import SharedCall
 from controllers.apps.update.timing import BRIEF_WAIT_S
 from controllers.apps.update.view import SCOPE_INDEX, ZONE_INDEX, Scope, UpdateContext, ZoneView
 from controllers.runtime.writes import run_concurrently
-from kube import system
-from kube.errors import Forbidden, KubeError, NotFound
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey
-from kube.ratelimit import TokenBucket
-from kube.timestamp import format_time, utc_now
-from zonemodel.name import is_at_or_below, to_wire
+from lib.base import system
+from lib.base.ratelimit import TokenBucket
+from lib.base.timestamp import format_time, utc_now
+from lib.kube.errors import Forbidden, KubeError, NotFound
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import is_at_or_below, to_wire
 
 MIN_SECRET_BYTES: Final = 16
 MIN_PASSWORD_BYTES: Final = 16

@@ -10,8 +10,8 @@ from contextlib import aclosing, asynccontextmanager, closing, suppress
 from typing import Any, Final, Protocol, cast
 
 from controllers.apps.update.timing import TIMEOUT_S
-from kube.remote_client import client_key, limit_kernel_buffers
-from zonemodel.hosted_zone import GROUP_PREAMBLE
+from lib.base.remote_client import client_key, limit_kernel_buffers
+from lib.zonemodel.hosted_zone import GROUP_PREAMBLE
 
 MAX_REQUESTS: Final = 512
 """The limit on open connections, and separately on unanswered datagrams."""

@@ -24,11 +24,11 @@ from dns.rcode import Rcode
 from dns.rdataclass import RdataClass
 from dns.rdatatype import RdataType, is_metatype
 
-from kube import system
-from zonemodel.name import APEX, label_text
-from zonemodel.protocol.parser import Parser
-from zonemodel.protocol.rdata import RecordHeader, locate_records, read_rdata
-from zonemodel.records.model import labels_text
+from lib.base import system
+from lib.zonemodel.name import APEX, label_text
+from lib.zonemodel.protocol.parser import Parser
+from lib.zonemodel.protocol.rdata import RecordHeader, locate_records, read_rdata
+from lib.zonemodel.records.model import labels_text
 
 MAX_FUDGE_S: Final = 300
 """The largest accepted clock difference, which bounds how long a signature must be remembered."""

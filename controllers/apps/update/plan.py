@@ -15,10 +15,10 @@ from dns.rdatatype import RdataType
 from controllers.api.update_key import UpdateKey
 from controllers.apps.update.message import Record, RejectedError
 from controllers.apps.update.notes import Comments
-from zonemodel.hostname import CHALLENGE_LABEL
-from zonemodel.name import APEX
-from zonemodel.records import MAX_TTL_S, RecordType
-from zonemodel.records.rdata import canonical_rdata
+from lib.zonemodel.hostname import CHALLENGE_LABEL
+from lib.zonemodel.name import APEX
+from lib.zonemodel.records import MAX_TTL_S, RecordType
+from lib.zonemodel.records.rdata import canonical_rdata
 
 _SINGLETONS: Final = (RdataType.CNAME, RdataType.DNAME)
 _PROTECTED: Final = ((APEX, RdataType.SOA), (APEX, RdataType.NS))

@@ -28,10 +28,10 @@ from controllers.apps.update.powerdns_content import format_content
 from controllers.apps.update.powerdns_openapi import OPENAPI
 from controllers.apps.update.powerdns_patch import NewComments, order_update, parse_name, parse_patch, parse_type
 from controllers.apps.update.view import Scope, UpdateContext, ZoneView
-from kube import system
-from kube.fairness import TIME_SLICE_S, FairScheduler
-from kube.text import format_list
-from zonemodel.name import APEX
+from lib.base import system
+from lib.base.fairness import TIME_SLICE_S, FairScheduler
+from lib.base.text import format_list
+from lib.zonemodel.name import APEX
 
 T = TypeVar("T")
 

@@ -15,9 +15,9 @@ import dns.ipv4
 import dns.ipv6
 from dns.rdatatype import RdataType
 
-from zonemodel.records.model import MAX_STRING_OCTETS
-from zonemodel.records.rdata import format_rdata, load_rdata, parse_rdata
-from zonemodel.records.txt import encode_text
+from lib.zonemodel.records.model import MAX_STRING_OCTETS
+from lib.zonemodel.records.rdata import format_rdata, load_rdata, parse_rdata
+from lib.zonemodel.records.txt import encode_text
 
 _TEXT_TYPES: Final = (RdataType.TXT, RdataType.SPF)
 _ADDRESS_FORMATTERS: Final = {RdataType.A.value: dns.ipv4.inet_ntoa, RdataType.AAAA.value: dns.ipv6.inet_ntoa}

@@ -17,10 +17,10 @@ from controllers.apps.update.message import Record, RejectedError, relative_name
 from controllers.apps.update.notes import Comment, Comments
 from controllers.apps.update.plan import RRsetKey
 from controllers.apps.update.powerdns_content import format_content, parse_content
-from kube.untrusted import DocumentError, DocumentTooLargeError, decode_json
-from zonemodel.field import truncate
-from zonemodel.records import MAX_TTL_S, RecordType
-from zonemodel.records.rdata import MAX_WIRE_OCTETS, canonical_rdata, is_too_large
+from lib.base.field import truncate
+from lib.base.untrusted import DocumentError, DocumentTooLargeError, decode_json
+from lib.zonemodel.records import MAX_TTL_S, RecordType
+from lib.zonemodel.records.rdata import MAX_WIRE_OCTETS, canonical_rdata, is_too_large
 
 MAX_RRSETS: Final = 1000
 MAX_PATCH_RECORDS: Final = 2500

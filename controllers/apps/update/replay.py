@@ -16,7 +16,7 @@ from dns.rcode import Rcode
 
 from controllers.api.update_key import RecentUpdate
 from controllers.apps.update.message import MAX_FUDGE_S, RejectedError
-from kube import system
+from lib.base import system
 
 PERSISTED_UPDATES: Final = 16
 MAX_THROTTLED_UPDATES: Final = 1000

@@ -35,13 +35,13 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.apps.update.message import RejectedError
 from controllers.apps.update.notes import read_notes
 from controllers.apps.update.plan import EMPTY, Changes, Content, RRsetKey, Value, type_name
-from kube.client import Client
-from kube.informer import Informer, ObjectCache
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hosted_zone import SOA, HostedZoneSpec, NameServer
-from zonemodel.name import APEX, Fqdn, ancestors, relative_to
-from zonemodel.records import encode_bodies
-from zonemodel.records.rdata import canonical_rdata, parse_rdata
+from lib.kube.client import Client
+from lib.kube.informer import Informer, ObjectCache
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.hosted_zone import SOA, HostedZoneSpec, NameServer
+from lib.zonemodel.name import APEX, Fqdn, ancestors, relative_to
+from lib.zonemodel.records import encode_bodies
+from lib.zonemodel.records.rdata import canonical_rdata, parse_rdata
 
 SCOPE_INDEX: Final = "update/scope"
 ZONE_INDEX: Final = "update/zone"

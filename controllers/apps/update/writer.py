@@ -32,11 +32,11 @@ from controllers.apps.update.message import RejectedError
 from controllers.apps.update.notes import NOTE_ANNOTATIONS, Comments, Notes, write_notes
 from controllers.apps.update.plan import EMPTY, Changes, Content, RRsetKey, Value, type_name
 from controllers.apps.update.view import Scope, UpdateContext, digest, dynamic_scopes, object_name, read_content
-from kube.errors import NotFound
-from kube.objects import ObjectKey, ObjectMeta, dump_json
-from kube.timestamp import format_time, utc_now
-from zonemodel.records import RecordType, decode_rrset, decode_spelling, present_body_fields
-from zonemodel.records.rdata import canonical_rdata
+from lib.base.timestamp import format_time, utc_now
+from lib.kube.errors import NotFound
+from lib.kube.objects import ObjectKey, ObjectMeta, dump_json
+from lib.zonemodel.records import RecordType, decode_rrset, decode_spelling, present_body_fields
+from lib.zonemodel.records.rdata import canonical_rdata
 
 _CONCURRENCY: Final = 24
 

@@ -43,8 +43,8 @@ from controllers.core.celruntime.shape import (
     bound_from_shape,
     convert_input,
 )
-from zonemodel.name import validate_domain_name
-from zonemodel.records.model import is_address
+from lib.zonemodel.name import validate_domain_name
+from lib.zonemodel.records.model import is_address
 
 PATTERN_CACHE_SIZE: Final = 256
 

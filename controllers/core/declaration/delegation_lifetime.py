@@ -32,7 +32,7 @@ from datetime import datetime, timedelta
 
 from controllers.api.delegation import DELEGATION_EXPIRES_ANNOTATION, DELEGATION_FINALIZER, read_delegation_ttl_s
 from controllers.api.zone import MAX_DELEGATION_TTL_S, Zone
-from kube.timestamp import parse_time
+from lib.base.timestamp import parse_time
 
 
 @dataclass(frozen=True, slots=True)

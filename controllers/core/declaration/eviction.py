@@ -14,7 +14,7 @@ from controllers.api.derived import INCLUDED, derivation_of, possible_tenants
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnitSpec, with_deletion_request, with_disabled
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 EVICTED: Final = condition_false(
     Reason.NOT_ALLOWED_BY_ZONE,

@@ -24,9 +24,9 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.state.grant import is_certificate_issuer
 from controllers.core.state.inputs import ZoneInputs
 from controllers.core.state.name_servers import find_name_server, name_server_names
-from kube.objects import ObjectKey
-from kube.text import format_list
-from zonemodel.hostname import hostnames_of, is_proof
+from lib.base.text import format_list
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hostname import hostnames_of, is_proof
 
 MAX_LISTED_RECORD_SETS: Final = 5
 

@@ -33,10 +33,10 @@ from controllers.core.providercontract.compiler import RuleSet
 from controllers.core.providercontract.contract import Contract
 from controllers.core.state.grant import evaluate_grants
 from controllers.core.state.inputs import ZoneInputs
-from kube.objects import ObjectKey
-from zonemodel.field import FieldError
-from zonemodel.name import APEX, ancestors
-from zonemodel.records import RecordType
+from lib.base.field import FieldError
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import APEX, ancestors
+from lib.zonemodel.records import RecordType
 
 _MAX_SUBTREE_SCANS: Final = 32
 """The number of subtrees that `find_related` scans for. If more are needed, indexing the whole zone is faster."""

@@ -33,10 +33,10 @@ from controllers.core.providercontract.conversion import (
 )
 from controllers.core.providercontract.field import format_errors
 from controllers.core.state.inputs import ZoneInputs
-from zonemodel.field import Field, FieldError, FieldErrorType, describe_value
-from zonemodel.name import APEX
-from zonemodel.records import RecordType, body_field, encode_bodies, present_body_fields, validate_body
-from zonemodel.records.model import CoreValidation, ToggleState
+from lib.base.field import Field, FieldError, FieldErrorType, describe_value
+from lib.zonemodel.name import APEX
+from lib.zonemodel.records import RecordType, body_field, encode_bodies, present_body_fields, validate_body
+from lib.zonemodel.records.model import CoreValidation, ToggleState
 
 _BODY_TOGGLES: Final[Mapping[RecordType, str]] = {
     RecordType.A: "require-a-addresses",

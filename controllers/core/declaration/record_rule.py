@@ -35,10 +35,10 @@ from controllers.core.providercontract.field import format_errors, validate_refe
 from controllers.core.state.grant import evaluate_grants, evaluate_record_set_grant, find_held_cut, may_adopt
 from controllers.core.state.inputs import ZoneInputs, class_key_of, contracts_of
 from controllers.core.state.name_servers import find_name_server, name_server_names
-from zonemodel.field import Field, require_string
-from zonemodel.hostname import hostnames_of
-from zonemodel.name import Fqdn, OwnerName, validate_name_length
-from zonemodel.records import EXPECTED_OWNER, RecordType, validate_owner_field
+from lib.base.field import Field, require_string
+from lib.zonemodel.hostname import hostnames_of
+from lib.zonemodel.name import Fqdn, OwnerName, validate_name_length
+from lib.zonemodel.records import EXPECTED_OWNER, RecordType, validate_owner_field
 
 Rule = Callable[[RecordSet, Zone, ZoneInputs], ConditionResult]
 _UNKNOWN_REASONS: Final = RECORD_SET_REASONS[ConditionType.ACCEPTED, ConditionStatus.UNKNOWN]

@@ -26,7 +26,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, is_rejected_without_records, with_deletion_request
 from controllers.core.state.parts import MergedZoneUnit
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 
 class RefusedGeneration(IntEnum):

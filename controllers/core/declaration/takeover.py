@@ -25,10 +25,10 @@ from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, items_of
 from controllers.core.declaration.owner import find_hidden
 from controllers.core.state.family import Child, Family, Lookups, Parent, read_family
 from controllers.core.state.name_servers import name_server_names
-from kube.objects import ObjectKey
-from kube.text import format_list
-from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn
-from zonemodel.records import RecordType
+from lib.base.text import format_list
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn
+from lib.zonemodel.records import RecordType
 
 _MAX_LISTED: Final = 10
 Names = set[tuple[str, RecordType]]

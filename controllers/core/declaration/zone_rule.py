@@ -34,8 +34,8 @@ from controllers.core.providercontract.contract import UnresolvedVersion
 from controllers.core.providercontract.field import format_errors, validate_reference
 from controllers.core.state.grant import evaluate_zone_grant
 from controllers.core.state.inputs import ZoneInputs, class_key_of, contracts_of
-from kube.objects import ObjectMeta
-from zonemodel.field import Field
+from lib.base.field import Field
+from lib.kube.objects import ObjectMeta
 
 Rule = Callable[[Zone, ZoneInputs], ConditionResult]
 _UNKNOWN_REASONS: Final = ZONE_REASONS[ConditionType.ACCEPTED, ConditionStatus.UNKNOWN]

@@ -44,7 +44,7 @@ from controllers.core.state.inputs import (
     child_keys_of,
     zone_key_of,
 )
-from controllers.generated.derived import apply_derived
+from controllers.derived.records import apply_derived
 from controllers.runtime.controller import (
     BATCH_DELAY_S,
     Controller,
@@ -54,13 +54,13 @@ from controllers.runtime.controller import (
     old_and_new,
     same_cost,
 )
-from kube.client import Client
-from kube.errors import Conflict, NotFound
-from kube.informer import Change
-from kube.objects import ObjectKey
-from kube.timestamp import format_time, utc_now
-from zonemodel.name import Fqdn, relative_to
-from zonemodel.records import RecordType
+from lib.base.timestamp import format_time, utc_now
+from lib.kube.client import Client
+from lib.kube.errors import Conflict, NotFound
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn, relative_to
+from lib.zonemodel.records import RecordType
 
 REJECTED_RETRY_S: Final = 30.0
 """A rejection can clear without a watch event, for example when admission has caught up with a new Zone."""

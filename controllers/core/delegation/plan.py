@@ -36,9 +36,9 @@ from controllers.core.state.delegation_records import (
     derive,
 )
 from controllers.core.state.family import Child, Family, Parent
-from controllers.generated.derived import DerivedPlan, DerivedRecord, plan_derived
-from kube.objects import ObjectKey
-from zonemodel.records import RecordType
+from controllers.derived.records import DerivedPlan, DerivedRecord, plan_derived
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordType
 
 _SEVERITY: Final = (ConditionStatus.FALSE, ConditionStatus.UNKNOWN, ConditionStatus.TRUE)
 _MAX_QUOTED_CHARS: Final = 512

@@ -42,13 +42,13 @@ from controllers.core.declaration.eviction import is_claim_evicted
 from controllers.core.state.inputs import CoreInformers, zone_key_of
 from controllers.runtime.controller import Controller, Requeue, old_and_new
 from controllers.runtime.writes import run_concurrently
-from kube import system
-from kube.client import Client
-from kube.errors import KubeError, NotFound
-from kube.fencing import writes_allowed
-from kube.informer import Change
-from kube.objects import ObjectKey, ObjectMeta
-from kube.timestamp import format_micro_time, utc_now
+from lib.base import system
+from lib.base.timestamp import format_micro_time, utc_now
+from lib.kube.client import Client
+from lib.kube.errors import KubeError, NotFound
+from lib.kube.fencing import writes_allowed
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey, ObjectMeta
 
 QUIET_S: Final = 0.3
 """A pause of this length ends a revision."""

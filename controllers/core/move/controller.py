@@ -73,14 +73,14 @@ from controllers.core.zoneunit.writer import ZoneUnitWriter
 from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import send_patch, status_patch
-from kube import own_writes
-from kube.client import Client
-from kube.errors import Forbidden, NotFound
-from kube.fairness import TimeSlice
-from kube.informer import Change
-from kube.objects import ObjectKey, ObjectMeta, ObjectReference
-from kube.timestamp import format_time, parse_time, utc_now
-from zonemodel.name import is_at_or_below
+from lib.base.fairness import TimeSlice
+from lib.base.timestamp import format_time, parse_time, utc_now
+from lib.kube import own_writes
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, NotFound
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey, ObjectMeta, ObjectReference
+from lib.zonemodel.name import is_at_or_below
 
 POLL_S: Final = 5.0
 """How often a move that is held up looks at other Zones, whose changes cause no event for this one."""

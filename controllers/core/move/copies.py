@@ -37,9 +37,9 @@ from controllers.core.state.parts import (
     with_minimum_ttl,
 )
 from controllers.core.state.places import find_failure
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.name import APEX
-from zonemodel.records import RecordBodies, RecordType
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.name import APEX
+from lib.zonemodel.records import RecordBodies, RecordType
 
 Copies = Mapping[ObjectKey, ClaimResult]
 """For each live item of the active place: its copy, or the reason why it has none."""

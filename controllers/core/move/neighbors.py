@@ -12,7 +12,7 @@ from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import items_of
 from controllers.core.state.family import Child, Lookups, Parent, read_family
 from controllers.core.state.inputs import ZoneInputs
-from zonemodel.name import is_at_or_below
+from lib.zonemodel.name import is_at_or_below
 
 
 def find_missing_cuts(

@@ -25,8 +25,8 @@ from controllers.core.state.family import Lookups, read_family
 from controllers.core.state.inputs import ZoneInputs, class_key_of, contracts_of
 from controllers.core.state.name_servers import name_server_names
 from controllers.core.state.parts import MergedZoneUnit
-from zonemodel.field import Field
-from zonemodel.name import Fqdn, OwnerName, ancestors, owner_fqdn
+from lib.base.field import Field
+from lib.zonemodel.name import Fqdn, OwnerName, ancestors, owner_fqdn
 
 _LONGEST_SUFFIX: Final = ".place-100.part-9999"
 

@@ -9,8 +9,8 @@ from controllers.api.ownership import OwnershipStatus, format_orphans
 from controllers.api.zone_unit import ownership_of
 from controllers.core.move.progress import Backlog
 from controllers.core.state.parts import MergedZoneUnit
-from kube.objects import ObjectKey
-from kube.text import pluralize
+from lib.base.text import pluralize
+from lib.kube.objects import ObjectKey
 
 
 def read_destination_ownership(

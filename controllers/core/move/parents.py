@@ -15,7 +15,7 @@ from controllers.core.state.delegation_records import MissingGlueError, build_re
 from controllers.core.state.family import Child, Family
 from controllers.core.state.inputs import ZoneInputs, zone_key_of
 from controllers.core.state.places import name_servers_of
-from zonemodel.records import RecordType
+from lib.zonemodel.records import RecordType
 
 _ZONE_IS_GONE: Final = (Reason.EXTERNAL_RESOURCE_NOT_FOUND, Reason.PROVIDER_ACCESS_DENIED)
 """Some servers deny the transfer of a zone that they do not have."""

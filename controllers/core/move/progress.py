@@ -10,7 +10,7 @@ from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
 from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.state.places import explain_copy_failure, find_failure, find_zone_failure, result_at
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 
 def zone_conditions_at(place: MergedZoneUnit, zone: Zone) -> list[Condition]:

@@ -12,9 +12,9 @@ from controllers.core.move.copies import evaluate_place, with_zone_fields
 from controllers.core.move.neighbors import is_revoked_tenant
 from controllers.core.state.family import Lookups, read_family
 from controllers.core.state.inputs import ZoneInputs
-from controllers.generated.forward_zones import Origins, select_forward_zones
-from kube.objects import ObjectKey
-from zonemodel.name import is_at_or_below
+from controllers.derived.forward_zones import Origins, select_forward_zones
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import is_at_or_below
 
 
 def find_view_changes(

@@ -64,11 +64,11 @@ from controllers.core.withdrawal.inventory import WithdrawalAcceptance, Withdraw
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition, first_rejection
 from controllers.core.zoneunit.guard import confirmation_hash
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hostname import hostnames_of
-from zonemodel.name import Fqdn, NameTree, relative_to
-from zonemodel.records import RecordType
-from zonemodel.records.address import format_address
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.hostname import hostnames_of
+from lib.zonemodel.name import Fqdn, NameTree, relative_to
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.address import format_address
 
 MAX_CNAME_CHAIN: Final = 16
 WILDCARD_PROBE_LABEL: Final = "unused-wildcard-probe"

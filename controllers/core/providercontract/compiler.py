@@ -25,7 +25,7 @@ from controllers.core.celruntime.expression import Bindings, CelFailure, Environ
 from controllers.core.celruntime.shape import shape_from_schema
 from controllers.core.providercontract.field import require_enum, require_object_name, require_valid, validate_integer
 from controllers.core.providercontract.schema import CompiledSchema, validate_schema
-from zonemodel.field import (
+from lib.base.field import (
     Field,
     FieldError,
     FieldErrorType,
@@ -34,7 +34,7 @@ from zonemodel.field import (
     require_object,
     require_string,
 )
-from zonemodel.model import Model
+from lib.base.model import Model
 
 
 @dataclass(frozen=True, slots=True)

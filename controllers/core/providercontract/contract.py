@@ -23,8 +23,8 @@ from controllers.core.providercontract.compiler import (
     compile_version,
 )
 from controllers.core.providercontract.schema import CompiledSchema
-from zonemodel.field import Field, FieldError, FieldErrorType
-from zonemodel.records import RecordType
+from lib.base.field import Field, FieldError, FieldErrorType
+from lib.zonemodel.records import RecordType
 
 
 @dataclass(frozen=True, slots=True)

@@ -30,9 +30,9 @@ from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract
 from controllers.core.providercontract.field import format_errors
 from controllers.core.providercontract.schema import SizeError, check_size
-from kube import system
-from kube.tls import client_context
-from zonemodel.field import Field, FieldError, describe_value
+from lib.base import system
+from lib.base.field import Field, FieldError, describe_value
+from lib.base.tls import client_context
 
 
 @dataclass(frozen=True, slots=True)

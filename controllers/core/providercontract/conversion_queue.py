@@ -31,10 +31,10 @@ from controllers.core.providercontract.conversion import (
 )
 from controllers.core.providercontract.field import format_errors
 from controllers.runtime.controller import Controller, Requeue
-from kube import system
-from kube.objects import ObjectKey
-from kube.ratelimit import Backoff
-from zonemodel.field import Field, FieldError
+from lib.base import system
+from lib.base.field import Field, FieldError
+from lib.base.ratelimit import Backoff
+from lib.kube.objects import ObjectKey
 
 WORKERS_PER_WEBHOOK: Final = 4
 """Number of owners whose requests are sent to one webhook concurrently."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from controllers.api.crd import KindDefinition
-from zonemodel.field import FieldError
+from lib.base.field import FieldError
 
 ObjectValidator = Callable[[Mapping[str, Any], Mapping[str, Any] | None], Sequence[FieldError]]
 """A function that returns all errors in an object, given the new manifest and the old one (None on create)."""

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from controllers.api.condition import MAX_MESSAGE_CHARS
 from controllers.api.group import IMMUTABLE_MESSAGE
-from zonemodel.field import (
+from lib.base.field import (
     Field,
     FieldError,
     FieldErrorType,

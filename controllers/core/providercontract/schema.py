@@ -26,9 +26,9 @@ from jsonschema import (  # type: ignore[import-untyped] # no stubs are installe
 )
 
 from controllers.api.pattern import Pattern, PatternError
-from kube.text import format_list
-from zonemodel.field import Field, FieldError, FieldErrorType, describe_value
-from zonemodel.records.model import is_address
+from lib.base.field import Field, FieldError, FieldErrorType, describe_value
+from lib.base.text import format_list
+from lib.zonemodel.records.model import is_address
 
 
 def _is_date_time(value: object) -> bool:

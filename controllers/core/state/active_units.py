@@ -6,8 +6,8 @@ from typing import Final
 
 from controllers.api.group import ZONE_UNITS
 from controllers.api.zone_unit import ZoneUnit, select_active
-from kube.informer import Change, ObjectCache, ObjectVersion
-from kube.objects import ObjectKey
+from lib.kube.informer import Change, ObjectCache, ObjectVersion
+from lib.kube.objects import ObjectKey
 
 ZONE_INDEX: Final = "zone"
 

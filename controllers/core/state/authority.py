@@ -39,9 +39,9 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.state.grant import evaluate_grants, evaluate_zone_grant, is_granted_to_anyone
 from controllers.core.state.name_servers import name_server_names
 from controllers.core.state.relatives import Relatives, claimed_names
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.name import APEX, ancestors, is_at_or_below
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.name import APEX, ancestors, is_at_or_below
+from lib.zonemodel.records import RecordType
 
 _STALLED: Final = frozenset({Reason.RECONCILE_ERROR, Reason.PROVIDER_CONVERSION_UNAVAILABLE})
 

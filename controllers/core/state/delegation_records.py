@@ -22,13 +22,13 @@ from controllers.api.zone import DEFAULT_DELEGATION_TTL_S
 from controllers.api.zone_tree import find_local_address
 from controllers.api.zone_unit import items_of
 from controllers.core.state.family import Child, Parent, current_data
-from controllers.generated.derived import DerivedRecord
-from kube.objects import ObjectKey
-from zonemodel import rdtype
-from zonemodel.hosted_zone import GROUP as HOSTED
-from zonemodel.name import Fqdn, owner_fqdn, relative_to
-from zonemodel.records import RecordType, decode_rrset
-from zonemodel.records.rdata import parse_rdata
+from controllers.derived.records import DerivedRecord
+from lib.kube.objects import ObjectKey
+from lib.zonemodel import rdtype
+from lib.zonemodel.hosted_zone import GROUP as HOSTED
+from lib.zonemodel.name import Fqdn, owner_fqdn, relative_to
+from lib.zonemodel.records import RecordType, decode_rrset
+from lib.zonemodel.records.rdata import parse_rdata
 
 MAX_DS_TTL_S: Final = 3600
 _ADDRESS_TYPES: Final = {4: RecordType.A, 16: RecordType.AAAA}

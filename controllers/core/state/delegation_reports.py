@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from controllers.api.condition import AdvisoryType, ConditionResult, find_condition
 from controllers.api.zone import Zone
 from controllers.runtime.controller import Channel
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 
 @dataclass(frozen=True, slots=True)

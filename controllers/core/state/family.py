@@ -32,9 +32,9 @@ from controllers.api.zone_tree import (
 )
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, items_of
 from controllers.core.state.inputs import CUT_INDEX, DOMAIN_INDEX, ZONE_INDEX, CoreInformers
-from kube.objects import ObjectKey
-from zonemodel.name import ancestors
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import ancestors
+from lib.zonemodel.records import RecordType
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,9 +21,9 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import AllowedRecordSets, Zone
 from controllers.api.zone_class import AllowedNamespaces, NamespacesFrom, ZoneClass
 from controllers.api.zone_unit import UnitRecordSet
-from zonemodel.hostname import PROOF_LABELS
-from zonemodel.name import ancestors
-from zonemodel.records import RecordType
+from lib.zonemodel.hostname import PROOF_LABELS
+from lib.zonemodel.name import ancestors
+from lib.zonemodel.records import RecordType
 
 NAMESPACE_DENIED: Final = "RecordSet namespace is not allowed by the referenced Zone."
 NAME_DENIED: Final = "RecordSet name is not allowed by the referenced Zone."

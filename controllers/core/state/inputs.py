@@ -27,10 +27,10 @@ from controllers.core.providercontract.conversion import ConversionKey, Conversi
 from controllers.core.state import active_units
 from controllers.core.state.authority import AuthorityResult, ZoneDirectory, domain_keys
 from controllers.core.state.withdrawal_informers import WithdrawalInformers
-from kube.client import Client
-from kube.informer import Informer
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.records import RecordType
+from lib.kube.client import Client
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.records import RecordType
 
 ZONE_INDEX: Final = active_units.ZONE_INDEX
 DOMAIN_INDEX: Final = "core/domain"

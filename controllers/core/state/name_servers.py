@@ -11,8 +11,8 @@ from collections.abc import Collection, Iterator, Mapping
 
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
-from zonemodel.name import APEX, Fqdn, ancestors, relative_to
-from zonemodel.records import RecordType
+from lib.zonemodel.name import APEX, Fqdn, ancestors, relative_to
+from lib.zonemodel.records import RecordType
 
 
 def name_server_names(zone: Zone, zone_class: ZoneClass | None) -> tuple[str, ...]:

@@ -31,10 +31,10 @@ from controllers.api.zone_unit import (
     results_of,
     with_declared,
 )
-from kube.objects import ObjectKey
-from zonemodel.model import encode_canonical
-from zonemodel.overlay import OverlayDict
-from zonemodel.records import RecordBodies, RecordType
+from lib.base.model import encode_canonical
+from lib.base.overlay import OverlayDict
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordBodies, RecordType
 
 T = TypeVar("T")
 ClaimResult = ConditionResult | UnitRecordSet

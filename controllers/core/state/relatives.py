@@ -32,10 +32,10 @@ from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_tree import Servers, is_visible
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit
-from kube.objects import ObjectKey
-from zonemodel.hostname import hostnames_of
-from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn, relative_to
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hostname import hostnames_of
+from lib.zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn, relative_to
+from lib.zonemodel.records import RecordType
 
 SOMEONE_ELSE: Final = ""
 """A placeholder for an unknown holder, who may have records for the name at a parent zone's provider.

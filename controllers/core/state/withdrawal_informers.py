@@ -14,9 +14,9 @@ from controllers.api.record_withdrawal import (
     parse_record_withdrawal,
     parse_record_withdrawal_waiver,
 )
-from kube.client import Client
-from kube.informer import Informer
-from kube.objects import ObjectKey
+from lib.kube.client import Client
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey
 
 ZONE_INDEX: Final = "withdrawal/zone"
 NAMESPACE_INDEX: Final = "withdrawal/namespace"

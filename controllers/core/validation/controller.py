@@ -33,12 +33,12 @@ from controllers.core.webhook.claims import validate_waiver, validate_zone, vali
 from controllers.core.webhook.handler import AdmissionHook
 from controllers.core.webhook.moves import require_finished_moves, validate_moves
 from controllers.runtime.controller import Channel, Controller, Watches
-from kube.client import Client
-from kube.errors import Conflict, NotFound, from_status
-from kube.informer import Informer
-from kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef
-from kube.timestamp import format_now
-from zonemodel.field import FieldError
+from lib.base.field import FieldError
+from lib.base.timestamp import format_now
+from lib.kube.client import Client
+from lib.kube.errors import Conflict, NotFound, from_status
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef
 
 _Key = tuple[ResourceRef, ObjectKey]
 _Validator = Callable[[ReadOnlyManifest], Iterable[FieldError]]

@@ -29,11 +29,11 @@ from controllers.core.withdrawal.waiver import waiver_mismatch
 from controllers.runtime.controller import Controller, Watches, has_changed, own_key
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import send_patch, status_patch
-from kube.client import Client
-from kube.errors import NotFound
-from kube.informer import Change
-from kube.objects import ObjectKey, ObjectReference
-from kube.timestamp import format_time, utc_now
+from lib.base.timestamp import format_time, utc_now
+from lib.kube.client import Client
+from lib.kube.errors import NotFound
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey, ObjectReference
 
 
 class WaiverReconciler:

@@ -51,8 +51,7 @@ from controllers.core.webhook.zone_sources import (
     validate_reverse,
     validate_sources,
 )
-from kube.objects import ReadOnlyManifest
-from zonemodel.field import (
+from lib.base.field import (
     Field,
     FieldError,
     FieldErrorType,
@@ -63,9 +62,10 @@ from zonemodel.field import (
     validate_enum,
     validate_unique,
 )
-from zonemodel.hostname import hostnames_of, is_proof
-from zonemodel.name import Fqdn, OwnerName, relative_to, validate_name_length, validate_owner_name
-from zonemodel.records import (
+from lib.kube.objects import ReadOnlyManifest
+from lib.zonemodel.hostname import hostnames_of, is_proof
+from lib.zonemodel.name import Fqdn, OwnerName, relative_to, validate_name_length, validate_owner_name
+from lib.zonemodel.records import (
     EXPECTED_OWNER,
     EXPECTED_TYPE,
     MAX_LISTED_TYPES,
@@ -75,7 +75,7 @@ from zonemodel.records import (
     validate_size,
     validate_type,
 )
-from zonemodel.records.model import (
+from lib.zonemodel.records.model import (
     EXPECTED_HOST,
     CoreValidation,
     ToggleLookup,

@@ -46,10 +46,10 @@ from controllers.core.webhook.status import (
     validate_zone_status,
 )
 from controllers.core.webhook.zone_unit import validate_zone_unit, validate_zone_unit_delete, validate_zone_unit_status
-from kube.decoding import UNREADABLE_REASON, is_readable
-from kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef, find_oversized_metadata
-from zonemodel.field import Field, FieldError
-from zonemodel.name import Fqdn, owner_fqdn
+from lib.base.field import Field, FieldError
+from lib.kube.decoding import UNREADABLE_REASON, is_readable
+from lib.kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef, find_oversized_metadata
+from lib.zonemodel.name import Fqdn, owner_fqdn
 
 API_VERSION: Final = "admission.k8s.io/v1"
 KIND: Final = "AdmissionReview"

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from controllers.api.move import MAX_MOVES, MoveStep
 from controllers.core.providercontract.field import validate_reference
 from controllers.core.webhook.claims import require_provider
-from kube.objects import ReadOnlyManifest
-from zonemodel.field import Field, FieldError, FieldErrorType, require_list, validate_enum
+from lib.base.field import Field, FieldError, FieldErrorType, require_list, validate_enum
+from lib.kube.objects import ReadOnlyManifest
 
 
 def validate_moves(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> Iterator[FieldError]:

@@ -15,8 +15,7 @@ from controllers.core.providercontract.compiler import (
     expressions_too_long_error,
 )
 from controllers.core.providercontract.field import is_label, is_subdomain, optional_items, require_enum, require_valid
-from kube.objects import ReadOnlyManifest
-from zonemodel.field import (
+from lib.base.field import (
     Field,
     FieldError,
     FieldErrorType,
@@ -26,7 +25,8 @@ from zonemodel.field import (
     validate_enum,
     validate_unique,
 )
-from zonemodel.records import ALL_TYPES, CORE_TYPES, MAX_LISTED_TYPES, validate_type
+from lib.kube.objects import ReadOnlyManifest
+from lib.zonemodel.records import ALL_TYPES, CORE_TYPES, MAX_LISTED_TYPES, validate_type
 
 MAX_VERSIONS: Final = 16
 MAX_PROVIDER_CHARS: Final = 2 * MAX_VERSION_CHARS

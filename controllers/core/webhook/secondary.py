@@ -9,7 +9,7 @@ from typing import Final
 
 from controllers.core.providercontract.contract import Contract
 from controllers.core.providercontract.field import require_items, require_object_name
-from zonemodel.field import Field, FieldError, FieldErrorType, validate_unique
+from lib.base.field import Field, FieldError, FieldErrorType, validate_unique
 
 MAX_PRIMARIES: Final = 8
 EXPECTED_PRIMARY: Final = "an IP address with an optional port, such as 192.0.2.1, 192.0.2.1:5300 or [2001:db8::1]:5300"

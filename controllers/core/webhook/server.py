@@ -17,12 +17,12 @@ import structlog
 from aiohttp import web
 
 from controllers.core.webhook.handler import AdmissionHook, AdmissionRequest, ReviewError, forbid, parse_request
-from kube.decoding import decode_document
-from kube.fairness import FairScheduler
-from kube.http_server import HttpLimits, HttpListener
-from kube.remote_client import client_key
-from kube.tls import file_stamp
-from kube.untrusted import count_encoded_values
+from lib.base.fairness import FairScheduler
+from lib.base.http_server import HttpLimits, HttpListener
+from lib.base.remote_client import client_key
+from lib.base.tls import file_stamp
+from lib.base.untrusted import count_encoded_values
+from lib.kube.decoding import decode_document
 
 _log = structlog.get_logger(__name__)
 

@@ -34,10 +34,10 @@ from controllers.core.providercontract.field import (
     validate_observed_generation,
 )
 from controllers.core.webhook.claims import Resolution
-from kube.objects import ReadOnlyManifest
-from zonemodel.field import Field, FieldError, FieldErrorType, require_string, validate_unique
-from zonemodel.hosted_zone import MAX_NAME_SERVERS
-from zonemodel.records.model import require_host
+from lib.base.field import Field, FieldError, FieldErrorType, require_string, validate_unique
+from lib.kube.objects import ReadOnlyManifest
+from lib.zonemodel.hosted_zone import MAX_NAME_SERVERS
+from lib.zonemodel.records.model import require_host
 
 MAX_CONDITIONS: Final = 16
 MAX_MESSAGE_CHARS: Final = 32768

@@ -27,10 +27,10 @@ from controllers.api.zone_sources import (
     unsupported_defaults,
 )
 from controllers.core.providercontract.field import require_items, require_object_name, validate_integer
-from zonemodel.field import Field, FieldError, FieldErrorType, require_object, require_string, validate_enum
-from zonemodel.name import validate_domain_name
-from zonemodel.records import MAX_TTL_S
-from zonemodel.reverse import is_reverse_domain
+from lib.base.field import Field, FieldError, FieldErrorType, require_object, require_string, validate_enum
+from lib.zonemodel.name import validate_domain_name
+from lib.zonemodel.records import MAX_TTL_S
+from lib.zonemodel.reverse import is_reverse_domain
 
 EXPECTED_NETWORK: Final = f"{PRIVATE}, an IP address, or a network without host bits such as 10.0.0.0/8"
 EXPECTED_TARGET: Final = "an IP address in canonical form, or a lowercase hostname without a trailing dot"

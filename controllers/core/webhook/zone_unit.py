@@ -52,8 +52,7 @@ from controllers.core.webhook.status import (
     validate_provider_data,
     validate_withdrawal_conditions,
 )
-from kube.objects import ReadOnlyManifest
-from zonemodel.field import (
+from lib.base.field import (
     Field,
     FieldError,
     FieldErrorType,
@@ -63,8 +62,9 @@ from zonemodel.field import (
     require_string,
     validate_unique,
 )
-from zonemodel.records import EXPECTED_OWNER, MAX_TTL_S, validate_body, validate_owner_field, validate_type
-from zonemodel.records.model import ToggleState, require_host
+from lib.kube.objects import ReadOnlyManifest
+from lib.zonemodel.records import EXPECTED_OWNER, MAX_TTL_S, validate_body, validate_owner_field, validate_type
+from lib.zonemodel.records.model import ToggleState, require_host
 
 WITHDRAWAL_TARGET_FIELDS: Final = ("name", "type", "address")
 

@@ -32,8 +32,8 @@ from controllers.core.providercontract.contract import Contract
 from controllers.core.state.grant import NAME_DENIED, NAMESPACE_DENIED, evaluate_grants
 from controllers.core.state.inputs import Resolution, ZoneInputs
 from controllers.core.withdrawal.waiver import find_waiver
-from kube.objects import ObjectKey
-from zonemodel.name import Fqdn, OwnerName, validate_name_length, validate_owner_name
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn, OwnerName, validate_name_length, validate_owner_name
 
 
 @dataclass(frozen=True, slots=True)

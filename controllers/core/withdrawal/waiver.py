@@ -11,7 +11,7 @@ from controllers.api.record_withdrawal import (
     WaiverBinding,
     is_canonical_address,
 )
-from zonemodel.model import encode_canonical
+from lib.base.model import encode_canonical
 
 
 def spec_digest(claim: RecordWithdrawal) -> str:

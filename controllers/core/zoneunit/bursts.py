@@ -16,7 +16,7 @@ from typing import Final
 from controllers.api.derived import is_for_source
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
 from controllers.api.record_set import RecordSet
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 LONE_SOURCES: Final = 3
 """The number of a tenant's sources that can change within MAX_GATHER_S before further changes are delayed."""

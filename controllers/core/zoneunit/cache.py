@@ -29,9 +29,9 @@ from controllers.core.state.inputs import ZoneInputs, contracts_of, place_revisi
 from controllers.core.state.name_servers import name_server_names
 from controllers.core.state.parts import ClaimResult, MergedZoneUnit, build_item, with_minimum_ttl
 from controllers.core.zoneunit.progress import WriteProgress
-from kube.objects import ObjectKey
-from zonemodel.name import ancestors
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import ancestors
+from lib.zonemodel.records import RecordType
 
 MAX_RESUMED: Final = 100
 """The number of RecordSets that one reconcile takes out of `CompositionCache.set_aside` and checks.

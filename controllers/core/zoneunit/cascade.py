@@ -10,9 +10,9 @@ import structlog
 from controllers.api.group import CRDS, NAMESPACES, RECORD_SETS
 from controllers.core.state.inputs import ZoneInputs
 from controllers.core.zoneunit.composition import Composition
-from kube.client import Client
-from kube.errors import Forbidden, NotFound
-from kube.objects import ObjectMeta, ResourceRef
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, NotFound
+from lib.kube.objects import ObjectMeta, ResourceRef
 
 RECORD_SET_CRD: Final = f"{RECORD_SETS.plural}.{RECORD_SETS.group}"
 

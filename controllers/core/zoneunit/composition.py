@@ -15,7 +15,7 @@ from controllers.core.zoneunit.draft import Draft
 from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD, BLOCKED_BY_PROTECTION, GuardedChangeSet
 from controllers.core.zoneunit.hold import ZONE, Hold
 from controllers.core.zoneunit.rules.replacement import AWAITING_DISPLACED
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 
 @dataclass(frozen=True, slots=True)

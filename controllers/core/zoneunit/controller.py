@@ -95,7 +95,7 @@ from controllers.core.zoneunit.projection import (
 from controllers.core.zoneunit.rules.rename import find_replacement_zone
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
 from controllers.core.zoneunit.writer import ZoneUnitWriter, find_plain_edits
-from controllers.generated.unreported import UnreportedChanges
+from controllers.derived.unreported import UnreportedChanges
 from controllers.runtime import metrics
 from controllers.runtime.controller import (
     BATCH_DELAY_S,
@@ -110,14 +110,15 @@ from controllers.runtime.controller import (
 )
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import RejectionCache, run_concurrently, send_patch, status_patch
-from kube import own_writes, system
-from kube.client import Client
-from kube.errors import Invalid, NotFound
-from kube.fairness import TimeSlice
-from kube.informer import Change
-from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
-from kube.timestamp import format_time, utc_now
-from zonemodel.name import ancestors, is_at_or_below
+from lib.base import system
+from lib.base.fairness import TimeSlice
+from lib.base.timestamp import format_time, utc_now
+from lib.kube import own_writes
+from lib.kube.client import Client
+from lib.kube.errors import Invalid, NotFound
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
+from lib.zonemodel.name import ancestors, is_at_or_below
 
 
 class OverlapTracker:

@@ -15,7 +15,7 @@ from controllers.core.providercontract.conversion import ConversionRequest
 from controllers.core.state.inputs import Resolution, ZoneInputs, contracts_of
 from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.cache import CompositionCache
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 
 def conversion_requests(inputs: ZoneInputs, cache: CompositionCache) -> list[ConversionRequest] | None:

@@ -18,7 +18,7 @@ from controllers.core.state.inputs import ZoneInputs
 from controllers.core.state.parts import item_matches_claim
 from controllers.core.zoneunit.draft import Draft, ZoneState
 from controllers.core.zoneunit.rules.rename import is_ready_for_parent, is_ready_to_switch
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 
 def zone_deleting(draft: Draft) -> ConditionResult:

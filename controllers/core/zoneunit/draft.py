@@ -20,8 +20,8 @@ from controllers.core.withdrawal.inventory import EMPTY_INVENTORY, WithdrawalInv
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.guard import GuardedChangeSet
 from controllers.core.zoneunit.hold import Hold
-from kube.objects import ObjectKey
-from zonemodel.overlay import OverlayDict
+from lib.base.overlay import OverlayDict
+from lib.kube.objects import ObjectKey
 
 
 class ZoneState(Enum):

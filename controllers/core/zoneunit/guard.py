@@ -38,14 +38,14 @@ from controllers.api.zone_class import ChangeGuard
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
 from controllers.core.state.inputs import ZoneInputs
 from controllers.core.state.parts import MergedZoneUnit
-from kube import system
-from kube.objects import ObjectKey
-from kube.text import format_list
-from zonemodel.field import Field
-from zonemodel.hostname import is_challenge
-from zonemodel.model import encode_canonical
-from zonemodel.overlay import keys_to_compare
-from zonemodel.records import RecordBodies, RecordType
+from lib.base import system
+from lib.base.field import Field
+from lib.base.model import encode_canonical
+from lib.base.overlay import keys_to_compare
+from lib.base.text import format_list
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hostname import is_challenge
+from lib.zonemodel.records import RecordBodies, RecordType
 
 HASH_CHARS: Final = 16
 MAX_LISTED_NAMESPACES: Final = 10

@@ -7,7 +7,7 @@ from typing import Final
 
 from controllers.api.condition import ConditionResult
 from controllers.api.zone import BlockedChange, Removal
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 POLL_S: Final = 5.0
 """The seconds between reconciles of a zone that depends on something for which no watch event will arrive."""

@@ -40,7 +40,7 @@ from controllers.core.zoneunit.rules.replacement import (
     rank_heirs,
 )
 from controllers.core.zoneunit.single_unit import UnitCapacity
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 
 class ItemComposer:

@@ -16,8 +16,8 @@ from controllers.api.zone import Zone
 from controllers.core.state.inputs import CoreInformers
 from controllers.runtime.metrics import ORPHANS
 from controllers.runtime.unprogrammed import UnprogrammedGauges
-from kube import system
-from kube.informer import Change, Informer
+from lib.base import system
+from lib.kube.informer import Change, Informer
 
 NO_CONDITION_REASON: Final = "NotJudged"
 """The `reason` label of an object that has no conditions yet."""

@@ -28,9 +28,9 @@ from controllers.core.state.inputs import ZoneInputs
 from controllers.core.state.parts import MAX_UNIT_BYTES, MergedZoneUnit, estimate_size_bytes
 from controllers.core.zoneunit.composition import Composition
 from controllers.core.zoneunit.write_failure import revert_changes
-from kube.objects import ObjectKey
-from zonemodel.model import encode_canonical
-from zonemodel.name import APEX
+from lib.base.model import encode_canonical
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import APEX
 
 SHARE_OBJECTS: Final = 24
 SHARE_BYTES: Final = 96 * 1024

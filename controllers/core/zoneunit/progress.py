@@ -13,7 +13,7 @@ from controllers.api.condition import ConditionStatus, ConditionType, find_condi
 from controllers.api.record_set import RecordSet, RecordSetStatus
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
 from controllers.core.zoneunit.guard import GuardedChange
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 
 @dataclass(frozen=True, slots=True)

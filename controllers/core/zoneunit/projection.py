@@ -48,8 +48,8 @@ from controllers.api.zone_unit import PrivateProviderData, UnitRecordSet, UnitRe
 from controllers.core.state.parts import item_matches_claim
 from controllers.core.state.places import find_failure, served_by
 from controllers.core.state.projected_status import ProjectedStatus
-from kube.objects import ObjectKey
-from kube.text import format_list
+from lib.base.text import format_list
+from lib.kube.objects import ObjectKey
 
 Reasons = Mapping[tuple[ConditionType, ConditionStatus], Collection[Reason]]
 AWAITING_PROVIDER: Final = condition_unknown(Reason.RECONCILING, "Waiting for the provider.")

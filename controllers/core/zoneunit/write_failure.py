@@ -14,9 +14,9 @@ from controllers.core.state.parts import estimate_size_bytes
 from controllers.core.zoneunit.composition import Composition
 from controllers.core.zoneunit.projection import MAX_LISTED_CLAIMS
 from controllers.core.zoneunit.rules.replacement import awaiting_replacement
-from kube.errors import KubeError, TooLarge
-from kube.objects import ObjectKey
-from kube.text import format_list
+from lib.base.text import format_list
+from lib.kube.errors import KubeError, TooLarge
+from lib.kube.objects import ObjectKey
 
 _ITEM_INDEX: Final = re.compile(r"spec\.recordSets\[(\d+)\]")
 

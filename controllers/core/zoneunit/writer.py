@@ -39,10 +39,10 @@ from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.composition import Composition
 from controllers.core.zoneunit.write_failure import WriteFailure, blocked_members, errors_by_claim, fallback_specs
 from controllers.runtime.writes import delete_unchanged, run_concurrently
-from kube.client import Client
-from kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound, TooLarge
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
-from zonemodel.model import Model
+from lib.base.model import Model
+from lib.kube.client import Client
+from lib.kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound, TooLarge
+from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
 _log = structlog.get_logger(__name__)
 

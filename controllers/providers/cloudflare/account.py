@@ -17,7 +17,7 @@ from controllers.providers.cloudflare.session import AccountRegistry
 from controllers.providers.cloudflare.zone_access import TOKEN_ENV
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, ListedZone, SettingError
 from controllers.providers.shared.lifecycle.model import Listing, RemoteZone
-from zonemodel.name import Fqdn
+from lib.zonemodel.name import Fqdn
 
 _NOT_FULL: Final = "the Cloudflare provider supports only full zones; keep external-dns for this one"
 

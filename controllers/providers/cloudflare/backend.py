@@ -45,10 +45,10 @@ from controllers.providers.shared.lifecycle.model import (
 )
 from controllers.providers.shared.lifecycle.plan import MAX_CLOCK_SKEW
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend, Identities
-from kube.objects import ObjectKey
-from kube.text import pluralize
-from kube.timestamp import format_micro_time, parse_time
-from zonemodel.name import Fqdn
+from lib.base.text import pluralize
+from lib.base.timestamp import format_micro_time, parse_time
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 
 MAX_CHANGES_PER_REQUEST: Final = 200
 """A single RecordSet may exceed this, up to the limit of the zone's plan."""

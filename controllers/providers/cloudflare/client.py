@@ -50,11 +50,11 @@ from controllers.providers.cloudflare.errors import (
 from controllers.providers.shared.lifecycle.errors import ProviderError, Scope
 from controllers.providers.shared.lifecycle.throttling import repeat_throttled
 from controllers.runtime.metrics import provider_call
-from kube.errors import ConfigError
-from kube.proxy import select_proxy
-from kube.ratelimit import RateLimiter, WaitTooLongError
-from kube.timestamp import parse_http_date, parse_retry_after, utc_now
-from kube.tls import set_verify_flags
+from lib.base.ratelimit import RateLimiter, WaitTooLongError
+from lib.base.timestamp import parse_http_date, parse_retry_after, utc_now
+from lib.base.tls import set_verify_flags
+from lib.kube.errors import ConfigError
+from lib.kube.proxy import select_proxy
 
 NOT_JSON: Final = "Cloudflare API did not return a valid JSON response"
 

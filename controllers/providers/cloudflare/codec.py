@@ -18,14 +18,14 @@ from typing import Any, Final
 
 from controllers.api.meta import as_strings
 from controllers.providers.cloudflare.errors import InvalidResponseError
-from kube.timestamp import parse_time
+from lib.base.timestamp import parse_time
+from lib.zonemodel.name import to_wire
+from lib.zonemodel.records import CORE_TYPES, RecordBodies, RecordType, encode_bodies, record_values
+from lib.zonemodel.records.caa import encode_caa
+from lib.zonemodel.records.mx import MXRecord, encode_mx
+from lib.zonemodel.records.rdata import canonical_rdata, join_fields, load_rdata, split_fields
+from lib.zonemodel.records.txt import join_strings, split_strings
 from ownership.member import Member
-from zonemodel.name import to_wire
-from zonemodel.records import CORE_TYPES, RecordBodies, RecordType, encode_bodies, record_values
-from zonemodel.records.caa import encode_caa
-from zonemodel.records.mx import MXRecord, encode_mx
-from zonemodel.records.rdata import canonical_rdata, join_fields, load_rdata, split_fields
-from zonemodel.records.txt import join_strings, split_strings
 
 ACE_PREFIX: Final = "xn--"
 

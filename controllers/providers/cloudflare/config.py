@@ -8,7 +8,7 @@ from typing import Final
 
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.lifecycle import protocol
-from kube.ratelimit import RateLimitPolicy
+from lib.base.ratelimit import RateLimitPolicy
 
 GROUP: Final = "cloudflare.dns.appthrust.io"
 BINDING: Final = ProviderBinding.for_provider(GROUP)

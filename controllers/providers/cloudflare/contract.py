@@ -59,9 +59,9 @@ from controllers.providers.shared.ownership import (
 )
 from controllers.providers.shared.record_style import AliasRequest, RecordStyle
 from controllers.providers.shared.rules import RECORD_DELETION_RULE
-from zonemodel.model import Model
-from zonemodel.name import APEX
-from zonemodel.records import CORE_TYPES, RecordType
+from lib.base.model import Model
+from lib.zonemodel.name import APEX
+from lib.zonemodel.records import CORE_TYPES, RecordType
 
 ID_PATTERN: Final = "^[0-9a-f]{32}$"
 MAX_COMMENT_CHARS: Final = 100

@@ -16,9 +16,9 @@ from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.providers.cloudflare.codec import AUTO_TTL, CloudflareRecord
 from controllers.providers.cloudflare.config import BINDING
 from controllers.providers.shared.source_zone import SkipError, SkipReason, SourceZone, to_name, type_code, type_name
-from zonemodel.name import WireName
-from zonemodel.records.txt import encode_text
-from zonemodel.rrset import ZoneData
+from lib.zonemodel.name import WireName
+from lib.zonemodel.records.txt import encode_text
+from lib.zonemodel.rrset import ZoneData
 
 AUTO_TTL_S: Final = 300
 """The TTL that Cloudflare serves for "Auto"."""

@@ -22,7 +22,9 @@ from controllers.providers.cloudflare.errors import (
 from controllers.providers.cloudflare.errors import UnavailableError as ApiUnavailableError
 from controllers.providers.cloudflare.importer import convert_records
 from controllers.providers.shared.source_zone import SourceZone
-from kube.ratelimit import RateLimiter
+from lib.base.ratelimit import RateLimiter
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 from ownership.backends.protocol import TxtEdit, TxtRecord
 from ownership.errors import (
     BackendError,
@@ -33,8 +35,6 @@ from ownership.errors import (
     UnavailableError,
 )
 from ownership.naming import COMMON_PREFIX, OwnerID, is_marker_name, state_hash
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
 
 MAX_TXT_VALUE_BYTES: Final = 2000
 

@@ -14,7 +14,7 @@ from controllers.providers.cloudflare.zoneclass.controller import setup_zone_cla
 from controllers.providers.cloudflare.zoneunit.controller import setup_zone_unit_controller
 from controllers.providers.registration import ProviderContext, RunningProvider
 from controllers.runtime.controller import Watches
-from kube.informer import Informer
+from lib.kube.informer import Informer
 
 
 @asynccontextmanager

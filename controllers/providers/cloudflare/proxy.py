@@ -24,9 +24,9 @@ from controllers.api.zone_sources import is_private_address
 from controllers.providers.cloudflare.codec import AUTO_TTL, CloudflareRecord
 from controllers.providers.shared.lifecycle.gate import names_above
 from controllers.providers.shared.lifecycle.model import Item, Listing
-from kube.objects import ObjectKey
-from zonemodel.name import APEX, Fqdn, WireName, ancestors, is_at_or_below, wire_labels
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import APEX, Fqdn, WireName, ancestors, is_at_or_below, wire_labels
+from lib.zonemodel.records import RecordType
 
 _KEPT: Final = ProxyDecision(proxied=True, reason=ProxyReason.KEPT)
 _PRIVATE: Final = ProxyDecision(proxied=False, reason=ProxyReason.PRIVATE_ADDRESS)

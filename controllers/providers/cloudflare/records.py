@@ -27,10 +27,10 @@ from controllers.providers.shared.api import parse_adoption, parse_payload
 from controllers.providers.shared.lifecycle.abilities import CodecAbilities
 from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item, Listing
 from controllers.providers.shared.lifecycle.protocol import Codec
+from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_name_length
+from lib.zonemodel.records import RecordType, body_field
 from ownership.member import Member
 from ownership.policy import Members
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_name_length
-from zonemodel.records import RecordType, body_field
 
 _FINGERPRINT_DIGITS: Final = 16
 _ADDRESS_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA})

@@ -25,7 +25,7 @@ from controllers.providers.registration import (
     ProviderRegistration,
 )
 from controllers.runtime.rbac import allow
-from kube.informer import Informer
+from lib.kube.informer import Informer
 
 
 def enable_cloudflare(config: CloudflareConfig) -> EnabledProvider:

@@ -10,10 +10,10 @@ from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.identity.resource import IdentityReason, SecretKeyRef
 from controllers.providers.shared.secret_identity import describe_forbidden, read_secret_text
 from controllers.runtime.controller import Channel
-from kube.client import Client
-from kube.errors import Forbidden, NotFound
-from kube.informer import ObjectVersion
-from kube.objects import ObjectKey
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, NotFound
+from lib.kube.informer import ObjectVersion
+from lib.kube.objects import ObjectKey
 
 
 @dataclass(frozen=True, slots=True)

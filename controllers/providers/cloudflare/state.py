@@ -17,7 +17,7 @@ from controllers.providers.shared.lifecycle.state import (
     ZoneState,
 )
 from controllers.providers.shared.status import ProviderFields
-from kube.timestamp import format_micro_time, parse_time
+from lib.base.timestamp import format_micro_time, parse_time
 
 
 class CloudflareFormat(StateFormat):

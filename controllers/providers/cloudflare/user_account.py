@@ -5,7 +5,7 @@ from __future__ import annotations
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES
 from controllers.providers.cloudflare.ownership_backend import open_user_client, translate_errors
 from controllers.providers.shared.zone_access import AccountName, CloudAccount, CloudZone
-from kube.timestamp import utc_now
+from lib.base.timestamp import utc_now
 from ownership.errors import RejectedError
 
 

@@ -7,8 +7,8 @@ from typing import Final
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.providers.cloudflare.identity.resource import IDENTITY_CONDITIONS, IDENTITY_KIND
 from controllers.providers.shared.secret_identity import validate_identity_status, validate_secret_ref
-from kube.objects import ReadOnlyManifest
-from zonemodel.field import Field, FieldError
+from lib.base.field import Field, FieldError
+from lib.kube.objects import ReadOnlyManifest
 
 
 def validate_spec(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> list[FieldError]:

@@ -16,7 +16,7 @@ from controllers.providers.shared.zone_access import (
     ZoneAccess,
     ZoneBackend,
 )
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 
 TOKEN_ENV: Final = "CLOUDFLARE_API_TOKEN"
 

@@ -22,9 +22,9 @@ from controllers.api.condition import (
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.probe.answer import Answer, AnswerKind
 from controllers.probe.round import ProbeRound
-from kube.text import format_list
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_host_name
-from zonemodel.records import RecordType, encode_bodies
+from lib.base.text import format_list
+from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_host_name
+from lib.zonemodel.records import RecordType, encode_bodies
 
 MAX_LINES: Final = 64
 MAX_TOTAL_CHARS: Final = 16_384

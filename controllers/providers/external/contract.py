@@ -27,9 +27,9 @@ from controllers.providers.external.comparison import MAX_LINES
 from controllers.providers.external.config import BINDING
 from controllers.providers.external.parameters import Parameters
 from controllers.providers.shared.withdrawal import Evidence
-from zonemodel.model import Model
-from zonemodel.records import ALL_TYPES, CORE_TYPES
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.model import Model
+from lib.zonemodel.records import ALL_TYPES, CORE_TYPES
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=False)
 

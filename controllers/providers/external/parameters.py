@@ -16,8 +16,8 @@ from controllers.probe.address import ADDRESS_SYNTAX, Address, ServerName, parse
 from controllers.providers.shared.api import Payload
 from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
 from controllers.providers.shared.zoneclass_errors import forbid_identity_ref, invalid_parameters, validate_entries
-from zonemodel.field import FieldError, FieldErrorType, describe_value
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.field import FieldError, FieldErrorType, describe_value
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 DURATION_PATTERN: Final = r"^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$"
 _UNITS_S: Final = (3600, 60, 1)

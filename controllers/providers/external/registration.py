@@ -21,7 +21,7 @@ from controllers.providers.registration import (
     RunningProvider,
 )
 from controllers.runtime.controller import Watches
-from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
 
 
 @asynccontextmanager

@@ -15,10 +15,10 @@ from controllers.providers.hosted.zoneunit.generated import GeneratedZone, Gener
 from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntry
 from controllers.providers.hosted.zoneunit.view import HostedObject, ManifestObject
 from controllers.providers.shared.context import CATALOG_INDEX, CLASS_NAMESPACE_INDEX
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey
-from zonemodel.hosted_zone import HostedRecordSet, NameServer, Transfer
-from zonemodel.name import to_wire
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import HostedRecordSet, NameServer, Transfer
+from lib.zonemodel.name import to_wire
 
 SCHEMA_VERSION: Final = "2"
 _ID_DIGITS: Final = 32

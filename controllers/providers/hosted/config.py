@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from controllers.providers.shared.api import ProviderBinding
-from zonemodel.hosted_zone import GROUP
+from lib.zonemodel.hosted_zone import GROUP
 
 BINDING: Final = ProviderBinding.for_provider(GROUP)
 PROVIDER_NAME: Final = BINDING.provider_name

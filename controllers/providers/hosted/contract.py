@@ -43,9 +43,9 @@ from controllers.providers.shared.api import Payload
 from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.record_style import AliasRequest, RecordStyle
 from controllers.providers.shared.withdrawal import Evidence
-from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus
-from zonemodel.name import APEX, NAME_PATTERN
-from zonemodel.records import ALL_TYPES, CORE_TYPES
+from lib.zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus
+from lib.zonemodel.name import APEX, NAME_PATTERN
+from lib.zonemodel.records import ALL_TYPES, CORE_TYPES
 
 HOSTED_ZONE: Final = KindDefinition(
     HOSTED_ZONES,

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from controllers.probe.address import Address
 from controllers.probe.round import Server
-from kube.objects import ObjectMeta
+from lib.kube.objects import ObjectMeta
 
 SERVICE_LABEL: Final = "kubernetes.io/service-name"
 

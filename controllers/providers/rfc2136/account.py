@@ -20,8 +20,8 @@ from controllers.providers.rfc2136.contract import Parameters
 from controllers.providers.rfc2136.identity.resource import ALGORITHMS
 from controllers.providers.shared.account import Account, ExternalDnsFlags, SettingError, named_zone
 from controllers.providers.shared.lifecycle.protocol import Intervals
-from kube.objects import ObjectKey
-from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.kube.objects import ObjectKey
 
 
 @asynccontextmanager

@@ -39,8 +39,8 @@ from controllers.providers.shared.lifecycle.model import (
 )
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend, Identities, Intervals
 from controllers.providers.shared.lifecycle.rrset import RRsetCodec, applied_receipt, merge_edits
-from kube.objects import ObjectKey
-from zonemodel.name import Fqdn
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 
 LIMITS: Final = BatchLimits(
     # A message has at most 65,535 octets. Each change needs up to eight more entries than its records, so a shared

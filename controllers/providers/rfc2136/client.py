@@ -18,15 +18,15 @@ from controllers.providers.rfc2136.config import NAME
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection, Scope
 from controllers.providers.shared.lifecycle.rrset import RRset
 from controllers.runtime.metrics import provider_call
-from kube import system
-from kube.objects import ObjectKey
-from zonemodel import rdtype
-from zonemodel.name import WireName, to_wire
-from zonemodel.protocol.client import Budget, Client, Failure, PrimaryError
-from zonemodel.protocol.record import Record
-from zonemodel.protocol.tsig import TsigKey, tsig_bytes
-from zonemodel.records import RecordType
-from zonemodel.records.model import name_text
+from lib.base import system
+from lib.kube.objects import ObjectKey
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName, to_wire
+from lib.zonemodel.protocol.client import Budget, Client, Failure, PrimaryError
+from lib.zonemodel.protocol.record import Record
+from lib.zonemodel.protocol.tsig import TsigKey, tsig_bytes
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.model import name_text
 
 TIMEOUT_S: Final = 10.0
 """For resolving a name."""

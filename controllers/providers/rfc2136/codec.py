@@ -12,8 +12,8 @@ import dns.rrset
 import dns.update
 
 from controllers.providers.shared.lifecycle.rrset import Edit, RRset
-from zonemodel.name import label_text
-from zonemodel.records import CORE_TYPES, RecordType
+from lib.zonemodel.name import label_text
+from lib.zonemodel.records import CORE_TYPES, RecordType
 
 
 def read_rrsets(section: Sequence[dns.rrset.RRset]) -> Iterator[RRset]:

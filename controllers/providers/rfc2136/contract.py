@@ -38,8 +38,8 @@ from controllers.providers.shared.ownership import (
     OwnershipParameter,
     OwnershipTracking,
 )
-from zonemodel.records import ALL_TYPES, CORE_TYPES
-from zonemodel.records.model import ATOMIC_LIST
+from lib.zonemodel.records import ALL_TYPES, CORE_TYPES
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 MAX_NAME_SERVERS: Final = 32
 ENDPOINT: Final = EndpointConversion(BINDING.provider, partial(convert_to_standard_records, apex_alias=False))

@@ -28,15 +28,15 @@ from controllers.providers.rfc2136.codec import read_rrsets
 from controllers.providers.rfc2136.contract import MAX_NAME_SERVERS
 from controllers.providers.shared.lifecycle.model import Item, Listing
 from controllers.providers.shared.lifecycle.rrset import RRset
-from kube import system
-from kube.objects import ObjectKey
-from zonemodel import rdtype
-from zonemodel.name import ancestors
-from zonemodel.protocol.client import Client, PrimaryError
-from zonemodel.protocol.parser import parse_response
-from zonemodel.protocol.tsig import TsigKey
-from zonemodel.records import RecordType
-from zonemodel.records.address import format_address
+from lib.base import system
+from lib.kube.objects import ObjectKey
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import ancestors
+from lib.zonemodel.protocol.client import Client, PrimaryError
+from lib.zonemodel.protocol.parser import parse_response
+from lib.zonemodel.protocol.tsig import TsigKey
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.address import format_address
 
 QUERY_TIMEOUT_S: Final = 2.0
 BUDGET_S: Final = 10.0

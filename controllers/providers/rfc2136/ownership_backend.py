@@ -17,13 +17,13 @@ from controllers.providers.rfc2136.client import PrimaryClient
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Listing
 from controllers.providers.shared.lifecycle.rrset import RRset
-from kube import system
+from lib.base import system
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 from ownership.backends.protocol import TxtRecord
 from ownership.backends.rfc2136 import EMPTY_SET, Rfc2136Backend, TxtSet, parse_txt_rdatas, to_fqdn
 from ownership.errors import RejectedError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
 
 
 class TransferBackend(Rfc2136Backend):

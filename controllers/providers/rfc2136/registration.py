@@ -34,8 +34,8 @@ from controllers.providers.rfc2136.zoneunit.controller import setup_zone_unit_co
 from controllers.providers.shared.lifecycle.protocol import Identities
 from controllers.runtime.controller import Watches
 from controllers.runtime.rbac import allow
-from kube.informer import Informer
-from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.kube.informer import Informer
 
 QUERIES_PER_S: Final = 500.0
 """The rate of queries to each name server while records wait to be served."""

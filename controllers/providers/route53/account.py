@@ -20,9 +20,9 @@ from controllers.providers.route53.ownership_backend import Route53Backend, user
 from controllers.providers.route53.session import SessionCache
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, ListedZone, SettingError
 from controllers.providers.shared.lifecycle.model import Listing
-from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
-from kube.timestamp import utc_now
-from zonemodel.name import Fqdn
+from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.base.timestamp import utc_now
+from lib.zonemodel.name import Fqdn
 
 _PREPARATION: Final = (
     "give the manager's ServiceAccount the IAM role of external-dns, and add it to the role's trust policy"

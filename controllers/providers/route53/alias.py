@@ -11,7 +11,7 @@ from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.providers.route53.codec import Alias, Route53Record
 from controllers.providers.route53.record_group import desired_sets
 from controllers.providers.shared.lifecycle.model import Change, Item, Listing
-from zonemodel.records import RecordType
+from lib.zonemodel.records import RecordType
 
 _OTHER_FAMILY: Final[dict[str, str]] = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}
 

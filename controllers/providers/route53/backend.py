@@ -44,10 +44,10 @@ from controllers.providers.shared.lifecycle.model import BatchLimits, Change, Li
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend, Identities, Intervals
 from controllers.providers.shared.lifecycle.state import ZoneChange, ZoneOperation
 from controllers.runtime.recorder import EventType
-from kube import system
-from kube.objects import ObjectKey
-from kube.ratelimit import KeyedRateLimiter
-from zonemodel.name import Fqdn
+from lib.base import system
+from lib.base.ratelimit import KeyedRateLimiter
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 
 COMMENT: Final = "Managed by dns-api"
 LIMITS: Final = BatchLimits(MAX_BATCH, MAX_BATCH, "1,000 values or 32,000 characters")

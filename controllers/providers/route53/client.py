@@ -40,10 +40,10 @@ from controllers.providers.route53.ownership_scan import skip_to_snapshots
 from controllers.providers.route53.session import CredentialChain, SessionCache, translate_errors
 from controllers.providers.shared.lifecycle.throttling import repeat_throttled
 from controllers.runtime.metrics import provider_call
-from kube.fencing import assert_leading
-from kube.ratelimit import RateLimiter
+from lib.base.ratelimit import RateLimiter
+from lib.kube.fencing import assert_leading
+from lib.zonemodel.name import Fqdn
 from ownership.naming import is_snapshot_name
-from zonemodel.name import Fqdn
 
 if TYPE_CHECKING:
     from mypy_boto3_route53.type_defs import HostedZoneTypeDef

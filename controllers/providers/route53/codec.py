@@ -17,13 +17,13 @@ from typing import Any, Final, NamedTuple
 
 from controllers.providers.route53.routing import POLICY_FIELDS, SetPolicy
 from controllers.providers.shared.lifecycle.model import BatchSize
+from lib.zonemodel.records import RecordBodies, RecordType, body_field, record_values
+from lib.zonemodel.records.address import format_address
+from lib.zonemodel.records.caa import CAARecord
+from lib.zonemodel.records.model import MAX_STRING_OCTETS, absolute_name
+from lib.zonemodel.records.rdata import RdataModel
+from lib.zonemodel.records.txt import split_strings
 from ownership.member import Member
-from zonemodel.records import RecordBodies, RecordType, body_field, record_values
-from zonemodel.records.address import format_address
-from zonemodel.records.caa import CAARecord
-from zonemodel.records.model import MAX_STRING_OCTETS, absolute_name
-from zonemodel.records.rdata import RdataModel
-from zonemodel.records.txt import split_strings
 
 UNESCAPED_OCTETS: Final = frozenset(b"abcdefghijklmnopqrstuvwxyz0123456789-_*/")
 DOT: Final = ord(".")

@@ -69,10 +69,10 @@ from controllers.providers.shared.record_style import (
     ZoneIdRequiredError,
 )
 from controllers.providers.shared.rules import RECORD_DELETION_RULE
-from zonemodel.field import FieldError, FieldErrorType, describe_value
-from zonemodel.model import Model
-from zonemodel.name import is_at_or_below
-from zonemodel.records import CORE_TYPES
+from lib.base.field import FieldError, FieldErrorType, describe_value
+from lib.base.model import Model
+from lib.zonemodel.name import is_at_or_below
+from lib.zonemodel.records import CORE_TYPES
 
 PARAMETERS_PATH: Final = "spec.parameters"
 MAX_TAGS: Final = 45

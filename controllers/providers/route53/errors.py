@@ -28,7 +28,7 @@ from botocore.parsers import ResponseParserError
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.providers.shared.lifecycle.errors import ProviderError, Rejection, Scope
-from kube.timestamp import parse_retry_after
+from lib.base.timestamp import parse_retry_after
 
 
 class Route53Error(ProviderError):

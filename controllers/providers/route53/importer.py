@@ -19,9 +19,9 @@ from controllers.providers.shared.source_zone import (
     SourceZone,
     type_code,
 )
-from zonemodel.name import WireName
-from zonemodel.records import RecordType
-from zonemodel.records.rdata import parse_rdata
+from lib.zonemodel.name import WireName
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.rdata import parse_rdata
 
 
 def convert_record_sets(domain: str, record_sets: Iterable[codec.ApiRecordSet], zone_id: str | None) -> SourceZone:

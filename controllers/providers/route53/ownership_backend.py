@@ -41,13 +41,13 @@ from controllers.providers.route53.importer import convert_record_sets
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from controllers.providers.shared.lifecycle.model import BatchSize, Listing
 from controllers.providers.shared.source_zone import SourceZone
-from kube.objects import ObjectKey
-from kube.ratelimit import RateLimiter, RateLimitPolicy
-from kube.timestamp import utc_now
+from lib.base.ratelimit import RateLimiter, RateLimitPolicy
+from lib.base.timestamp import utc_now
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import TxtEdit, TxtRecord
 from ownership.errors import ConflictError, OutcomeUnknownError, QuotaError, RejectedError, UnavailableError
 from ownership.naming import Layout, OwnerID, is_marker_name, is_snapshot_name, owner_hash, owner_state_name, state_hash
-from zonemodel.name import Fqdn
 
 TXT: Final = "TXT"
 TTL_S: Final = 300

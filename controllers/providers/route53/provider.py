@@ -16,8 +16,8 @@ from controllers.providers.route53.session import SessionCache
 from controllers.providers.route53.zoneclass.controller import setup_zone_class_controller
 from controllers.providers.route53.zoneunit.controller import setup_zone_unit_controller
 from controllers.runtime.controller import Watches
-from kube.informer import Informer
-from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.kube.informer import Informer
 
 THREADS: Final = 16
 

@@ -32,7 +32,7 @@ from controllers.providers.route53.routing import (
     SetMember,
 )
 from controllers.providers.shared.lifecycle.model import Item
-from zonemodel.records import RecordType
+from lib.zonemodel.records import RecordType
 
 HAS_ROUTING_POLICY: Final = (
     "The existing record sets with this name and type have a routing policy. Declare the same policy in "

@@ -38,10 +38,10 @@ from controllers.providers.shared.api import parse_adoption
 from controllers.providers.shared.lifecycle.abilities import CodecAbilities, RoutingPeers
 from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item, Listing
 from controllers.providers.shared.lifecycle.protocol import Codec
+from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_name_length
+from lib.zonemodel.records import RecordType, body_field, present_body_fields
 from ownership.member import Member, MemberType
 from ownership.policy import Members
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_name_length
-from zonemodel.records import RecordType, body_field, present_body_fields
 
 UNSUPPORTED_POLICY: Final = (
     "The existing record sets have a routing policy or traffic policy that dns-api does not manage."

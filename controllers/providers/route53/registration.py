@@ -27,7 +27,7 @@ from controllers.providers.route53.contract import ENDPOINT, RECORD_STYLE, provi
 from controllers.providers.route53.identity.resource import IDENTITY_REASONS, ROUTE53_IDENTITIES, parse_identity
 from controllers.providers.route53.webhook import IDENTITY
 from controllers.providers.shared.api import ProviderBinding
-from kube.informer import Informer
+from lib.kube.informer import Informer
 
 KINDS: Final = (IDENTITY,)
 DEFAULT_INTERVALS: Final = Intervals()

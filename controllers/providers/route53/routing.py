@@ -15,7 +15,7 @@ from pydantic import Field, model_validator
 
 from controllers.api.routing import PATH, Member, Routing, WeightedMember, member_list
 from controllers.providers.shared.api import Payload
-from zonemodel.records import MAX_TTL_S
+from lib.zonemodel.records import MAX_TTL_S
 
 HOSTED_ZONE_ID_PATTERN: Final = "^Z[A-Z0-9]{1,31}$"
 DNS_NAME_PATTERN: Final = r"^(([A-Za-z0-9_*-]|\\[0-7]{3})[.]?)+$"

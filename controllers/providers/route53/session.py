@@ -29,7 +29,7 @@ from controllers.providers.route53.errors import (
     parse_invalid_change_batch,
 )
 from controllers.providers.route53.identity.resource import IdentitySpec, Role
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 if TYPE_CHECKING:
     from mypy_boto3_route53 import Route53Client

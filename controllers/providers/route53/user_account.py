@@ -13,7 +13,7 @@ from controllers.providers.route53.ownership_backend import (
 )
 from controllers.providers.route53.session import SessionCache
 from controllers.providers.shared.zone_access import AccountName, CloudAccount, CloudZone
-from kube.timestamp import utc_now
+from lib.base.timestamp import utc_now
 
 
 async def list_zones() -> list[CloudZone]:

@@ -19,7 +19,7 @@ from controllers.providers.route53.identity.resource import (
     IdentitySpec,
     Role,
 )
-from zonemodel.field import Field, FieldError, FieldErrorType, describe_value, validate_unique
+from lib.base.field import Field, FieldError, FieldErrorType, describe_value, validate_unique
 
 ACCOUNT_ID: Final = re.compile(r"[0-9]{12}")
 REGION: Final = re.compile(r"[a-z]{2,4}(?:-[a-z]+)+-[0-9]{1,2}")

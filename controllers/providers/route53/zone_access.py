@@ -13,7 +13,7 @@ from controllers.providers.shared.zone_access import (
     ZoneAccess,
     ZoneBackend,
 )
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 
 
 def _open_zone(zone_id: str) -> AbstractAsyncContextManager[ZoneBackend]:

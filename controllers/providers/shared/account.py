@@ -15,8 +15,8 @@ from controllers.providers.shared.lifecycle.abilities import unadjusted
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteZone
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend
+from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import Backend as OwnershipBackend
-from zonemodel.name import Fqdn
 
 
 class SettingError(Exception):

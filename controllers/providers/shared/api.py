@@ -12,8 +12,8 @@ from pydantic import ConfigDict, Field, ValidationError
 from controllers.api.condition import Condition, Conditions, ConditionStatus, current_condition
 from controllers.api.meta import ApiObject, ProviderRef, SpecT
 from controllers.api.zone_class import ZoneClass
-from kube.objects import ObjectKey
-from zonemodel.model import Model
+from lib.base.model import Model
+from lib.kube.objects import ObjectKey
 
 VERSION: Final = "v1alpha1"
 

@@ -15,10 +15,10 @@ from controllers.providers.shared.api import ProviderBinding, identity_key
 from controllers.providers.shared.health.tracker import ProviderHealth
 from controllers.runtime.controller import Channel
 from controllers.runtime.recorder import EventRecorder
-from kube.informer import Informer
-from kube.objects import ObjectKey
-from kube.timestamp import format_time
-from zonemodel.name import ancestors
+from lib.base.timestamp import format_time
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import ancestors
 
 ZONE_INDEX: Final = "zoneunit/zone"
 """Indexes all ZoneUnit parts by the key of their part 0. A moving Zone has one such key for each of its two places."""

@@ -9,8 +9,8 @@ from typing import Final, Generic, TypeVar
 
 from controllers.providers.shared.context import ControllerContext
 from controllers.runtime.controller import Requeue
-from kube.objects import ObjectKey
-from kube.timestamp import format_time
+from lib.base.timestamp import format_time
+from lib.kube.objects import ObjectKey
 
 R = TypeVar("R")
 

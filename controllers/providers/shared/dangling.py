@@ -14,10 +14,10 @@ from typing import Final, NamedTuple
 
 from controllers.api.condition import Reason, condition_false
 from controllers.api.zone_unit import UnitRecordSet
-from kube.objects import ObjectKey
-from zonemodel.chain import Outcome, ZoneContent, follow
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn, relative_to
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.chain import Outcome, ZoneContent, follow
+from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn, relative_to
+from lib.zonemodel.records import RecordType
 
 ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
 DANGLING_TARGET: Final = (

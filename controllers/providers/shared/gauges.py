@@ -14,7 +14,7 @@ from prometheus_client import Gauge
 
 from controllers.api.move import zone_of_place
 from controllers.runtime import metrics
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 
 class PlaceGauge:

@@ -9,8 +9,8 @@ from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.shared.context import CLASS_INDEX, DOMAIN_INDEX, IDENTITY_INDEX, ControllerContext
 from controllers.runtime.controller import has_changed, old_and_new
-from kube.informer import Change
-from kube.objects import ObjectKey
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey
 
 
 class KeyMapper:

@@ -20,7 +20,8 @@ from controllers.api.provider import ValidationRule
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.shared.api import Payload
 from controllers.providers.shared.context import DOMAIN_INDEX, SharedInformers
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records.model import ATOMIC_LIST
 from ownership.errors import (
     AmbiguousError,
     FormatError,
@@ -31,7 +32,6 @@ from ownership.errors import (
 )
 from ownership.external_dns import Affix
 from ownership.naming import MAX_OWNER_OCTETS, OwnerID, parse_writer_id
-from zonemodel.records.model import ATOMIC_LIST
 
 OWNER_PATTERN: Final = "^[ -+\\--<>-~]+$"
 """Printable ASCII except the comma and the equals sign, which are separators in ownership markers."""

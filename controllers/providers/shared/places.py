@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 from controllers.api.zone_unit import ZoneUnit, select_active
 from controllers.providers.shared.context import DOMAIN_INDEX
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey
 
 
 def find_other_place(units: Informer[ZoneUnit], part: ZoneUnit) -> ZoneUnit | None:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from zonemodel.records import MAX_TTL_S, RecordType
+from lib.zonemodel.records import MAX_TTL_S, RecordType
 
 
 class UnsupportedAliasError(ValueError):

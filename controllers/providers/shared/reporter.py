@@ -57,9 +57,9 @@ from controllers.providers.shared.status import (
 from controllers.runtime.controller import Requeue, earlier_errors
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import Patch, PatchSequence, RejectionCache, status_patch
-from kube.errors import Invalid, NotFound, TooLarge
-from kube.informer import is_older
-from kube.objects import ObjectKey, ObjectReference, ResourceRef
+from lib.kube.errors import Invalid, NotFound, TooLarge
+from lib.kube.informer import is_older
+from lib.kube.objects import ObjectKey, ObjectReference, ResourceRef
 
 
 def replace_status(

@@ -10,8 +10,8 @@ from typing import Any, Final
 
 from controllers.api.condition import ConditionStatus, is_health_condition
 from controllers.core.providercontract.field import require_object_name, require_valid, validate_observed_generation
-from kube.objects import ObjectKey
-from zonemodel.field import Field, FieldError, FieldErrorType
+from lib.base.field import Field, FieldError, FieldErrorType
+from lib.kube.objects import ObjectKey
 
 SECRET_KEY_DESCRIPTION: Final = "a key of a Secret: letters, digits, -, _ and dots, at most 253 characters"
 _SECRET_KEY: Final = re.compile(r"[A-Za-z0-9._-]{1,253}\Z")

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from kube.informer import Informer
-from kube.objects import ObjectKey, ResourceRef
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey, ResourceRef
 
 
 def registry_kind(ref: ResourceRef) -> str | None:

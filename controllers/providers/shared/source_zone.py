@@ -12,12 +12,12 @@ import dns.exception
 import dns.name
 import dns.rdatatype
 
-from zonemodel import rdtype
-from zonemodel.name import OwnerName, WireName, is_within
-from zonemodel.records import RecordType
-from zonemodel.records.model import name_text
-from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.reader import Location, UnparsedRecord, parse_origin
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import OwnerName, WireName, is_within
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.model import name_text
+from lib.zonemodel.rrset import RRset, ZoneData
+from lib.zonemodel.zonefile.reader import Location, UnparsedRecord, parse_origin
 
 ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
 ALIAS_TTL_S: Final = 60

@@ -42,10 +42,10 @@ from controllers.api.zone_unit import (
     ZoneUnit,
     ZoneUnitStatus,
 )
-from kube.objects import ObjectKey
-from zonemodel.field import Field
-from zonemodel.hosted_zone import MAX_NAME_SERVERS
-from zonemodel.records.model import require_host
+from lib.base.field import Field
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import MAX_NAME_SERVERS
+from lib.zonemodel.records.model import require_host
 
 
 @dataclass(slots=True)

@@ -14,9 +14,9 @@ from typing import Annotated, Final, NamedTuple
 
 from pydantic import Field
 
-from zonemodel.model import Model
-from zonemodel.records import MAX_TTL_S, RecordType
-from zonemodel.records.address import format_address
+from lib.base.model import Model
+from lib.zonemodel.records import MAX_TTL_S, RecordType
+from lib.zonemodel.records.address import format_address
 
 ANY_ADDRESS: Final = "*"
 BINDING_TYPES: Final = (RecordType.HTTPS, RecordType.SVCB)

@@ -24,9 +24,9 @@ from controllers.providers.shared.zoneclass_rules import (
     evaluate_zone_class,
     is_managed_class,
 )
-from kube.fairness import TimeSlice
-from kube.objects import ObjectKey
-from zonemodel.name import Fqdn
+from lib.base.fairness import TimeSlice
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

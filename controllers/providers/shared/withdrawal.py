@@ -49,12 +49,12 @@ from controllers.probe.answer import (
 from controllers.probe.prober import MAX_CNAME_HOPS
 from controllers.probe.round import ProbeRound
 from controllers.providers.shared.ttl_history import address_hints
-from kube.text import format_list
-from kube.timestamp import format_micro_time, format_time
-from zonemodel.model import Model
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.model import Model
+from lib.base.text import format_list
+from lib.base.timestamp import format_micro_time, format_time
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 MIN_TTL_S: Final = 60
 MAX_EVIDENCE_AGE_S: Final = 600

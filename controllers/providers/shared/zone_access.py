@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from controllers.providers.shared.source_zone import SourceZone
-from kube.objects import Manifest, ResourceRef
+from lib.kube.objects import Manifest, ResourceRef
 from ownership.backends.protocol import Backend
 
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.zone_class import ZoneClass
 from controllers.core.providercontract.field import format_errors
-from zonemodel.field import FieldError, FieldErrorType, describe_value
+from lib.base.field import FieldError, FieldErrorType, describe_value
 
 
 def forbid_identity_ref(zone_class: ZoneClass) -> ConditionResult | None:

@@ -25,7 +25,7 @@ from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.reporter import replace_status
 from controllers.runtime.writes import PatchSequence
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 P = TypeVar("P")
 

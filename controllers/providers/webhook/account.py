@@ -14,9 +14,9 @@ from controllers.providers.webhook.backend import WebhookBackend, describe_provi
 from controllers.providers.webhook.client import WebhookClient
 from controllers.providers.webhook.config import WebhookConfig, WebhookEndpoint
 from controllers.providers.webhook.zone import ListingHistory, WebhookZone
-from kube import system
-from kube.timestamp import utc_now
-from zonemodel.name import Fqdn, is_at_or_below
+from lib.base import system
+from lib.base.timestamp import utc_now
+from lib.zonemodel.name import Fqdn, is_at_or_below
 
 DEFAULT_URL: Final = "http://localhost:8888"
 

@@ -30,8 +30,8 @@ from controllers.providers.webhook.config import NAME, WebhookConfig, WebhookEnd
 from controllers.providers.webhook.contract import Parameters, check_endpoint, evaluate_parameters
 from controllers.providers.webhook.ownership_backend import WebhookOwnershipBackend
 from controllers.providers.webhook.zone import Key, ListingHistory, WebhookZone
-from zonemodel.name import Fqdn
-from zonemodel.records import MAX_TTL_S, RecordType
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import MAX_TTL_S, RecordType
 
 LIMITS: Final = BatchLimits(
     maximum=BatchSize(records=10_000, characters=1_000_000),

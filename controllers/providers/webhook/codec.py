@@ -16,11 +16,11 @@ from controllers.providers.shared.api import parse_payload
 from controllers.providers.shared.lifecycle.rrset import Edit, RRset, RRsetCodec
 from controllers.providers.webhook.config import TxtFormat, WebhookEndpoint
 from controllers.providers.webhook.contract import Options
-from zonemodel.model import Model
-from zonemodel.name import is_at_or_below
-from zonemodel.records import RecordType
-from zonemodel.records.rdata import format_rdata, parse_rdata
-from zonemodel.records.txt import encode_text, join_strings
+from lib.base.model import Model
+from lib.zonemodel.name import is_at_or_below
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.rdata import format_rdata, parse_rdata
+from lib.zonemodel.records.txt import encode_text, join_strings
 
 HAS_SET_IDENTIFIER: Final = "The existing records with this name and type have a routing policy, which is not managed."
 IS_UNREADABLE: Final = "The existing records with this name and type are an alias or are otherwise not standard data."

@@ -16,7 +16,7 @@ from pydantic import Field
 
 from controllers.providers.shared.api import Payload, ProviderBinding, parse_payload
 from controllers.providers.shared.lifecycle import protocol
-from zonemodel.records import RecordType
+from lib.zonemodel.records import RecordType
 
 NAME: Final = "webhook"
 GROUP: Final = f"{NAME}.dns.appthrust.io"

@@ -41,8 +41,8 @@ from controllers.providers.shared.ownership import (
     OwnershipTracking,
 )
 from controllers.providers.webhook.config import BINDING, NAME_PATTERN, WebhookEndpoint
-from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
-from zonemodel.records.model import ATOMIC_LIST
+from lib.zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 _DESCRIPTION: Final = "Manages records in existing zones through an external-dns webhook that the operator configured."
 

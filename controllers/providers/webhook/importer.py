@@ -15,10 +15,10 @@ from controllers.providers.webhook.codec import HAS_SET_IDENTIFIER
 from controllers.providers.webhook.config import ALL_NAMESPACES, BINDING, Intervals, WebhookEndpoint
 from controllers.providers.webhook.ownership_backend import WebhookOwnershipBackend
 from controllers.providers.webhook.zone import ListingHistory, WebhookZone
-from kube import system
+from lib.base import system
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import CORE_TYPES
 from ownership.errors import UnavailableError
-from zonemodel.name import Fqdn
-from zonemodel.records import CORE_TYPES
 
 DEFAULT_TTL_S: Final = 300
 """For record sets whose TTL the webhook does not report."""

@@ -8,13 +8,13 @@ from typing import Final
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
 from controllers.providers.shared.lifecycle.rrset import Edit, RRset
 from controllers.providers.webhook.zone import WebhookZone
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.txt import encode_text, join_strings
 from ownership.backends.protocol import TxtRecord
 from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.errors import ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name, state_hash
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
-from zonemodel.records.txt import encode_text, join_strings
 
 TTL_S: Final = 300
 

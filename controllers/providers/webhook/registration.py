@@ -24,7 +24,7 @@ from controllers.providers.webhook.contract import ENDPOINT, provider_manifest
 from controllers.providers.webhook.zoneclass.controller import setup_zone_class_controller
 from controllers.providers.webhook.zoneunit.controller import setup_zone_unit_controller
 from controllers.runtime.controller import Watches
-from kube.http_transport import FencedRequest
+from lib.kube.http_transport import FencedRequest
 
 ENDPOINTS_FLAG: Final = ProviderFlag(
     "endpoints", "", "The external-dns webhooks that ZoneClasses may use: a YAML file, or a JSON list."

@@ -12,8 +12,8 @@ from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, P
 from controllers.providers.shared.lifecycle.rrset import Edit, RRset
 from controllers.providers.webhook.client import RequestFailedError, WebhookClient
 from controllers.providers.webhook.codec import decode_listing
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 
 Key = tuple[str, str]
 """A name and a type."""

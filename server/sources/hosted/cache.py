@@ -17,12 +17,12 @@ from typing import Final
 import orjson
 import structlog
 
-from kube.objects import ObjectKey
-from kube.ratelimit import Backoff
+from lib.base.ratelimit import Backoff
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import HostedZoneSpec, PageRef
 from server.sources.hosted.content import PageLines, SnapshotContent
 from server.sources.hosted.manifest import decode_header
 from server.storage import CacheDirectory, fsync_directory, write_atomic
-from zonemodel.hosted_zone import HostedZoneSpec, PageRef
 
 _FORMAT_VERSION: Final = 1
 _MANIFEST_SUFFIX: Final = ".zone"

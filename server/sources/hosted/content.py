@@ -10,15 +10,15 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from lib.base.model import encode_canonical
+from lib.zonemodel import rdtype
+from lib.zonemodel.hosted_zone import SOA, HostedRecordSet, NameServer, SecondaryState, Transfer
+from lib.zonemodel.name import Fqdn, WireName, to_wire
+from lib.zonemodel.presentation import format_name, format_type
+from lib.zonemodel.rrset import RRset, ZoneData
+from lib.zonemodel.snapshot import Snapshot, decode_wire, rrsets, snapshot_digest, to_rrset, to_variants
 from server.zone.index import ZoneChanges
 from server.zone.weights import WeightedSet, Weights
-from zonemodel import rdtype
-from zonemodel.hosted_zone import SOA, HostedRecordSet, NameServer, SecondaryState, Transfer
-from zonemodel.model import encode_canonical
-from zonemodel.name import Fqdn, WireName, to_wire
-from zonemodel.presentation import format_name, format_type
-from zonemodel.rrset import RRset, ZoneData
-from zonemodel.snapshot import Snapshot, decode_wire, rrsets, snapshot_digest, to_rrset, to_variants
 
 Line = bytes
 RRsetKey = tuple[WireName, int]
@@ -40,7 +40,7 @@ class PageLines(Collection[Line]):
 
     @property
     def digest(self) -> str:
-        """The page digest, equal to `zonemodel.snapshot.record_sets_digest` of its record sets."""
+        """The page digest, equal to `lib.zonemodel.snapshot.record_sets_digest` of its record sets."""
         return "sha256:" + hashlib.sha256(self.text).hexdigest()
 
     def __iter__(self) -> Iterator[Line]:

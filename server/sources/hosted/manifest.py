@@ -7,9 +7,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
-from server.sources.hosted.content import EncodedPage, PageLines, SnapshotContent, SnapshotHeader, encode_page
-from zonemodel.hosted_zone import (
+from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from lib.zonemodel.hosted_zone import (
     AWAITS_CUT_ANNOTATION,
     GROUP,
     KIND,
@@ -20,7 +19,8 @@ from zonemodel.hosted_zone import (
     ServerStatus,
     Transfer,
 )
-from zonemodel.name import Fqdn, validate_domain_name
+from lib.zonemodel.name import Fqdn, validate_domain_name
+from server.sources.hosted.content import EncodedPage, PageLines, SnapshotContent, SnapshotHeader, encode_page
 
 HOSTED_ZONES: Final = ResourceRef(GROUP, VERSION, PLURAL, KIND)
 

@@ -10,9 +10,9 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import SecondaryState
 from server.protocol.address import NetworkSet
-from zonemodel.hosted_zone import SecondaryState
 
 MIN_INTERVAL_S: Final = 1.0
 """The source address of a NOTIFY can be forged, so a zone causes at most one status write in this time."""

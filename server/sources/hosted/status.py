@@ -13,13 +13,13 @@ from typing import Any, Final
 
 import structlog
 
-from kube.client import Client
-from kube.errors import BadRequest, Conflict, Invalid, NotFound
-from kube.objects import ObjectKey
-from kube.timestamp import format_time, parse_time, utc_now
-from kube.workqueue import WorkerPool
+from lib.base.timestamp import format_time, parse_time, utc_now
+from lib.kube.client import Client
+from lib.kube.errors import BadRequest, Conflict, Invalid, NotFound
+from lib.kube.objects import ObjectKey
+from lib.kube.workqueue import WorkerPool
+from lib.zonemodel.hosted_zone import ServerState, ServerStatus
 from server.sources.hosted.manifest import HOSTED_ZONES, Manifest
-from zonemodel.hosted_zone import ServerState, ServerStatus
 
 MAX_ENTRIES: Final = 32
 STALE_AFTER: Final = timedelta(minutes=10)

@@ -9,7 +9,10 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import Fqdn, WireName, to_wire
+from lib.zonemodel.rrset import RRset
 from server.sources.hosted.content import (
     LineDiff,
     RRsetKey,
@@ -25,9 +28,6 @@ from server.sources.hosted.content import (
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError, validate_changes, validate_zone
 from server.zone.version import Zone
-from zonemodel import rdtype
-from zonemodel.name import Fqdn, WireName, to_wire
-from zonemodel.rrset import RRset
 
 _MAX_INLINE_LINES: Final = 300
 """Larger changes are compiled in a thread so that they do not block queries."""

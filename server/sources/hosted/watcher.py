@@ -15,11 +15,15 @@ from typing import Any, Final
 
 import structlog
 
-from kube import system
-from kube.client import Client
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey
-from kube.workqueue import WorkerPool
+from lib.base import system
+from lib.kube.client import Client
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey
+from lib.kube.workqueue import WorkerPool
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, ServerState, group_selector
+from lib.zonemodel.name import Fqdn, WireName, ancestors, validate_domain_name
+from lib.zonemodel.presentation import format_name
+from lib.zonemodel.protocol.record import is_newer
 from server.peers import CONTACT_TIMEOUT_S, WATCH_POLICY, PeerMonitor
 from server.protocol.address import Address
 from server.sources.hosted.cache import CacheWriter, SnapshotCache
@@ -39,10 +43,6 @@ from server.sources.hosted.status import StatusReport, StatusReporter
 from server.sources.hosted.store import SnapshotStore
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, ServerState, group_selector
-from zonemodel.name import Fqdn, WireName, ancestors, validate_domain_name
-from zonemodel.presentation import format_name
-from zonemodel.protocol.record import is_newer
 
 _DOMAIN_INDEX: Final = "domain"
 _AWAITED_PARENT_INDEX: Final = "awaited-parent"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from controllers.api.patch import stop_tracking_fields
-from kube.objects import ObjectMeta
+from lib.kube.objects import ObjectMeta
 
 
 @pytest.mark.parametrize(("operations", "is_cleared"), [(["Update"], True), (["Update", "Apply"], False)])

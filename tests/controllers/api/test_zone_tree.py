@@ -32,11 +32,11 @@ from controllers.apps.shared.context import AppContext
 from controllers.core.state.family import Lookups, read_family
 from controllers.core.state.relatives import Relatives
 from controllers.providers.hosted.dnssec.managed_parent import find_managed_parent
-from kube.objects import ObjectKey
-from operations.change import checks
-from operations.change.proposal import Effect
-from operations.read.objects import StoredZone
-from operations.zones import parent as zone_create
+from dns_api.operations.change import checks
+from dns_api.operations.change.proposal import Effect
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.zones import parent as zone_create
+from lib.kube.objects import ObjectKey
 from tests.controllers.core.build import condition, meta
 from tests.controllers.providers.hosted.dnssec.rig import FakeUnits
 

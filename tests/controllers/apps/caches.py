@@ -35,9 +35,9 @@ from controllers.core.state.inputs import ZONE_INDEX, CoreInformers, zone_key_of
 from controllers.core.state.parts import build_item
 from controllers.core.state.withdrawal_informers import WithdrawalInformers
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
-from kube.client import WatchEvent, WatchEventType
-from kube.informer import Informer, ObjectCache
-from kube.objects import ObjectKey
+from lib.kube.client import WatchEvent, WatchEventType
+from lib.kube.informer import Informer, ObjectCache
+from lib.kube.objects import ObjectKey
 
 T = TypeVar("T")
 NAMESPACE = "default"

@@ -22,12 +22,12 @@ from controllers.providers.external.contract import ENDPOINT as EXTERNAL
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.providers.registration import ProviderOptions
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
-from kube.client import Client
-from kube.errors import NotFound
-from kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef
-from standalone.up.config import SYSTEM_NAMESPACE
-from standalone.up.controllers import serve_conversions
-from standalone.up.install import install
+from dns_api.standalone.up.config import SYSTEM_NAMESPACE
+from dns_api.standalone.up.controllers import serve_conversions
+from dns_api.standalone.up.install import install
+from lib.kube.client import Client
+from lib.kube.errors import NotFound
+from lib.kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef
 from tests.cluster.api import allow_manager, manager_access_for
 from tests.controllers.apps.gateway_api import definitions
 from tests.controllers.providers.shared.example_provider import (

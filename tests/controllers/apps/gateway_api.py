@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES
-from kube.objects import ResourceRef
+from lib.kube.objects import ResourceRef
 
 
 def definitions() -> list[dict[str, Any]]:

@@ -12,7 +12,7 @@ from controllers.api.endpoint_group import RETIREMENT_ANNOTATION
 from controllers.api.group import SERVICES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
-from kube.config import connect
+from lib.kube.config import connect
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness
 from tests.product.run import run_product

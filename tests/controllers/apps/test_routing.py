@@ -27,8 +27,8 @@ from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from controllers.providers.route53.record_group import desired_sets
 from controllers.providers.route53.records import Route53Records
+from lib.zonemodel.name import Fqdn
 from tests.controllers.apps.source_objects import manifest
-from zonemodel.name import Fqdn
 
 ONE, TWO, ELB = "192.0.2.1", "192.0.2.2", "lb.eu-central-1.elb.amazonaws.com"
 OWN = {"check": HEALTH_CHECK_ANNOTATION, "backup": BACKUP_ANNOTATION}

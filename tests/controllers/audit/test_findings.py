@@ -21,8 +21,8 @@ from controllers.audit.findings import (
     audit_change,
 )
 from controllers.audit.records import read_manifest
-from kube.objects import ObjectKey
-from zonemodel.chain import ChainEnd, Outcome
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.chain import ChainEnd, Outcome
 
 
 def record(domain: str, line: str, namespace: str = "team") -> AuditedRecord:

@@ -18,7 +18,7 @@ from controllers.core.providercontract.conversion import ConversionKey, Conversi
 from controllers.core.state.inputs import Namespaces, ZoneInputs, resolve_versions
 from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.composition import Composition
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 WEBHOOK = {
     "clientConfig": {

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from controllers.probe.address import Address, ServerName, parse_server
-from zonemodel.name import Fqdn
+from lib.zonemodel.name import Fqdn
 
 PORTS = st.integers(min_value=1, max_value=65535)
 

@@ -39,8 +39,8 @@ from controllers.probe.client import (
     has_route,
 )
 from controllers.probe.round import ProbeRound, Server, probe
-from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
-from zonemodel.protocol.parser import parse_response
+from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.zonemodel.protocol.parser import parse_response
 
 QUESTION = Question("www.shop.test", dns.rdatatype.A)
 Script = Callable[[dns.message.Message, int], list[bytes]]

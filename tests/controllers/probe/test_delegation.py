@@ -9,8 +9,8 @@ import pytest
 from controllers.probe.address import Address, ServerName
 from controllers.probe.answer import Question
 from controllers.probe.delegation import MAX_ADDRESSES, MAX_SERVERS, Delegation, DelegationResolver
+from lib.zonemodel.name import Fqdn
 from tests.controllers.probe.fake_network import RESOLVER, FakeNetwork, build_network
-from zonemodel.name import Fqdn
 
 ZONE = "shop.test"
 ONE, TWO, THREE, FOUR = "192.0.2.11", "192.0.2.12", "192.0.2.13", "192.0.2.14"

@@ -20,8 +20,8 @@ from controllers.probe.prober import (
 )
 from controllers.probe.round import ProbeRound, Server
 from controllers.runtime.controller import Requeue
-from kube.objects import ObjectKey
-from zonemodel.name import Fqdn
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 
 ZONE = ObjectKey("team", "shop")
 PLAN = ProbePlan(Fqdn("shop.test"), interval_s=60.0)

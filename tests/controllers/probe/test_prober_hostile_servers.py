@@ -21,10 +21,10 @@ from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import MAX_CNAME_HOPS, ProbePlan, Prober, ProbeScheduler
 from controllers.probe.round import CACHE_BASE_CHARS, CACHE_CHARS_PER_QUESTION, VALUE_OVERHEAD_CHARS, ProbeRound
 from controllers.providers.external.comparison import DesiredRecordSet, compare_records, evaluate_zone_authority
-from kube.objects import ObjectKey
-from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
+from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 
 A, TXT = int(dns.rdatatype.A), int(dns.rdatatype.TXT)
 Responder = Callable[[str, str, dns.message.Message], None]

@@ -24,8 +24,8 @@ from controllers.probe.client import MAX_QUERIES_PER_ROUND
 from controllers.probe.delegation import MAX_NS_NAMES
 from controllers.probe.prober import ProbePlan, Prober
 from controllers.probe.round import MAX_IN_FLIGHT, ProbeRound, Server
+from lib.zonemodel.name import Fqdn
 from tests.controllers.probe.fake_network import RESOLVER, FakeNetwork, build_network
-from zonemodel.name import Fqdn
 
 ZONE = Fqdn("shop.test")
 ONE, TWO = "192.0.2.11", "192.0.2.12"

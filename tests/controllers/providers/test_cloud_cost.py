@@ -25,8 +25,9 @@ from controllers.providers.route53.codec import quote_octets
 from controllers.providers.route53.config import BURST_REQUESTS, REQUESTS_PER_S, Route53Config
 from controllers.providers.route53.ownership_backend import open_route53_backend
 from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
-from kube import system
-from kube.ratelimit import RateLimiter
+from lib.base import system
+from lib.base.ratelimit import RateLimiter
+from lib.zonemodel.name import Fqdn
 from ownership.entry import Entry, build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
@@ -40,7 +41,6 @@ from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.effort import effort
 from tests.ownership.fake_zone import FakeBackend, run
 from tests.support.installation import current_condition
-from zonemodel.name import Fqdn
 
 pytestmark = pytest.mark.slow
 

@@ -14,9 +14,9 @@ from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpo
 from controllers.providers.route53.identity.resource import IdentitySpec
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from controllers.providers.shared.lifecycle.errors import ProviderError
-from kube.objects import ObjectKey
-from kube.ratelimit import RateLimiter
-from kube.timestamp import utc_now
+from lib.base.ratelimit import RateLimiter
+from lib.base.timestamp import utc_now
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.route53.harness import identity
 
 Call = Callable[[str], Awaitable[None]]

@@ -10,14 +10,14 @@ from controllers.providers.cloudflare import codec as cloudflare
 from controllers.providers.hosted.zoneunit.content import Restrictions, build_content
 from controllers.providers.hosted.zoneunit.snapshot import build_desired
 from controllers.providers.route53 import codec as route53
+from lib.base.field import Field
+from lib.zonemodel.name import Fqdn, OwnerName
+from lib.zonemodel.records import MODELS, RecordBodies, RecordType, decode_rrset, encode_bodies, validate_body
+from lib.zonemodel.records.model import ToggleState
 from ownership.entry import Marker, encode_marker, parse_marker
 from ownership.member import Https, Member, Srv, members_of
 from ownership.naming import OwnerID
-from tests.zonemodel.samples import EXTENDED_SAMPLES
-from zonemodel.field import Field
-from zonemodel.name import Fqdn, OwnerName
-from zonemodel.records import MODELS, RecordBodies, RecordType, decode_rrset, encode_bodies, validate_body
-from zonemodel.records.model import ToggleState
+from tests.lib.zonemodel.samples import EXTENDED_SAMPLES
 
 SAMPLES = {
     "A": "192.0.2.1",

@@ -2,6 +2,6 @@
 
 from __future__ import annotations
 
-from tests.kube.fake_api_fixtures import api, client
+from tests.lib.kube.fake_api_fixtures import api, client
 
 __all__ = ["api", "client"]

@@ -10,7 +10,7 @@ from prometheus_client import REGISTRY
 from structlog.testing import capture_logs
 
 from controllers.runtime.controller import Controller, Requeue
-from kube.errors import (
+from lib.kube.errors import (
     Conflict,
     Forbidden,
     Invalid,
@@ -21,7 +21,7 @@ from kube.errors import (
     Unavailable,
 )
 from tests.controllers.runtime.harness import running
-from tests.kube.virtual_loop import eventually
+from tests.lib.kube.virtual_loop import eventually
 from tests.simulator.world import STEP_S
 
 

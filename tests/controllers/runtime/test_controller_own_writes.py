@@ -10,14 +10,15 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from kube import own_writes, system
-from kube.client import Client, WatchEvent
-from kube.errors import Conflict
-from kube.workqueue import WorkerPool
+from lib.base import system
+from lib.kube import own_writes
+from lib.kube.client import Client, WatchEvent
+from lib.kube.errors import Conflict
+from lib.kube.workqueue import WorkerPool
 from tests.controllers.runtime.harness import running
-from tests.kube.fake_api import FakeApi
-from tests.kube.informers import run_informer, thing
-from tests.kube.things import COLLECTION, THINGS
+from tests.lib.kube.fake_api import FakeApi
+from tests.lib.kube.informers import run_informer, thing
+from tests.lib.kube.things import COLLECTION, THINGS
 
 LAG_S = 2.0
 Action = Callable[[Client], Awaitable[object]]

@@ -10,11 +10,11 @@ import pytest
 from prometheus_client import REGISTRY
 
 from controllers.runtime.recorder import EventPolicy, EventRecorder, EventType
-from kube import system
-from kube.client import Client
-from kube.objects import ObjectReference
-from tests.kube.fake_api import FakeApi, error_response
-from tests.kube.virtual_loop import eventually
+from lib.base import system
+from lib.kube.client import Client
+from lib.kube.objects import ObjectReference
+from tests.lib.kube.fake_api import FakeApi, error_response
+from tests.lib.kube.virtual_loop import eventually
 
 EVENTS = "/api/v1/events"
 ZONE = ObjectReference("x.io/v1", "Zone", "team-a", "example", "uid-z")

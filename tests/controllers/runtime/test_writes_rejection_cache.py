@@ -5,7 +5,7 @@ from __future__ import annotations
 import traceback
 
 from controllers.runtime.writes import REJECTION_TTL_S, RejectionCache
-from kube.errors import Invalid
+from lib.kube.errors import Invalid
 
 
 def raised_error() -> Invalid:

@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 from moto.route53.models import route53_backends
 
-from tests.cli.command import Cli
 from tests.cluster.product import ClusterProduct
+from tests.dns_api.cli.command import Cli
 from tests.interop.external_dns.scenario import COMMON_FLAGS, TIMEOUT_S, Cluster, run_moto
 from tests.interop.external_dns.workloads import ALB, NAMESPACES, NLB, service
 from tests.interop.recipes import documented

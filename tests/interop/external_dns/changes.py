@@ -9,7 +9,7 @@ from functools import partial
 from itertools import count
 from random import Random
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.interop.external_dns import workloads as make
 from tests.interop.external_dns.workloads import DOMAIN
 

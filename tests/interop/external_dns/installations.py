@@ -27,11 +27,11 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 from moto.route53.models import route53_backends
 
-from kube.objects import Manifest
-from tests.cli.command import Cli
+from lib.kube.objects import Manifest
 from tests.cluster.product import ClusterProduct
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.harness import TOKEN
+from tests.dns_api.cli.command import Cli
 from tests.interop.external_dns import workloads as make
 from tests.interop.external_dns.scenario import TIMEOUT_S, Cluster, install_source_crds, run_moto
 from tests.support.data import read_yaml

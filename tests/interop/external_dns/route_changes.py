@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from itertools import count, cycle, product
 from random import Random
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 from tests.interop.external_dns import workloads as make
 from tests.interop.external_dns.changes import Step
 

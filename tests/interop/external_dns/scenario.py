@@ -21,12 +21,13 @@ from moto.server import ThreadedMotoServer
 
 from controllers.api.switches import source_switch
 from controllers.apps.registry import SOURCES as OUR_SOURCES
-from kube.objects import Manifest
-from operations.imports.external_dns.values import declared_objects
-from standalone.up.config import SYSTEM_NAMESPACE
+from dns_api.operations.imports.external_dns.values import declared_objects
+from dns_api.standalone.up.config import SYSTEM_NAMESPACE
+from lib.kube.objects import Manifest
 from tests.cluster.installation import SETTINGS, Installation
 from tests.cluster.product import ClusterProduct
 from tests.controllers.providers.route53 import harness as route53
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.interop.external_dns.workloads import (
     CHANGED,
     DIFFERENT,
@@ -40,7 +41,6 @@ from tests.interop.external_dns.workloads import (
     traefik,
     with_metadata,
 )
-from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
 from tools.chart import BIN
 from tools.control_plane import ControlPlane

@@ -14,10 +14,10 @@ import pytest
 from moto.core.responses import BaseResponse
 from moto.route53.models import Route53Backend
 
-from kube.objects import Manifest
-from tests.cli.command import Cli, with_overrides
+from lib.kube.objects import Manifest
 from tests.cluster.installation import ValuesInstallation
 from tests.cluster.product import ClusterProduct
+from tests.dns_api.cli.command import Cli, with_overrides
 from tests.interop.external_dns.scenario import (
     COMMON_FLAGS,
     OWNERSHIP_LABELS,

@@ -20,12 +20,12 @@ from typing import Any, Protocol
 import pytest
 
 from controllers.apps.source.writer import NO_TARGETS_GRACE_S
-from tests.cli.command import Cli
 from tests.cluster.product import ClusterProduct
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.controllers.providers.route53.fake.server import EXTERNAL_DNS_ACTIONS, FakeAws, serving
 from tests.controllers.providers.route53.harness import ACCOUNT, KEY_ID, SECRET, runtime_credentials
+from tests.dns_api.cli.command import Cli
 from tests.effort import vary_seed
 from tests.interop.external_dns import route_changes
 from tests.interop.external_dns import workloads as make

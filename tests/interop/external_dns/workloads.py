@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from kube.objects import Manifest
+from lib.kube.objects import Manifest
 
 DOMAIN = "example.com"
 NAMESPACES = ("shop", "blog", "edge", "dns")

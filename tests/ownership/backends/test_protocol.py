@@ -6,10 +6,10 @@ from collections.abc import Collection
 
 import pytest
 
+from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import add_and_verify, delete_and_verify
 from ownership.errors import OutcomeUnknownError, RejectedError, UnavailableError
 from tests.ownership.master_files import TEXT
-from zonemodel.name import Fqdn
 
 NAME = Fqdn("_dnsweaver-state.example.com")
 

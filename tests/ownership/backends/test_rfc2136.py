@@ -12,6 +12,7 @@ from typing import Any
 import dns.tsig
 import pytest
 
+from lib.zonemodel.name import Fqdn
 from ownership.backends.rfc2136 import Rfc2136Backend
 from ownership.entry import Entry, build_entry, sorted_entries
 from ownership.errors import ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
@@ -25,7 +26,6 @@ from tests.ownership import golden
 from tests.ownership.primary import KINDS, ZONE, Primary, is_update, lossy, run_primary
 from tests.server.transfer.daemon import ALGORITHM, KEY, KEY_NAME
 from tools.ports import free_port
-from zonemodel.name import Fqdn
 
 pytestmark = pytest.mark.real_process  # Runs BIND and Knot.
 

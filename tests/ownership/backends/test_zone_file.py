@@ -10,6 +10,8 @@ from typing import Any, TypeVar
 
 import pytest
 
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.zonefile.codec import read_zone_file
 from ownership.backends.zone_file import open_zone_file
 from ownership.errors import ConflictError, RejectedError, UnavailableError
 from ownership.legacy import migrate, parse_markers, restore
@@ -18,8 +20,6 @@ from ownership.publish import Publisher
 from ownership.state import read_state
 from tests.ownership import golden
 from tests.ownership.master_files import TEXT, some
-from zonemodel.name import Fqdn
-from zonemodel.zonefile.codec import read_zone_file
 
 T = TypeVar("T")
 PROD = OwnerID("prod")

@@ -10,6 +10,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordBodies
+from lib.zonemodel.records.address import ABody
+from lib.zonemodel.records.caa import CAABody, CAARecord
+from lib.zonemodel.records.mx import MXBody, MXRecord
 from ownership.codec.encoding import DIGEST_DIGITS, Digest, wrap, wrapped_size
 from ownership.codec.snapshot import (
     MAX_DECOMPRESSED_BYTES,
@@ -28,11 +33,6 @@ from ownership.member import Https, Member, MemberType, Srv, members_of
 from ownership.naming import OwnerID
 from tests.effort import effort
 from tests.ownership import golden
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordBodies
-from zonemodel.records.address import ABody
-from zonemodel.records.caa import CAABody, CAARecord
-from zonemodel.records.mx import MXBody, MXRecord
 
 PROD = OwnerID("prod")
 LARGE = effort(2_048, full=16_384)

@@ -11,6 +11,7 @@ from typing import Any, Protocol
 from controllers.api.group import RECORD_SETS, SECRETS, ZONE_CLASSES, ZONES
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
+from lib.zonemodel.name import Fqdn
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
@@ -23,7 +24,6 @@ from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.server import WRITES, FakeAws, serving
 from tests.helm.rbac_proxy import background_loop
 from tests.ownership.fake_zone import FakeBackend, run
-from zonemodel.name import Fqdn
 
 Object = dict[str, Any]
 Change = tuple[str, str, str]

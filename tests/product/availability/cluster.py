@@ -15,16 +15,16 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 from controllers.api.group import ENDPOINT_SLICES, NAMESPACES
-from kube.client import Client
-from kube.config import connect
-from kube.leader_election import LEASES
-from standalone.apiserver.security import load_security_config
-from standalone.up.config import SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
-from standalone.up.install import install, publish_server_endpoint
-from standalone.up.kubeconfig import write_kubeconfig
-from tests.cli.command import with_overrides
+from dns_api.standalone.apiserver.security import load_security_config
+from dns_api.standalone.up.config import SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
+from dns_api.standalone.up.install import install, publish_server_endpoint
+from dns_api.standalone.up.kubeconfig import write_kubeconfig
+from lib.kube.client import Client
+from lib.kube.config import connect
+from lib.kube.leader_election import LEASES
 from tests.cluster.audit import new_log_path
 from tests.cluster.installation import Installation, host_address
+from tests.dns_api.cli.command import with_overrides
 from tests.product.availability import small_history
 from tests.product.server_process import ServerProcess
 from tools.control_plane import ControlPlane, binary_dir
@@ -33,7 +33,7 @@ from tools.ports import free_port
 from tools.process import ManagedProcess
 
 LEASE = "dns-api-manager"
-API = "tests.standalone.api_process"
+API = "tests.dns_api.standalone.api_process"
 HOSTED_ONLY = ("--hosted-controller-enabled", "--no-route53-controller-enabled", "--no-cloudflare-controller-enabled")
 
 
@@ -174,7 +174,7 @@ class Cluster:
         name: str,
         *,
         api_port: int | None = None,
-        entry: Sequence[str] = ("-m", "cli.main"),
+        entry: Sequence[str] = ("-m", "dns_api.cli.main"),
         words: Sequence[str] | None = None,
     ) -> None:
         """Start a manager. `api_port` overrides the API server port, for example to use a proxy."""

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import NAMESPACES
-from kube.client import Client
+from lib.kube.client import Client
 from tests.product.availability.cluster import API, Cluster, run_cluster
 from tests.product.harness import Harness
 from tests.support.objects import new_namespace

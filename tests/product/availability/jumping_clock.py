@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import time
 
-from cli.main import main
-from kube import system
+from dns_api.cli.main import main
+from lib.base import system
 
 OFFSETS_S = (0, 86_400, -86_400)
 

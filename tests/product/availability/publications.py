@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
 from controllers.api.group import HOSTED_ZONES
-from kube.client import Client
+from lib.kube.client import Client
 
 
 @dataclass(slots=True)

@@ -10,7 +10,7 @@ from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass
 
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.helm.monitoring import compare_alerts, linear_samples
 from tests.helm.promtool import History, Vector, parse_samples
 from tests.product.availability.cluster import Cluster

@@ -6,9 +6,9 @@ import argparse
 import asyncio
 from pathlib import Path
 
-from standalone.apiserver.server import ApiServer
-from standalone.store.history import StoreLimits
-from tests.standalone.api_process import serve
+from dns_api.standalone.apiserver.server import ApiServer
+from dns_api.standalone.store.history import StoreLimits
+from tests.dns_api.standalone.api_process import serve
 
 EVENTS = 300
 

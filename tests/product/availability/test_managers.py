@@ -9,7 +9,7 @@ from collections.abc import Iterable
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from kube.client import Client
+from lib.kube.client import Client
 from tests.effort import effort
 from tests.product.availability.cluster import Cluster, wait_for_leader
 from tests.product.availability.fixtures import api, client, cluster, harness

@@ -12,9 +12,9 @@ import dns.rdatatype
 import pytest
 
 from controllers.api.group import DNSSEC_NAMESPACE, ENDPOINT_SLICES, HOSTED_ZONES, RECORD_SETS, ZONES
-from kube.timestamp import utc_now
-from operations.diagnose.doctor.zones import evaluate_dnssec
-from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
+from dns_api.operations.diagnose.doctor.zones import evaluate_dnssec
+from dns_api.standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
+from lib.base.timestamp import utc_now
 from tests.product.availability.cluster import Cluster, publish_server_endpoints
 from tests.product.availability.fixtures import api, client, cluster, harness
 from tests.product.availability.reports import scrape, until_reported

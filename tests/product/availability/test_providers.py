@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_UNITS, ZONES
-from kube.client import Client
+from lib.kube.client import Client
 from ownership.naming import OwnerID
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, PROVIDERS, ZONE_UNITS
-from kube.client import Client
+from lib.kube.client import Client
 from tests.product.claim import ZONE, ZONE_CLASS, zone_class
 from tests.product.contract.fake_provider import version
 from tests.product.contract.reason_case import WWW, reason_case

@@ -6,8 +6,8 @@ from typing import Any
 
 from controllers.api.group import ENDPOINT_SLICES, PROVIDERS
 from controllers.manifests import manifests
-from kube.errors import Invalid
-from standalone.up.config import SERVER_SERVICE, SYSTEM_NAMESPACE
+from dns_api.standalone.up.config import SERVER_SERVICE, SYSTEM_NAMESPACE
+from lib.kube.errors import Invalid
 from tests.product.claim import zone_class
 from tests.product.contract.fake_provider import IDENTITY
 from tests.product.contract.reason_case import WWW, reason_case

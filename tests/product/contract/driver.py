@@ -9,9 +9,9 @@ from random import Random
 from typing import Any
 
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
-from kube import system
-from kube.errors import AlreadyExists, NotFound
-from kube.objects import ResourceRef
+from lib.base import system
+from lib.kube.errors import AlreadyExists, NotFound
+from lib.kube.objects import ResourceRef
 from tests.product.claim import ZONE_CLASS, zone_class
 from tests.product.contract.in_process import InProcessProduct
 from tests.product.contract.model import HOMES, ONE, OWNER, TEAM, TWO, ClaimState, Key, Model

@@ -6,10 +6,10 @@ from pathlib import Path
 
 from controllers.providers.hosted.config import HostedConfig
 from controllers.providers.hosted.registration import enable_hosted
+from dns_api.standalone.up.config import SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
+from dns_api.standalone.up.install import publish_server_endpoint
 from server.app import NameServer
 from server.config import Address, ServerConfig
-from standalone.up.config import SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
-from standalone.up.install import publish_server_endpoint
 from tests.server.client import DnsClient
 from tests.support.installation import Installation
 

@@ -20,7 +20,7 @@ from controllers.api.group import (
     ZONE_UNITS,
     ZONES,
 )
-from kube.errors import Invalid
+from lib.kube.errors import Invalid
 from tests.product.claim import ZONE, ZONE_CLASS, claim, zone_class
 from tests.product.contract.fake_provider import FakeProvider, version
 from tests.product.contract.in_process import InProcessProduct

@@ -11,10 +11,10 @@ from itertools import permutations
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
-from kube import system
-from kube.client import Client
-from kube.config import connect
-from kube.errors import Invalid
+from lib.base import system
+from lib.kube.client import Client
+from lib.kube.config import connect
+from lib.kube.errors import Invalid
 from tests.product.claim import ZONE, claim
 from tests.product.conftest import new_harness
 from tests.product.contract.fake_provider import FakeProvider

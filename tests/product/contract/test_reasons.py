@@ -8,9 +8,9 @@ import traceback
 import pytest
 
 from controllers.api.condition import RECORD_SET_REASONS, ZONE_CLASS_REASONS, ZONE_REASONS
-from kube import system
-from kube.client import Client
-from kube.config import connect
+from lib.base import system
+from lib.kube.client import Client
+from lib.kube.config import connect
 from tests.product.conftest import new_harness
 from tests.product.contract.admission_bypass_cases import ADMISSION_BYPASS_CASES
 from tests.product.contract.core_cases import CORE_CASES

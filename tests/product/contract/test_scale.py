@@ -12,9 +12,9 @@ import pytest
 from bench import usage
 from controllers.api.group import HOSTED_ZONES, LEASES, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.runtime.recorder import EVENTS
-from kube.client import Client
-from kube.config import connect
-from kube.objects import ObjectKey, ResourceRef
+from lib.kube.client import Client
+from lib.kube.config import connect
+from lib.kube.objects import ObjectKey, ResourceRef
 from tests.effort import effort
 from tests.product.claim import ZONE, Claim, claim, zone_class
 from tests.product.conftest import new_harness

@@ -11,7 +11,7 @@ import dns.rdatatype
 import dns.zone
 
 from controllers.api.group import ZONES
-from operations.read.store import dnssec_status
+from dns_api.operations.read.store import dnssec_status
 from tests.product.claim import ZONE, zone_class
 from tests.product.harness import Harness, Object
 

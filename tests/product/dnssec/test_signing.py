@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from controllers.api.group import RECORD_SETS, SECRETS, ZONES
 from controllers.providers.hosted.dnssec.keys import ds_record
-from operations.zones.key_store import read_bind_key
+from dns_api.operations.zones.key_store import read_bind_key
 from tests.product.claim import NAME_SERVERS, ZONE, claim, zone_class
 from tests.product.commands import run_cli
 from tests.product.conftest import new_harness

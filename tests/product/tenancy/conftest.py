@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from controllers.api.group import NAMESPACES
-from kube.client import Client
+from lib.kube.client import Client
 from tests.product.claim import Claim
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, Object

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONES
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.product.claim import ZONE, claim, zone_class
 from tests.product.harness import Harness
 from tests.product.product import Up

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_UNITS, ZONES
-from kube.errors import Invalid
+from lib.kube.errors import Invalid
 from tests.product.claim import ZONE, Claim, claim, zone_class
 from tests.product.harness import Harness
 from tests.product.tenancy.conftest import label, tenant_record_set, zone_with_grant

@@ -7,8 +7,8 @@ import re
 from collections.abc import Callable, Iterable
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
-from kube.errors import KubeError
-from kube.objects import ResourceRef
+from lib.kube.errors import KubeError
+from lib.kube.objects import ResourceRef
 from tests.product.claim import ZONE, claim, zone_class
 from tests.product.harness import Harness, Object
 from tests.product.tenancy.conftest import label, tenant_record_set, zone_with_grant

@@ -11,7 +11,7 @@ from functools import partial
 import pytest
 
 from controllers.api.group import PROVIDERS, RECORD_SETS
-from kube.errors import BadRequest, Invalid, KubeError, TooLarge
+from lib.kube.errors import BadRequest, Invalid, KubeError, TooLarge
 from tests.effort import effort
 from tests.product.claim import claim, zone_class
 from tests.product.contract.fake_provider import payload, version

@@ -10,7 +10,7 @@ import pytest
 
 from controllers.api.derived import TENANT_LABEL
 from controllers.api.group import CORE_FINALIZER, RECORD_SETS, ZONE_UNITS, ZONES
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.product.claim import ZONE, Claim, claim, zone_class
 from tests.product.existing_zones import zone_text
 from tests.product.harness import Harness

@@ -19,8 +19,8 @@ import dns.update
 
 from controllers.api.group import SECRETS
 from controllers.api.update_key import UPDATE_KEYS
-from kube import system
-from kube.objects import ResourceRef
+from lib.base import system
+from lib.kube.objects import ResourceRef
 from tests.cluster.installation import gateway_opt_in
 from tests.product.claim import ZONE
 from tests.product.harness import TIMEOUT_S, Harness, condition

@@ -13,7 +13,7 @@ import pytest
 
 from controllers.api.group import RECORD_SETS
 from controllers.api.update_key import DYNAMIC_LABEL
-from tests.cli.command import Cli
+from tests.dns_api.cli.command import Cli
 from tests.product.claim import claim
 from tests.product.harness import Harness
 from tests.product.run import run_product

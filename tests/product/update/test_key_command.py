@@ -10,9 +10,9 @@ import yaml
 
 from controllers.api.group import SECRETS
 from controllers.api.update_key import UPDATE_KEYS
-from kube.objects import ObjectKey
-from operations.backup.archive import load_backup
-from tests.cli.command import Cli
+from dns_api.operations.backup.archive import load_backup
+from lib.kube.objects import ObjectKey
+from tests.dns_api.cli.command import Cli
 from tests.product.claim import claim
 from tests.product.harness import Harness
 from tests.product.product import Up

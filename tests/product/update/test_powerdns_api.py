@@ -21,8 +21,8 @@ from controllers.api.switches import UPDATE_URL_ANNOTATION
 from controllers.api.update_key import KEY_ANNOTATION, UPDATE_KEYS
 from controllers.apps.update.powerdns import ROUTES
 from controllers.apps.update.writer import Transaction
-from kube.errors import Forbidden
-from standalone.up.config import SYSTEM_NAMESPACE
+from dns_api.standalone.up.config import SYSTEM_NAMESPACE
+from lib.kube.errors import Forbidden
 from tests.product.claim import ZONE, claim
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, condition

@@ -15,11 +15,11 @@ import pytest
 from controllers.api.group import RECORD_SETS, SECRETS, ZONE_CLASSES, ZONES
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, UPDATE_KEYS
 from controllers.apps.update.future_signatures import REPLAY_LEASE_NAME
-from kube import system
-from kube.leader_election import LEASES
-from kube.objects import ObjectKey
-from operations.zones.history import read_history
-from standalone.up.config import SYSTEM_NAMESPACE
+from dns_api.operations.zones.history import read_history
+from dns_api.standalone.up.config import SYSTEM_NAMESPACE
+from lib.base import system
+from lib.kube.leader_election import LEASES
+from lib.kube.objects import ObjectKey
 from tests.product.claim import ZONE, ZONE_CLASS, claim, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness

@@ -16,8 +16,9 @@ import dns.rcode
 import dns.tsig
 import pytest
 
-from kube.ratelimit import TokenBucket
-from kube.udp import open_udp_socket
+from lib.base.ratelimit import TokenBucket
+from lib.base.udp import open_udp_socket
+from lib.zonemodel.hosted_zone import GROUP_PREAMBLE
 from server.answer.forward import UpdateForwarder
 from server.answer.gateway_client import exchange
 from server.answer.query import Query
@@ -30,7 +31,6 @@ from tests.server.certificate import write_certificate
 from tests.server.client import framed
 from tools.polling import wait_until
 from tools.ports import free_port
-from zonemodel.hosted_zone import GROUP_PREAMBLE
 
 pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
 

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from lib.zonemodel.zonefile.codec import read_zone_file
 from server.answer.matcher import Matcher
 from server.zone.catalog import Catalog
 from server.zone.index import ZoneIndex
@@ -15,7 +16,6 @@ from server.zone.version import Zone
 from tests.effort import effort
 from tests.server.conftest import ZONES
 from tests.server.fuzzing import assert_valid_response, queries
-from zonemodel.zonefile.codec import read_zone_file
 
 
 @pytest.fixture(scope="module")

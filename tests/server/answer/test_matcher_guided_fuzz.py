@@ -8,13 +8,13 @@ from types import CodeType, ModuleType
 
 import pytest
 
+from lib.zonemodel.protocol import message_reader
 from server.answer import query
 from server.answer.matcher import Matcher
 from server.protocol import wire
 from tests.effort import effort, vary_seed
 from tests.server.fuzzer import TRACED_FILES, build_matcher, check_packet, covered_edges, read_corpus, search
 from tests.support.requirements import require_native
-from zonemodel.protocol import message_reader
 
 CORPUS = read_corpus()
 SEARCH_S = effort(5, full=60)

@@ -14,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from structlog.testing import capture_logs
 
-from cli.run.server import LimitOptions
+from dns_api.cli.run.server import LimitOptions
 from server.answer.rate_limit import RateLimitLog, ResponseKind, ResponseRateLimiter, RrlAction, classify_response
 from server.config import RateLimitConfig
 from server.protocol.address import NetworkSet

@@ -17,8 +17,9 @@ import dns.message
 import dns.rcode
 import pytest
 
-from kube import system
-from kube.remote_client import TCP_NOTSENT_LOWAT
+from lib.base import system
+from lib.base.remote_client import TCP_NOTSENT_LOWAT
+from lib.zonemodel import rdtype
 from server.answer.query import Query
 from server.answer.responder import DECLINED, Declined
 from server.config import Address, Limits
@@ -33,7 +34,6 @@ from tests.server.client import DnsClient, framed, read_framed
 from tests.server.threaded_server import ALL_ZONES, ThreadedServer, config, run_in_thread
 from tests.support.requirements import skip_missing
 from tools.polling import wait_until
-from zonemodel import rdtype
 
 pytestmark = pytest.mark.real_process  # Tests the behavior of real sockets.
 

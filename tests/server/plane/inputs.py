@@ -7,10 +7,10 @@ from collections.abc import Callable
 import dns.dnssec
 import dns.name
 
+from lib.zonemodel.name import WireName
+from lib.zonemodel.rdtype import NSEC3, NSEC3PARAM, RRSIG
+from lib.zonemodel.rrset import RRset, ZoneData
 from server.zone.index import ZoneIndex
-from zonemodel.name import WireName
-from zonemodel.rdtype import NSEC3, NSEC3PARAM, RRSIG
-from zonemodel.rrset import RRset, ZoneData
 
 OPTS = (
     b"",

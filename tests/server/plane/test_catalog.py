@@ -11,6 +11,12 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from lib.base.model import encode_canonical
+from lib.zonemodel.hosted_zone import SOA, NameServer, Transfer
+from lib.zonemodel.name import Fqdn, to_wire
+from lib.zonemodel.rrset import RRset, ZoneData
+from lib.zonemodel.zonefile.codec import format_zone_file, parse_zone_text, read_zone_file
+from lib.zonemodel.zonefile.reader import ZoneFileError
 from server.sources.files import read_zone
 from server.sources.hosted.content import PageLines, SnapshotContent, SnapshotHeader, parse_line
 from server.zone.index import ZoneIndex
@@ -21,12 +27,6 @@ from tests.server import zone_strategy
 from tests.server.conftest import ZONES
 from tests.support.requirements import require_native
 from tests.support.wire_names import from_labels
-from zonemodel.hosted_zone import SOA, NameServer, Transfer
-from zonemodel.model import encode_canonical
-from zonemodel.name import Fqdn, to_wire
-from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.codec import format_zone_file, parse_zone_text, read_zone_file
-from zonemodel.zonefile.reader import ZoneFileError
 
 # ruff: noqa: E402
 require_native()

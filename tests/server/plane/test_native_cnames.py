@@ -14,6 +14,10 @@ import dns.query
 import dns.rcode
 import pytest
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import Fqdn, WireName, to_wire
+from lib.zonemodel.rrset import RRset, RRsetVariant, ZoneData
+from lib.zonemodel.zonefile.codec import parse_zone_text
 from server.answer.responder import Responder
 from server.config import RateLimitConfig
 from server.plane.factory import PURE_PYTHON_ENV
@@ -27,10 +31,6 @@ from tests.effort import effort, vary_seed
 from tests.server.plane.inputs import DO_OPTS, OPTS, make_query, with_dnssec
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from tests.support.requirements import require_native
-from zonemodel import rdtype
-from zonemodel.name import Fqdn, WireName, to_wire
-from zonemodel.rrset import RRset, RRsetVariant, ZoneData
-from zonemodel.zonefile.codec import parse_zone_text
 
 # ruff: noqa: E402
 require_native()

@@ -15,6 +15,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from lib.zonemodel.name import WireName
+from lib.zonemodel.rdtype import ANY, COUNTED_TYPES, NSEC, NSEC3, RRSIG
+from lib.zonemodel.rrset import RRset, ZoneData
+from lib.zonemodel.zonefile.codec import read_zone_file
 from server.answer.matcher import Matcher
 from server.protocol.wire import NOTIFY, UPDATE
 from server.zone.dnssec import Nsec3Chain
@@ -29,10 +33,6 @@ from tests.server.plane.inputs import DO_OPTS, OPTS, make_query, with_dnssec
 from tests.server.zone_strategy import zones_near_limit
 from tests.support.requirements import require_native
 from tests.support.wire_names import from_labels
-from zonemodel.name import WireName
-from zonemodel.rdtype import ANY, COUNTED_TYPES, NSEC, NSEC3, RRSIG
-from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.codec import read_zone_file
 
 # ruff: noqa: E402
 require_native()

@@ -8,18 +8,18 @@ from random import Random
 import pytest
 from structlog.testing import CapturingLogger
 
+from lib.base.model import encode_canonical
+from lib.zonemodel.name import Fqdn, to_wire
+from lib.zonemodel.records import RecordType, decode_rrset
+from lib.zonemodel.rrset import RRset
+from lib.zonemodel.zonefile.codec import read_zone_file
+from lib.zonemodel.zonefile.reader import parse_entry
 from server.plane.factory import has_native
 from server.sources.hosted.content import parse_line
 from tests.effort import effort, vary_seed
 from tests.server.conftest import ZONES
 from tests.server.zone_strategy import MASTER_FILE_TOKENS
 from tests.support.requirements import require_native
-from zonemodel.model import encode_canonical
-from zonemodel.name import Fqdn, to_wire
-from zonemodel.records import RecordType, decode_rrset
-from zonemodel.rrset import RRset
-from zonemodel.zonefile.codec import read_zone_file
-from zonemodel.zonefile.reader import parse_entry
 
 # ruff: noqa: E402
 require_native()

@@ -13,6 +13,7 @@ import dns.query
 import dns.rcode
 import pytest
 
+from lib.zonemodel.rrset import RRset, ZoneData
 from server.config import ObservabilityConfig
 from server.listening.proxy import SIGNATURE
 from server.listening.udp import BATCH_SIZE, UdpListener
@@ -25,7 +26,6 @@ from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from tests.server.zone_strategy import APEX, APEX_LABELS, apex_ns, soa
 from tests.support.requirements import require_native
 from tests.support.wire_names import from_labels
-from zonemodel.rrset import RRset, ZoneData
 
 # ruff: noqa: E402
 require_native()

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from lib.zonemodel.protocol.tsig import TsigAlgorithm, TsigKey
 from server.protocol.keyring import KeyFileError, KeyStore, parse_key_name, parse_keys, read_keys
 from tests.support.requirements import require
-from zonemodel.protocol.tsig import TsigAlgorithm, TsigKey
 
 SECRET = "c2VjcmV0IG9mIHRyYW5zZmVycw=="
 OCTETS = b"secret of transfers"

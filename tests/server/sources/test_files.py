@@ -11,13 +11,13 @@ import dns.message
 import dns.query
 import pytest
 
+from lib.zonemodel.zonefile.reader import ZoneFileError
 from server.config import ZoneFile
 from server.sources.files import read_zone
 from server.zone.validation import InvalidZoneError
 from tests.effort import effort, vary_seed
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from tests.server.zone_strategy import MASTER_FILE_TOKENS
-from zonemodel.zonefile.reader import ZoneFileError
 
 HEAD = "$TTL 60\n@ SOA ns host 1 2 3 4 5\n@ NS ns\n"
 LINES = [

@@ -18,6 +18,7 @@ import dns.rdataclass
 import dns.rdatatype
 import dns.rrset
 
+from lib.zonemodel.records.model import name_text
 from server.answer.query import Query
 from server.app import NameServer
 from server.config import Address, ServerConfig, ZoneFile
@@ -32,7 +33,6 @@ from tests.server.transfer.daemon import KEY_LINE, KEY_NAME
 from tests.server.transfer.zone import MutableZone, keyring
 from tests.server.zone_strategy import APEX
 from tests.support.name_servers import HOST
-from zonemodel.records.model import name_text
 
 ZONE = "edit.test"
 TIMEOUT_S = 30.0

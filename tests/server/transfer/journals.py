@@ -7,6 +7,8 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+from lib.zonemodel.name import WireName
+from lib.zonemodel.rrset import RRset, ZoneData
 from server.transfer.history import HistoryManager, ZoneHistory
 from server.transfer.journal import TransferStorage
 from server.zone.catalog import Catalog
@@ -14,8 +16,6 @@ from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.version import Zone
 from tests.server.zone.versions import with_changes
 from tests.server.zone_strategy import APEX, apex_ns, soa
-from zonemodel.name import WireName
-from zonemodel.rrset import RRset, ZoneData
 
 
 def version(serial: int, *hosts: int, size: int = 4) -> ZoneIndex:

@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 import typer
 
-from cli.run.server import TransferOptions
+from dns_api.cli.run.server import TransferOptions
+from lib.zonemodel.hosted_zone import Transfer
+from lib.zonemodel.name import to_wire
 from server.protocol.address import Address
 from server.protocol.keyring import parse_key_name
 from server.transfer.config import Peer, TransferAcl, parse_peer
 from server.transfer.policy import TransferPolicies
 from server.zone.catalog import Catalog
-from zonemodel.hosted_zone import Transfer
-from zonemodel.name import to_wire
 
 
 @pytest.mark.parametrize(

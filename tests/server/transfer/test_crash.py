@@ -37,7 +37,7 @@ class DnsApiServer:
         self._process: ForkedCommand | None = None
 
     def start(self) -> None:
-        command = [sys.executable, "-m", "cli.main", "server"]
+        command = [sys.executable, "-m", "dns_api.cli.main", "server"]
         command += ["--listen", f"{HOST}:{self.port}", "--cache-dir", str(self.folder / "cache"), *self._options]
         with (self.folder / "server.log").open("ab") as output:
             self._process = ForkedCommand(command, cwd=ROOT, stdout=output, stderr=output)

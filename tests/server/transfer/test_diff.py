@@ -8,6 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.protocol.record import Record, ZoneDiff
+from lib.zonemodel.rrset import RRset, ZoneData
 from server.transfer.diff import (
     condense,
     decode_diff,
@@ -20,9 +23,6 @@ from server.transfer.journal import Journal, JournalEntry
 from server.transfer.record import soa_record, zone_records
 from server.zone.index import ZoneIndex
 from tests.server.zone_strategy import APEX, apply_edit, rrsets, soa, zones
-from zonemodel import rdtype
-from zonemodel.protocol.record import Record, ZoneDiff
-from zonemodel.rrset import RRset, ZoneData
 
 edits = st.lists(rrsets(), min_size=1, max_size=6)
 

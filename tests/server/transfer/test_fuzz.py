@@ -13,6 +13,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from lib.zonemodel.hosted_zone import Transfer
+from lib.zonemodel.name import to_wire
+from lib.zonemodel.protocol.tsig import TsigAlgorithm, TsigKey, sign_request
 from server.app import NameServer
 from server.config import Address, ServerConfig, ZoneFile
 from server.protocol.keyring import parse_key_name
@@ -21,9 +24,6 @@ from server.transfer.config import TransferConfig
 from tests.server.transfer.harness import ZONE, query
 from tests.server.transfer.zone import MutableZone
 from tests.support.name_servers import HOST
-from zonemodel.hosted_zone import Transfer
-from zonemodel.name import to_wire
-from zonemodel.protocol.tsig import TsigAlgorithm, TsigKey, sign_request
 
 KEY = TsigKey(parse_key_name("k"), TsigAlgorithm.HMAC_SHA256, b"secret of this test")
 

@@ -13,6 +13,7 @@ import dns.rdatatype
 import pytest
 from prometheus_client import CollectorRegistry, generate_latest
 
+from lib.zonemodel.hosted_zone import Transfer
 from server.app import NameServer
 from server.monitoring import ServerCollector
 from server.protocol.wire import StreamedReply, Transport
@@ -22,7 +23,6 @@ from tests.server.transfer.daemon import KEY_NAME
 from tests.server.transfer.harness import ZONE, edit, query, run_primary, send_tcp, send_udp, serials, stream
 from tests.server.transfer.zone import MutableZone
 from tests.support.name_servers import HOST
-from zonemodel.hosted_zone import Transfer
 
 pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
 

@@ -13,11 +13,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from lib.zonemodel.protocol.message_reader import read_message
+from lib.zonemodel.protocol.tsig import SignatureError, TsigAlgorithm, TsigKey, TsigVerifier, sign_request
 from server.protocol.keyring import parse_key_name
 from server.protocol.wire import read_meta_records, read_question
 from server.transfer.handler import SignedPacket, StreamSigner, VerifiedRequest, verify_request
-from zonemodel.protocol.message_reader import read_message
-from zonemodel.protocol.tsig import SignatureError, TsigAlgorithm, TsigKey, TsigVerifier, sign_request
 
 SECRET = bytes(range(32))
 NAME = "transfer.test"

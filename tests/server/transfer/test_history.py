@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from lib.zonemodel.name import WireName
+from lib.zonemodel.protocol.record import read_soa
 from server.transfer.history import ZoneHistory
 from server.transfer.journal import JournalEntry
 from server.transfer.record import decode_records, encode_record, soa_record
@@ -13,8 +15,6 @@ from server.zone.catalog import Catalog
 from server.zone.version import Zone
 from tests.server.transfer.journals import apply_versions, derive, open_storage, serials, serve, track, version
 from tests.server.zone_strategy import APEX
-from zonemodel.name import WireName
-from zonemodel.protocol.record import read_soa
 
 
 async def test_journal_is_not_used_for_a_version_that_it_has_not_reached() -> None:

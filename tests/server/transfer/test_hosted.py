@@ -8,8 +8,11 @@ from pathlib import Path
 import dns.rcode
 import pytest
 
+from lib.zonemodel.hosted_zone import HostedRecordSet, Transfer
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.snapshot import record_sets_digest, snapshot_digest
 from server.transfer.config import TransferConfig
-from tests.kube.fake_api import Json
+from tests.lib.kube.fake_api import Json
 from tests.server.async_server import run_hosted_server, wait_for_answer
 from tests.server.hosted_api import NAME_SERVERS, SOA_VALUES, FakeHostedApi, a, manifest
 from tests.server.transfer.daemon import KEY_LINE, KEY_NAME, Role, run_daemon
@@ -18,9 +21,6 @@ from tests.server.transfer.zone import fetch, wait_for_serial
 from tests.support.name_servers import HOST
 from tools.polling import wait_until
 from tools.ports import free_port
-from zonemodel.hosted_zone import HostedRecordSet, Transfer
-from zonemodel.name import Fqdn
-from zonemodel.snapshot import record_sets_digest, snapshot_digest
 
 pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
 

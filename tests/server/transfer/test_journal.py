@@ -11,8 +11,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kube import workqueue
-from kube.ratelimit import Backoff
+from lib.base.ratelimit import Backoff
+from lib.kube import workqueue
+from lib.zonemodel import rdtype
+from lib.zonemodel.hosted_zone import Transfer
+from lib.zonemodel.name import WireName, to_wire
 from server.config import ServerConfig, ZoneFile
 from server.storage import CacheError
 from server.transfer.config import TransferConfig
@@ -25,9 +28,6 @@ from tests.server.transfer.harness import query, stream
 from tests.server.transfer.journals import apply_versions, open_storage, serials, version
 from tests.server.zone_strategy import APEX
 from tools.polling import wait_until
-from zonemodel import rdtype
-from zonemodel.hosted_zone import Transfer
-from zonemodel.name import WireName, to_wire
 
 
 def test_journal_is_restored_after_restart(tmp_path: Path) -> None:

@@ -15,6 +15,12 @@ import dns.message
 import dns.rcode
 import pytest
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.hosted_zone import Transfer
+from lib.zonemodel.name import to_wire
+from lib.zonemodel.protocol.message_reader import read_message
+from lib.zonemodel.protocol.record import Record
+from lib.zonemodel.rrset import RRset, ZoneData
 from server.app import NameServer
 from server.config import ServerConfig
 from server.transfer.config import TransferConfig
@@ -27,12 +33,6 @@ from tests.server.transfer.harness import ZONE, query
 from tests.server.transfer.zone import wait_for_serial
 from tests.support.name_servers import HOST
 from tools.ports import free_port
-from zonemodel import rdtype
-from zonemodel.hosted_zone import Transfer
-from zonemodel.name import to_wire
-from zonemodel.protocol.message_reader import read_message
-from zonemodel.protocol.record import Record
-from zonemodel.rrset import RRset, ZoneData
 
 pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
 

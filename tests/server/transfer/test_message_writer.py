@@ -10,16 +10,16 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName, to_wire
+from lib.zonemodel.protocol.message_reader import read_message
+from lib.zonemodel.protocol.rdata import read_name
+from lib.zonemodel.protocol.record import Record
+from lib.zonemodel.rrset import ZoneData
 from server.transfer.message_writer import TARGET_BYTES, pack
 from server.transfer.record import decode_records, encode_records, zone_records
 from server.zone.index import ZoneIndex
 from tests.server.zone_strategy import APEX, names_around, zones
-from zonemodel import rdtype
-from zonemodel.name import WireName, to_wire
-from zonemodel.protocol.message_reader import read_message
-from zonemodel.protocol.rdata import read_name
-from zonemodel.protocol.record import Record
-from zonemodel.rrset import ZoneData
 
 HEAD = b"\x12\x34\x84\x00"
 QUESTION = APEX + b"\0\xfc\0\x01"

@@ -9,6 +9,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from lib.zonemodel.name import WireName, to_wire
+from lib.zonemodel.protocol.message_reader import read_message
+from lib.zonemodel.protocol.record import Record
+from lib.zonemodel.rrset import RRset, ZoneData
+from lib.zonemodel.zonefile.codec import read_zone_file
 from server.transfer.message_writer import TransferEncoder, pack
 from server.transfer.record import zone_records
 from server.zone.index import ZoneChanges, ZoneIndex
@@ -16,11 +21,6 @@ from server.zone.validation import validate_zone
 from server.zone.version import Zone
 from tests.server.zone_strategy import APEX, zones
 from tests.support.requirements import require_native
-from zonemodel.name import WireName, to_wire
-from zonemodel.protocol.message_reader import read_message
-from zonemodel.protocol.record import Record
-from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.codec import read_zone_file
 
 # ruff: noqa: E402
 require_native()

@@ -17,7 +17,9 @@ import dns.rdatatype
 import pytest
 from structlog.testing import capture_logs
 
-from kube.ratelimit import Backoff
+from lib.base.ratelimit import Backoff
+from lib.zonemodel.hosted_zone import Transfer
+from lib.zonemodel.name import to_wire
 from server.config import ZoneFile
 from server.observe.counters import TransferCounters
 from server.protocol.keyring import KeyStore
@@ -32,8 +34,6 @@ from tests.server.transfer.harness import edit, run_primary
 from tests.server.transfer.zone import MutableZone, keyring
 from tests.support.name_servers import HOST
 from tools.polling import wait_until
-from zonemodel.hosted_zone import Transfer
-from zonemodel.name import to_wire
 
 RETRY_PERIOD_S = 300
 """Enough virtual time for all attempts of one NOTIFY."""

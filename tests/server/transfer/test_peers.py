@@ -13,7 +13,11 @@ import dns.rcode
 import pytest
 from structlog.testing import capture_logs
 
-from kube.udp import open_udp_socket
+from lib.base.udp import open_udp_socket
+from lib.zonemodel.hosted_zone import Transfer
+from lib.zonemodel.name import to_wire
+from lib.zonemodel.protocol.message_reader import read_message
+from lib.zonemodel.protocol.record import Record
 from server.answer.query import Query
 from server.answer.responder import DECLINED
 from server.answer.response import Rcode
@@ -41,10 +45,6 @@ from tests.server.transfer.zone import MutableZone
 from tests.server.zone_strategy import APEX
 from tests.support.name_servers import HOST
 from tools.ports import free_port
-from zonemodel.hosted_zone import Transfer
-from zonemodel.name import to_wire
-from zonemodel.protocol.message_reader import read_message
-from zonemodel.protocol.record import Record
 
 
 def rcode(service: TransferService, received: Query) -> str:
@@ -140,7 +140,7 @@ def test_records_keep_their_owners_and_point_to_the_question() -> None:
 async def test_refusals_are_logged_with_a_rate_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     service = build_service(Catalog())
     with monkeypatch.context() as patch, capture_logs() as logs:
-        patch.setattr("kube.system.monotonic", lambda: 1.0)
+        patch.setattr("lib.base.system.monotonic", lambda: 1.0)
         assert [rcode(service, build_request("AXFR")) for _ in range(2)] == ["SERVFAIL"] * 2
     assert len(logs) == 1
 

@@ -11,6 +11,7 @@ import dns.rdatatype
 import dns.zone
 import pytest
 
+from lib.zonemodel.hosted_zone import Transfer
 from server.app import NameServer
 from server.config import Address, ServerConfig, ZoneFile
 from server.transfer.config import TransferConfig
@@ -23,7 +24,6 @@ from tests.server.transfer.harness import ZONE, edit, run_primary
 from tests.server.transfer.zone import MutableZone, fetch, wait_for_serial
 from tests.support.name_servers import HOST
 from tools.ports import free_port
-from zonemodel.hosted_zone import Transfer
 
 pytestmark = pytest.mark.real_process
 

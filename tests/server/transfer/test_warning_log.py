@@ -10,6 +10,8 @@ import dns.tsig
 import pytest
 from structlog.testing import capture_logs
 
+from lib.zonemodel.hosted_zone import Transfer
+from lib.zonemodel.name import to_wire
 from server.protocol.keyring import KeyStore
 from server.transfer.config import TransferConfig
 from server.transfer.policy import TransferPolicies
@@ -25,13 +27,11 @@ from tests.server.transfer.daemon import KEY_NAME
 from tests.server.transfer.harness import edit, query, run_primary, send_tcp
 from tests.server.transfer.zone import MutableZone
 from tests.support.name_servers import HOST
-from zonemodel.hosted_zone import Transfer
-from zonemodel.name import to_wire
 
 
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> Mock:
-    monkeypatch.setattr("kube.system.monotonic", clock := Mock(return_value=0.0))
+    monkeypatch.setattr("lib.base.system.monotonic", clock := Mock(return_value=0.0))
     return clock
 
 

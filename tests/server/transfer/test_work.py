@@ -11,6 +11,12 @@ import dns.opcode
 import pytest
 from structlog.testing import capture_logs
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.hosted_zone import Transfer
+from lib.zonemodel.name import to_wire
+from lib.zonemodel.protocol.message_reader import read_message
+from lib.zonemodel.protocol.record import Record
+from lib.zonemodel.rrset import RRset
 from server.transfer import diff, handler, history, journal, notifier
 from server.transfer.config import parse_peer
 from server.transfer.journal import JournalEntry
@@ -24,12 +30,6 @@ from tests.server.transfer.journals import derive, open_storage, serve, track, v
 from tests.server.zone_strategy import APEX
 from tests.spy import spy
 from tests.support.name_servers import HOST
-from zonemodel import rdtype
-from zonemodel.hosted_zone import Transfer
-from zonemodel.name import to_wire
-from zonemodel.protocol.message_reader import read_message
-from zonemodel.protocol.record import Record
-from zonemodel.rrset import RRset
 
 
 def test_only_signatures_take_the_ttl_of_another_type() -> None:

@@ -10,6 +10,10 @@ import dns.message
 import dns.name
 import pytest
 
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName
+from lib.zonemodel.rrset import RRset, ZoneData
+from lib.zonemodel.zonefile.codec import read_zone_file
 from server.answer.matcher import Matcher
 from server.protocol.wire import Transport
 from server.zone.catalog import Catalog
@@ -18,10 +22,6 @@ from server.zone.validation import InvalidZoneError, validate_zone
 from server.zone.version import Zone
 from tests.effort import effort
 from tests.server.conftest import ZONES
-from zonemodel import rdtype
-from zonemodel.name import WireName
-from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.codec import read_zone_file
 
 TYPES = ("A", "NS", "DS", "TXT", "NSEC", "NSEC3", "RRSIG", "ANY", "DNSKEY")
 DENIALS = {rdtype.NSEC, rdtype.NSEC3}

@@ -13,6 +13,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from lib.zonemodel.name import WireName
+from lib.zonemodel.rdtype import ANY
+from lib.zonemodel.rrset import RRset, ZoneData
+from lib.zonemodel.zonefile.codec import format_zone_file
 from server.answer.matcher import Matcher
 from server.answer.response import build_response
 from server.config import ZoneFile
@@ -41,10 +45,6 @@ from tests.server.zone_strategy import (
     zones_near_limit,
 )
 from tests.support.wire_names import from_labels
-from zonemodel.name import WireName
-from zonemodel.rdtype import ANY
-from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.codec import format_zone_file
 
 CUT = from_labels([b"cut", *APEX_LABELS])
 MAX_MESSAGE_BYTES = 65535

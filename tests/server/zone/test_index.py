@@ -11,6 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from lib.zonemodel.rrset import RRset, ZoneData
 from server.answer.matcher import Matcher
 from server.protocol.wire import Reply
 from server.zone.catalog import Catalog
@@ -18,7 +19,6 @@ from server.zone.index import ZoneIndex
 from server.zone.version import Zone
 from tests.server import zone_strategy
 from tests.server.zone.versions import with_changes
-from zonemodel.rrset import RRset, ZoneData
 
 CLIENT = "192.0.2.1"
 

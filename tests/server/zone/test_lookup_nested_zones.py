@@ -6,14 +6,14 @@ from collections.abc import Iterator
 
 import pytest
 
+from lib.zonemodel.name import to_wire
+from lib.zonemodel.rrset import RRset
+from lib.zonemodel.zonefile.codec import parse_zone_text
 from server.zone.index import ZoneChanges
 from server.zone.validation import validate_zone
 from server.zone.version import Zone
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from tests.server.zone.versions import with_changes
-from zonemodel.name import to_wire
-from zonemodel.rrset import RRset
-from zonemodel.zonefile.codec import parse_zone_text
 
 OUTER = """$ORIGIN outer.test.
 $TTL 300

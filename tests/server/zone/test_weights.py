@@ -16,7 +16,7 @@ import pytest
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.hosted.dnssec.signer import ZoneSigner
 from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntries, build_desired
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from server.answer.matcher import Matcher
 from server.sources.hosted.content import PageLines, SnapshotContent, SnapshotHeader
 from server.sources.hosted.store import SnapshotStore

@@ -11,7 +11,7 @@ import dns.message
 import dns.rdata
 
 from controllers.api.group import ZONES
-from standalone.store.record import Event
+from dns_api.standalone.store.record import Event
 from tests.simulator.cluster import PRIMARY_PORT, Cluster, Object
 from tests.simulator.exact.checks import Observations
 from tests.simulator.exact.model import Zone

@@ -9,8 +9,8 @@ from copy import deepcopy
 from dataclasses import dataclass
 from typing import Final
 
-from kube.errors import KubeError
-from tests.cli.command import Result
+from lib.kube.errors import KubeError
+from tests.dns_api.cli.command import Result
 from tests.simulator import faults
 from tests.simulator.backends import CloudflareBackend
 from tests.simulator.cluster import Cluster, Object

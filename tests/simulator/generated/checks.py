@@ -14,8 +14,8 @@ import dns.rdata
 from dns.rdatatype import RdataType
 
 from controllers.api.group import ZONES
-from kube.leader_election import LEASES
-from standalone.store.record import Event
+from dns_api.standalone.store.record import Event
+from lib.kube.leader_election import LEASES
 from tests.conformance.drivers import Record as ProviderRecord
 from tests.simulator import faults
 from tests.simulator.cluster import NAME_SERVERS, Cluster

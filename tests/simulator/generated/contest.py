@@ -11,7 +11,7 @@ from typing import Final
 
 from controllers.api.condition import INVALID_SPEC
 from controllers.api.group import ZONE_UNITS, ZONES
-from operations.read.objects import parse_conditions
+from dns_api.operations.read.objects import parse_conditions
 from tests.simulator.cluster import Cluster, Object
 from tests.simulator.generated.dice import Dice
 from tests.simulator.generated.upgrades import FOLLOW_S, SOURCES, Installation, Release

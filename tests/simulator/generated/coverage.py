@@ -7,8 +7,8 @@ from enum import StrEnum
 from itertools import combinations
 from typing import Any, Final
 
-from cli.main import COMMANDS
-from tests.cli.command import load_command
+from dns_api.cli.main import COMMANDS
+from tests.dns_api.cli.command import load_command
 from tests.simulator.backends import BACKENDS
 from tests.simulator.generated.model import Model
 from tests.simulator.site import HOSTED

@@ -11,8 +11,8 @@ from typing import Any, Final
 from unittest.mock import patch
 
 from controllers.api.group import RECORD_SETS, ZONES
-from kube.errors import KubeError
-from tests.cli.command import Result
+from lib.kube.errors import KubeError
+from tests.dns_api.cli.command import Result
 from tests.simulator import faults
 from tests.simulator.cluster import Cluster, Object
 from tests.simulator.generated import previews

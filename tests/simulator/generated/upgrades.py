@@ -14,7 +14,8 @@ import yaml
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import ZONE_CLASSES, ZONES
-from kube.errors import Forbidden, Invalid, KubeError
+from lib.kube.errors import Forbidden, Invalid, KubeError
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from tests.simulator import faults
 from tests.simulator.backends import CloudflareBackend, Route53Backend
 from tests.simulator.cluster import INTERNAL_GROUP, NAME_SERVERS, Cluster, Features, Object
@@ -25,7 +26,6 @@ from tests.simulator.generated.reachability import PRIVATE_NETWORK, PROMISE
 from tests.simulator.generated.values import CHILD, DOMAIN, INTERNAL_CLASS, LABEL, PUBLIC_CLASS
 from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, create_namespaces, manifest
 from tools.chart import CHART, helm
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 PROVIDERS: Final = ("route53", HOSTED, "cloudflare", HOSTED)
 MAX_ATTEMPTS: Final = 20

@@ -30,14 +30,14 @@ from controllers.apps.endpoint.status.report import (
 )
 from controllers.apps.endpoint.watches import changed_domains, is_managed_by_source_controller, is_same_request
 from controllers.apps.shared.context import AppContext
-from controllers.generated.unreported import UnreportedChanges
+from controllers.derived.unreported import UnreportedChanges
 from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Controller, Requeue, Watches, same_cost
 from controllers.runtime.recorder import EventType
 from controllers.runtime.unprogrammed import UnprogrammedGauges
-from kube.errors import NotFound
-from kube.informer import Change
-from kube.objects import ObjectKey, ObjectReference
-from kube.timestamp import format_time, parse_time
+from lib.base.timestamp import format_time, parse_time
+from lib.kube.errors import NotFound
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey, ObjectReference
 
 WORKERS: Final = 16
 HOSTNAME_KIND: Final = "Hostname"

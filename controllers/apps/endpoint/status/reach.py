@@ -13,7 +13,7 @@ from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, is_usable
 from controllers.api.zone_tree import nearest_above, select_on_path
 from controllers.apps.endpoint.inputs import HostnameInputs
-from zonemodel.records import RecordType
+from lib.zonemodel.records import RecordType
 
 
 def find_undelegated(zone: Zone, inputs: HostnameInputs) -> Zone | None:

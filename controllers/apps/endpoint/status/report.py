@@ -67,8 +67,8 @@ from controllers.apps.endpoint.status.state import (
 )
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, SkippedHostname
-from kube.objects import ObjectKey
-from kube.text import format_list
+from lib.base.text import format_list
+from lib.kube.objects import ObjectKey
 
 RECORDS_RETAINED_MESSAGE = "Previously published records are kept."
 MAX_STATUS_TARGETS: Final = 2000

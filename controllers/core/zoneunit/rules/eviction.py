@@ -15,7 +15,7 @@ from controllers.core.state.inputs import ZoneInputs
 from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.draft import Draft
 from controllers.core.zoneunit.hold import Hold
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 
 def evict(draft: Draft) -> Iterable[Hold]:

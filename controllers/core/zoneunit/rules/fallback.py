@@ -17,7 +17,7 @@ from controllers.api.derived import competes_with, is_for_source
 from controllers.api.record_set import RecordSet, is_fallback
 from controllers.core.zoneunit.draft import Draft
 from controllers.core.zoneunit.rules.replacement import AWAITING_OLD_TYPE
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 AWAITING_SOURCE: Final = condition_false(
     Reason.FALLBACK, "A source publishes this name. These records take over when the source gives the name up."

@@ -18,8 +18,8 @@ from controllers.api.view_advice import advise_on_children, advise_selector
 from controllers.api.zone import BlockCause, BlockedChange
 from controllers.core.zoneunit.draft import Draft, ZoneState
 from controllers.core.zoneunit.hold import ZONE, Hold
-from kube.text import format_list, pluralize
-from zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn
+from lib.base.text import format_list, pluralize
+from lib.zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn
 
 MAX_LISTED_NAMES: Final = 10
 

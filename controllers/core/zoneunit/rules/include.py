@@ -27,7 +27,7 @@ from controllers.api.replacement import can_replace
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.zoneunit.draft import Draft, ZoneState
 from controllers.core.zoneunit.hold import POLL_S, Hold
-from zonemodel.records import RecordType
+from lib.zonemodel.records import RecordType
 
 AWAITING_COPY: Final = condition_unknown(
     Reason.RECONCILING, "The records stay until the included records that they override have been copied."

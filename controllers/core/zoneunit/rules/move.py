@@ -16,7 +16,7 @@ from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.state.places import find_failure
 from controllers.core.zoneunit.draft import Draft
 from controllers.core.zoneunit.hold import ZONE, Hold
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 AWAITING_STANDBY: Final = Hold(
     ZONE,

@@ -35,10 +35,10 @@ from controllers.core.state.inputs import (
 )
 from controllers.core.zoneunit.draft import Draft, ZoneState
 from controllers.core.zoneunit.hold import POLL_S, ZONE, Hold
-from kube.objects import ObjectKey
-from zonemodel.hostname import hostnames_of
-from zonemodel.name import APEX
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hostname import hostnames_of
+from lib.zonemodel.name import APEX
+from lib.zonemodel.records import RecordType
 
 
 def find_replacement_zone(

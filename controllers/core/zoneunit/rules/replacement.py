@@ -26,9 +26,9 @@ from controllers.api.zone import has_duplicate_owner
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.zoneunit.draft import Draft, ZoneState
 from controllers.core.zoneunit.hold import POLL_S, Hold
-from kube.objects import ObjectKey
-from zonemodel.hostname import hostnames_of
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hostname import hostnames_of
+from lib.zonemodel.records import RecordType
 
 _OTHER_ADDRESS_TYPE: Final = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}
 AWAITING_DISPLACED: Final = condition_unknown(

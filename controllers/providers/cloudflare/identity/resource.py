@@ -12,8 +12,8 @@ from controllers.api.crd import ACCEPTED, STATUS_COLUMNS, KindDefinition, Printe
 from controllers.api.meta import ApiObject, make_parser
 from controllers.providers.cloudflare.config import GROUP
 from controllers.providers.shared.api import READY, IdentityStatus
-from kube.objects import ResourceRef
-from zonemodel.model import Model
+from lib.base.model import Model
+from lib.kube.objects import ResourceRef
 
 CLOUDFLARE_IDENTITIES: Final = ResourceRef(GROUP, "v1alpha1", "cloudflareidentities", "CloudflareIdentity")
 

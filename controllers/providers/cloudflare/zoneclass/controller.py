@@ -12,9 +12,9 @@ from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.zoneclass_rules import zone_class_patches
 from controllers.runtime.controller import Controller, Watches, own_key
 from controllers.runtime.writes import send_patches
-from kube.client import Client
-from kube.informer import Informer
-from kube.objects import ObjectKey
+from lib.kube.client import Client
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey
 
 
 def setup_zone_class_controller(

@@ -53,11 +53,11 @@ from controllers.providers.shared.withdrawal import (
 )
 from controllers.runtime.controller import BATCH_DELAY_S, Channel, Controller, Requeue, Watches
 from controllers.runtime.writes import send_patches
-from kube.client import Client
-from kube.objects import ObjectKey
-from zonemodel.model import Model
-from zonemodel.name import Fqdn
-from zonemodel.records import body_field
+from lib.base.model import Model
+from lib.kube.client import Client
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import body_field
 
 PROBE_PENDING: Final = condition_unknown(Reason.RECONCILING, "Querying the zone's name servers.")
 CLASS_NOT_ACCEPTED: Final = condition_unknown(

@@ -20,10 +20,10 @@ from controllers.providers.hosted.alias.refresher import ExternalTarget, TargetR
 from controllers.providers.hosted.config import Intervals
 from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet, DesiredRecordSets, NameCache, build_desired
 from controllers.providers.hosted.zoneunit.view import PublishDecision
-from kube.objects import ObjectKey
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 
 PAUSED: Final = condition_false(
     Reason.PROVIDER_CHANGE_DEFERRED, "The alias is not being refreshed. See the Zone's conditions."

@@ -14,10 +14,10 @@ from typing import Final
 from controllers.providers.hosted.alias.lookup import ADDRESS_TYPES, Lookup, Lookups, combine_families, failure
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEntries
-from kube.objects import ObjectKey
-from zonemodel.name import APEX, Fqdn, NameTree, OwnerName, ancestors, owner_fqdn, relative_to
-from zonemodel.records import RecordType, encode_bodies
-from zonemodel.records.rdata import load_rdata
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import APEX, Fqdn, NameTree, OwnerName, ancestors, owner_fqdn, relative_to
+from lib.zonemodel.records import RecordType, encode_bodies
+from lib.zonemodel.records.rdata import load_rdata
 
 MAX_REDIRECTIONS: Final = 16
 _IP_VERSIONS: Final = {RecordType.A: 4, RecordType.AAAA: 6}

@@ -18,7 +18,7 @@ from controllers.api.transfer_limit import MAX_TRANSFERABLE_RECORDS
 from controllers.probe.address import Address
 from controllers.probe.answer import MALFORMED, MAX_RECORDS, TOO_MANY, Answer, Question
 from controllers.probe.client import TIMEOUT_S, DnsClient
-from zonemodel.records import RecordType
+from lib.zonemodel.records import RecordType
 
 ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
 _CLUSTER_SUFFIXES: Final = (".local", ".svc")

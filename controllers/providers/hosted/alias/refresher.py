@@ -15,7 +15,7 @@ from controllers.probe.delegation import system_resolvers
 from controllers.providers.hosted.alias.lookup import Lookups, resolve_target
 from controllers.providers.hosted.config import Intervals
 from controllers.runtime.controller import Controller, Requeue
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 MAX_TARGETS_PER_LANE: Final = 8
 """The number of targets that a lane resolves at once. Each takes two queries."""

@@ -14,8 +14,8 @@ from typing import Final, NamedTuple
 from dns.rdatatype import RdataType
 from dns.rdtypes.util import Bitmap
 
-from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, label_octets, owner_fqdn, to_wire
-from zonemodel.rdtype import NS, NSEC, NSEC3, RRSIG
+from lib.zonemodel.name import APEX, Fqdn, OwnerName, ancestors, label_octets, owner_fqdn, to_wire
+from lib.zonemodel.rdtype import NS, NSEC, NSEC3, RRSIG
 
 NSEC3_PARAMETERS: Final = b"\x01\x00\x00\x00\x00"
 """SHA-1 without opt-out, extra iterations or salt (RFC 9276 section 3.1)."""

@@ -24,8 +24,8 @@ from controllers.providers.hosted.zoneunit.status import compute_rollout
 from controllers.providers.hosted.zoneunit.ttl_history import UNSIGNED_UNTIL
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject, PublishDecision
 from controllers.providers.shared.places import is_on_standby
-from kube.objects import ObjectKey
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,7 +20,7 @@ from pydantic import TypeAdapter
 
 from controllers.api.delegation import describe_dnskey
 from controllers.providers.hosted.parameters import DnssecPolicy
-from kube import system
+from lib.base import system
 
 RSA_ALGORITHMS: Final = (Algorithm.RSASHA256, Algorithm.RSASHA512)
 RSA_KEY_BITS: Final = 2048

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from controllers.api.zone_tree import Servers, nearest_above, select_on_path, trusts
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, select_active
 from controllers.providers.shared.context import DOMAIN_INDEX, ZONE_INDEX
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey
-from zonemodel.name import ancestors
-from zonemodel.records import RecordType
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import ancestors
+from lib.zonemodel.records import RecordType
 
 
 @dataclass(frozen=True, slots=True)

@@ -62,12 +62,12 @@ from controllers.providers.hosted.zoneunit.ttl_history import MAX_CACHE_TTL_S
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject, PublishAction, PublishDecision
 from controllers.providers.shared.context import ANCESTOR_INDEX, ControllerContext
 from controllers.providers.shared.gauges import DNSSEC_ERROR, SIGNATURE_EXPIRY
-from kube.client import Client
-from kube.errors import AlreadyExists, Conflict, KubeError, RetryableError
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey
-from zonemodel.name import ancestors
-from zonemodel.records import RecordType
+from lib.kube.client import Client
+from lib.kube.errors import AlreadyExists, Conflict, KubeError, RetryableError
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import ancestors
+from lib.zonemodel.records import RecordType
 
 _log = structlog.get_logger(__name__)
 

@@ -23,9 +23,9 @@ from controllers.providers.hosted.dnssec.managed_parent import ManagedParent, ch
 from controllers.providers.hosted.dnssec.rollover import ParentDS
 from controllers.providers.shared.context import DOMAIN_INDEX, ControllerContext
 from controllers.runtime.controller import Channel, Controller, Requeue
-from kube.informer import Change
-from kube.objects import ObjectKey
-from zonemodel import rdtype
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey
+from lib.zonemodel import rdtype
 
 TIMEOUT_S: Final = 3.0
 BUDGET_S: Final = 30.0

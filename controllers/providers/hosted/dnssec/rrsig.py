@@ -15,8 +15,8 @@ from dns.dnssecalgs.base import GenericPrivateKey
 from dns.rdataclass import IN
 from dns.rdatatype import RdataType
 
-from zonemodel.name import WireName, to_wire
-from zonemodel.records.rdata import canonical_rdata
+from lib.zonemodel.name import WireName, to_wire
+from lib.zonemodel.records.rdata import canonical_rdata
 
 _LOWERCASED_TYPES: Final = frozenset(
     RdataType[name]

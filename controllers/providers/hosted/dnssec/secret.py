@@ -10,8 +10,8 @@ from typing import Any, Final
 
 from controllers.api.group import DNSSEC_LABEL, GROUP
 from controllers.providers.hosted.dnssec.keys import KeyRing, parse_ring
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 RETIRE_ANNOTATION: Final = f"{GROUP}/retire-keys"
 """The space-separated IDs of the keys to roll over."""

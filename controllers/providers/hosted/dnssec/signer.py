@@ -23,14 +23,14 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     SnapshotEntry,
     changed_keys,
 )
-from zonemodel.hosted_zone import SIGNER_TYPES, HostedRecordSet, Variant
-from zonemodel.model import encode_canonical
-from zonemodel.name import APEX, OwnerName, WireName, ancestors, owner_fqdn, to_wire
-from zonemodel.rdtype import CDNSKEY, CDS, DNSKEY, DS, NS, NSEC3PARAM, RRSIG, SOA
-from zonemodel.records import encode_bodies
-from zonemodel.records.rdata import parse_rdata
-from zonemodel.rrset import RRset
-from zonemodel.snapshot import Snapshot, apex_soa, encode_values, name_server_addresses, page_index, rrsets
+from lib.base.model import encode_canonical
+from lib.zonemodel.hosted_zone import SIGNER_TYPES, HostedRecordSet, Variant
+from lib.zonemodel.name import APEX, OwnerName, WireName, ancestors, owner_fqdn, to_wire
+from lib.zonemodel.rdtype import CDNSKEY, CDS, DNSKEY, DS, NS, NSEC3PARAM, RRSIG, SOA
+from lib.zonemodel.records import encode_bodies
+from lib.zonemodel.records.rdata import parse_rdata
+from lib.zonemodel.rrset import RRset
+from lib.zonemodel.snapshot import Snapshot, apex_soa, encode_values, name_server_addresses, page_index, rrsets
 
 MAX_DNSKEY_TTL_S: Final = 3600
 CLOCK_SKEW_S: Final = 3600

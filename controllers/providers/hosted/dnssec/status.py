@@ -11,8 +11,8 @@ from pydantic import Field
 
 from controllers.providers.hosted.dnssec.keys import Key, KeyRing, KeyState, Role, ds_record
 from controllers.providers.hosted.dnssec.rollover import end_of_life_s
-from kube.timestamp import format_time
-from zonemodel.model import Model
+from lib.base.model import Model
+from lib.base.timestamp import format_time
 
 
 class Phase(StrEnum):

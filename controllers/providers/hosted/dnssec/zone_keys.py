@@ -17,7 +17,7 @@ from controllers.providers.hosted.dnssec.signer import SigningConfig, is_key_rrs
 from controllers.providers.hosted.dnssec.status import NextAction, Phase, next_action
 from controllers.providers.hosted.zoneunit.publisher import Signing
 from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet, DesiredRecordSets, NameCache
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 RESERVED: Final = "type: the apex DNSKEY, CDS and CDNSKEY records of a signed zone are generated; delete this RecordSet"
 

@@ -22,16 +22,16 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     SnapshotEntries,
     SnapshotEntry,
 )
-from zonemodel import nsec3, rdtype
-from zonemodel.field import Field
-from zonemodel.hosted_zone import MAX_NAME_SERVERS, SOA, HostedRecordSet, NameServer, wire_type
-from zonemodel.name import APEX, WireName, is_within, wire_labels
-from zonemodel.protocol.rdata import canonicalize_rdata, read_name
-from zonemodel.protocol.record import Record, read_soa
-from zonemodel.protocol.sequence import Axfr, Ixfr, TransferResult
-from zonemodel.records import MAX_TTL_S
-from zonemodel.records.model import labels_text, name_text, require_host
-from zonemodel.snapshot import Snapshot
+from lib.base.field import Field
+from lib.zonemodel import nsec3, rdtype
+from lib.zonemodel.hosted_zone import MAX_NAME_SERVERS, SOA, HostedRecordSet, NameServer, wire_type
+from lib.zonemodel.name import APEX, WireName, is_within, wire_labels
+from lib.zonemodel.protocol.rdata import canonicalize_rdata, read_name
+from lib.zonemodel.protocol.record import Record, read_soa
+from lib.zonemodel.protocol.sequence import Axfr, Ixfr, TransferResult
+from lib.zonemodel.records import MAX_TTL_S
+from lib.zonemodel.records.model import labels_text, name_text, require_host
+from lib.zonemodel.snapshot import Snapshot
 
 MAX_RECORDS: Final = 200_000
 MAX_COPY_BYTES: Final = 64 * 1024 * 1024

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from controllers.providers.hosted.secondary.copy import InvalidCopyError, ZoneCopy, build_copy
-from zonemodel.name import WireName
-from zonemodel.protocol.client import Budget, Client, PrimaryError
+from lib.zonemodel.name import WireName
+from lib.zonemodel.protocol.client import Budget, Client, PrimaryError
 
 TRANSFER_TIMEOUT_S: Final = 600.0
 MAX_TRANSFER_BYTES: Final = 96 * 1024 * 1024

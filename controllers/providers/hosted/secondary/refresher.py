@@ -20,16 +20,16 @@ from controllers.providers.hosted.parameters import is_allowed_primary, parse_ad
 from controllers.providers.hosted.secondary.copy import ZoneCopy
 from controllers.providers.hosted.secondary.primary import Primary
 from controllers.runtime.controller import Controller, Requeue
-from kube import system
-from kube.client import Client
-from kube.errors import Forbidden, KubeError, NotFound
-from kube.objects import ObjectKey
-from kube.ratelimit import Backoff
-from zonemodel.name import to_wire
-from zonemodel.protocol.client import Budget, PrimaryError
-from zonemodel.protocol.client import Client as DnsClient
-from zonemodel.protocol.record import is_newer
-from zonemodel.protocol.tsig import TsigKey
+from lib.base import system
+from lib.base.ratelimit import Backoff
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, KubeError, NotFound
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import to_wire
+from lib.zonemodel.protocol.client import Budget, PrimaryError
+from lib.zonemodel.protocol.client import Client as DnsClient
+from lib.zonemodel.protocol.record import is_newer
+from lib.zonemodel.protocol.tsig import TsigKey
 
 ALGORITHMS: Final = ("hmac-sha256", "hmac-sha384", "hmac-sha512")
 MAX_NAMESPACE_BYTES: Final = 128 * 1024 * 1024

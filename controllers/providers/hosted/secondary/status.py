@@ -6,7 +6,7 @@ from typing import Annotated
 
 from pydantic import Field
 
-from zonemodel.model import Model
+from lib.base.model import Model
 
 
 class SecondaryStatus(Model):

@@ -19,13 +19,13 @@ from controllers.providers.hosted.zoneunit.generated import GeneratedZone, Gener
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey
 from controllers.providers.hosted.zoneunit.view import HostedView, PublishAction, PublishDecision
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter
-from kube.client import Client
-from kube.objects import ObjectKey
-from kube.text import format_list, pluralize
-from kube.timestamp import format_time
-from zonemodel.hosted_zone import SIGNER_TYPES, SecondaryState
-from zonemodel.name import APEX
-from zonemodel.snapshot import Snapshot, name_server_addresses
+from lib.base.text import format_list, pluralize
+from lib.base.timestamp import format_time
+from lib.kube.client import Client
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import SIGNER_TYPES, SecondaryState
+from lib.zonemodel.name import APEX
+from lib.zonemodel.snapshot import Snapshot, name_server_addresses
 
 FIRST_TRANSFER: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Waiting for the first transfer.")
 REFRESHING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Refreshing the zone.")

@@ -15,9 +15,9 @@ from controllers.providers.hosted.served.validate import ExpectedZone, find_prob
 from controllers.providers.hosted.zoneunit.view import ManifestObject
 from controllers.providers.shared.gauges import SERVED_ZONE_INVALID
 from controllers.runtime.controller import Channel, Controller, Requeue
-from kube import system
-from kube.objects import ObjectKey
-from zonemodel.hosted_zone import ServerState
+from lib.base import system
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import ServerState
 
 MAX_ZONES_PER_S: Final = 2
 """With many zones, the interval grows so that the total cost stays the same."""

@@ -8,8 +8,8 @@ from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.zoneclass_rules import zone_class_patches
 from controllers.runtime.controller import Controller, Watches, own_key, same_cost
 from controllers.runtime.writes import send_patches
-from kube.client import Client
-from kube.objects import ObjectKey
+from lib.kube.client import Client
+from lib.kube.objects import ObjectKey
 
 
 def setup_zone_class_controller(client: Client, context: ControllerContext, watches: Watches) -> Controller[ObjectKey]:

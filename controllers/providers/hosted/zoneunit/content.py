@@ -31,9 +31,9 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     SnapshotEntry,
 )
 from controllers.providers.shared.dangling import DANGLING_TARGET, PublishedRecord, find_dangling
-from kube.objects import ObjectKey
-from zonemodel.name import Fqdn, OwnerName
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn, OwnerName
+from lib.zonemodel.records import RecordType
 
 MAX_TYPES_PER_NAME: Final = 300
 """The signatures of a name are one entry, which must fit in a page."""

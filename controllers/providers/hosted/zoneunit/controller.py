@@ -76,10 +76,10 @@ from controllers.providers.shared.view import find_managed_main
 from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Channel, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventType
 from controllers.runtime.writes import send_patches
-from kube import own_writes
-from kube.client import Client
-from kube.informer import Change
-from kube.objects import ObjectKey, ObjectReference
+from lib.kube import own_writes
+from lib.kube.client import Client
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey, ObjectReference
 
 CREATED: Final = "HostedZoneCreated"
 DELETED: Final = "HostedZoneDeleted"

@@ -9,7 +9,7 @@ from typing import Any
 from controllers.api.condition import ConditionResult
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntries
-from zonemodel.hosted_zone import SecondaryState
+from lib.zonemodel.hosted_zone import SecondaryState
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,9 +19,9 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     changed_keys,
     stored_bytes,
 )
-from zonemodel.hosted_zone import SIGNER_TYPES
-from zonemodel.name import APEX
-from zonemodel.snapshot import page_count_for, page_digest, page_index, page_name, snapshot_digest
+from lib.zonemodel.hosted_zone import SIGNER_TYPES
+from lib.zonemodel.name import APEX
+from lib.zonemodel.snapshot import page_count_for, page_digest, page_index, page_name, snapshot_digest
 
 MAX_PAGE_BYTES: Final = 256 * 1024
 """The limit on the stored size of a page with several entries. Managed fields can triple it, and etcd allows 1.5 MiB."""

@@ -6,8 +6,8 @@ from typing import Final
 
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey
 from controllers.providers.shared.status import invalid_item_result
-from zonemodel.name import APEX, ancestors
-from zonemodel.records import RecordType
+from lib.zonemodel.name import APEX, ancestors
+from lib.zonemodel.records import RecordType
 
 CNAME_AT_NAME_SERVER: Final = invalid_item_result(
     "name: must not be a CNAME at, or a DNAME above, a name that the ZoneClass uses for a name server (RFC 2181 section 10.3)"

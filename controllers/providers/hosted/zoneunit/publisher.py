@@ -55,12 +55,12 @@ from controllers.providers.hosted.zoneunit.writer import DamagedSnapshot, Hosted
 from controllers.providers.shared.view import ItemCache
 from controllers.runtime.metrics import DRIFT_REPAIRS
 from controllers.runtime.writes import run_concurrently
-from kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError
-from kube.objects import ObjectKey
-from zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION, ServerState
-from zonemodel.name import Fqdn
-from zonemodel.rrset import RRset
-from zonemodel.snapshot import rrsets
+from lib.kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION, ServerState
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.rrset import RRset
+from lib.zonemodel.snapshot import rrsets
 
 _log = structlog.get_logger(__name__)
 

@@ -7,9 +7,9 @@ from datetime import datetime
 from typing import Final
 
 from controllers.providers.hosted.zoneunit.view import ManifestObject
-from zonemodel.hosted_zone import SOA, ServerState, ServerStatus
-from zonemodel.protocol.record import is_newer
-from zonemodel.snapshot import next_serial
+from lib.zonemodel.hosted_zone import SOA, ServerState, ServerStatus
+from lib.zonemodel.protocol.record import is_newer
+from lib.zonemodel.snapshot import next_serial
 
 SERIAL_MODULUS: Final = 2**32
 MAX_INCREMENT: Final = 2**31 - 1

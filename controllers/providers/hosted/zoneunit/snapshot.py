@@ -11,13 +11,13 @@ from typing import Final, NamedTuple
 from controllers.api.condition import ConditionResult
 from controllers.api.routing import ROUTING, WeightedRouting, build_policy, parse_routing
 from controllers.api.zone_unit import UnitRecordSet
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hosted_zone import HostedRecordSet, Variant
-from zonemodel.model import encode_canonical
-from zonemodel.name import Fqdn, OwnerName, to_wire, validate_name_length
-from zonemodel.overlay import OverlayDict
-from zonemodel.records import RecordType, body_field, encode_bodies
-from zonemodel.rrset import MAX_ANSWER_OCTETS, answer_octets
+from lib.base.model import encode_canonical
+from lib.base.overlay import OverlayDict
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.hosted_zone import HostedRecordSet, Variant
+from lib.zonemodel.name import Fqdn, OwnerName, to_wire, validate_name_length
+from lib.zonemodel.records import RecordType, body_field, encode_bodies
+from lib.zonemodel.rrset import MAX_ANSWER_OCTETS, answer_octets
 
 DEFAULT_TTL_S: Final = 300
 MAX_ENTRY_BYTES: Final = 512 * 1024

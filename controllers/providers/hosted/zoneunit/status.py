@@ -35,9 +35,9 @@ from controllers.providers.hosted.zoneunit.stale import StaleServers, StaleServe
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject, PublishAction, PublishDecision
 from controllers.providers.shared.dangling import DANGLING_TARGET
 from controllers.providers.shared.status import ItemResult, ZoneResult, invalid_item_result
-from kube.objects import ObjectKey
-from kube.text import format_list
-from zonemodel.hosted_zone import ServerState, ServerStatus
+from lib.base.text import format_list
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import ServerState, ServerStatus
 
 MAX_SERVERS_IN_MESSAGE: Final = 5
 ZONE_PROGRAMMED: Final = ConditionResult(

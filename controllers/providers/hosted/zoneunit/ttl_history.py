@@ -21,10 +21,10 @@ from controllers.providers.shared.ttl_history import (
     TtlHistory,
     address_hints,
 )
-from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec
-from zonemodel.records import encode_bodies
-from zonemodel.records.address import format_address
-from zonemodel.records.rdata import load_rdata
+from lib.zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec
+from lib.zonemodel.records import encode_bodies
+from lib.zonemodel.records.address import format_address
+from lib.zonemodel.records.rdata import load_rdata
 
 TTL_HISTORY: Final = f"{GROUP}/ttl-history"
 UNSIGNED_UNTIL: Final = f"{GROUP}/unsigned-cached-until"

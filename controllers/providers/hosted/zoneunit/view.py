@@ -49,10 +49,10 @@ from controllers.providers.shared.view import (
     is_managed_unit,
 )
 from controllers.providers.shared.zoneclass_rules import evaluate_zone_class
-from kube.client import Client
-from kube.informer import Informer
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hosted_zone import (
+from lib.kube.client import Client
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.hosted_zone import (
     AWAITS_CUT_ANNOTATION,
     DEFAULT_SERVER_GROUP,
     HostedZoneSpec,
@@ -62,7 +62,7 @@ from zonemodel.hosted_zone import (
     group_of_labels,
     group_service,
 )
-from zonemodel.name import Fqdn
+from lib.zonemodel.name import Fqdn
 
 
 @dataclass(frozen=True, slots=True)

@@ -30,11 +30,11 @@ from controllers.providers.shared.withdrawal import (
     build_withdrawal_statuses,
     probe_key_for,
 )
-from kube import system
-from kube.objects import ObjectKey
-from zonemodel.hosted_zone import HostedRecordSet, NameServer
-from zonemodel.name import APEX, Fqdn, NameTree, OwnerName, relative_to
-from zonemodel.records import RecordType
+from lib.base import system
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import HostedRecordSet, NameServer
+from lib.zonemodel.name import APEX, Fqdn, NameTree, OwnerName, relative_to
+from lib.zonemodel.records import RecordType
 
 MAX_CNAME_CHAIN: Final = 16
 WILDCARD_PROBE_LABEL: Final = "nonexistent-wildcard-probe"

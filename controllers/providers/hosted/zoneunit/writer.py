@@ -16,10 +16,10 @@ from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.zoneunit.layout import PagePlan, SnapshotLayout
 from controllers.providers.hosted.zoneunit.view import HostedObject, ManifestObject, PageObject, parse_hosted_object
 from controllers.runtime.writes import Patch, run_concurrently, send_patch
-from kube.client import Client
-from kube.errors import AlreadyExists, Conflict, KubeError, NotFound
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hosted_zone import (
+from lib.kube.client import Client
+from lib.kube.errors import AlreadyExists, Conflict, KubeError, NotFound
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.hosted_zone import (
     DEFAULT_SERVER_GROUP,
     HostedRecordSet,
     HostedZoneSpec,
@@ -28,7 +28,7 @@ from zonemodel.hosted_zone import (
     Source,
     group_labels,
 )
-from zonemodel.snapshot import MissingPages, Snapshot, SnapshotError, assemble, record_sets_digest
+from lib.zonemodel.snapshot import MissingPages, Snapshot, SnapshotError, assemble, record_sets_digest
 
 _log = structlog.get_logger(__name__)
 

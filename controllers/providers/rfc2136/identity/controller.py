@@ -29,10 +29,10 @@ from controllers.providers.shared.reporter import replace_status, report_identit
 from controllers.providers.shared.secret_identity import describe_forbidden, read_secret_text
 from controllers.runtime.controller import Channel, Controller, Requeue, Watches, own_key
 from controllers.runtime.writes import send_patches
-from kube.client import Client
-from kube.errors import Forbidden, NotFound
-from kube.informer import Informer
-from kube.objects import ObjectKey
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, NotFound
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey
 
 
 class KeyRing:

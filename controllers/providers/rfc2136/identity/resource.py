@@ -16,10 +16,10 @@ from controllers.probe.address import ADDRESS_SYNTAX, parse_server
 from controllers.providers.rfc2136.config import GROUP
 from controllers.providers.shared.api import READY, IdentityStatus
 from controllers.providers.shared.secret_identity import validate_identity_status, validate_secret_ref
-from kube.objects import ResourceRef
-from zonemodel.field import Field, FieldError, FieldErrorType, validate_enum
-from zonemodel.model import Model
-from zonemodel.name import validate_domain_name
+from lib.base.field import Field, FieldError, FieldErrorType, validate_enum
+from lib.base.model import Model
+from lib.kube.objects import ResourceRef
+from lib.zonemodel.name import validate_domain_name
 
 RFC2136_IDENTITIES: Final = ResourceRef(GROUP, "v1alpha1", "rfc2136identities", "RFC2136Identity")
 ALGORITHMS: Final = ("hmac-sha1", "hmac-sha224", "hmac-sha256", "hmac-sha384", "hmac-sha512")

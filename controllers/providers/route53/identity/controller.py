@@ -31,10 +31,10 @@ from controllers.providers.shared.credential_schedule import CredentialCheck, Cr
 from controllers.providers.shared.reporter import replace_status, report_identity_error
 from controllers.runtime.controller import Controller, Requeue, Watches, own_key
 from controllers.runtime.writes import send_patches
-from kube.client import Client
-from kube.informer import Informer
-from kube.objects import ObjectKey
-from kube.ratelimit import Backoff
+from lib.base.ratelimit import Backoff
+from lib.kube.client import Client
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey
 
 READY_MESSAGE: Final = "The credentials are valid for the account in spec.accountID."
 ACCOUNT_MISMATCH_MESSAGE: Final = (

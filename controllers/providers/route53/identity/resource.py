@@ -12,9 +12,9 @@ from controllers.api.crd import ACCEPTED, STATUS_COLUMNS, KindDefinition, Printe
 from controllers.api.meta import ApiObject, make_parser
 from controllers.providers.route53.config import GROUP
 from controllers.providers.shared.api import READY, IdentityStatus
-from kube.objects import ResourceRef
-from zonemodel.model import Model
-from zonemodel.records.model import ATOMIC_LIST
+from lib.base.model import Model
+from lib.kube.objects import ResourceRef
+from lib.zonemodel.records.model import ATOMIC_LIST
 
 ROUTE53_IDENTITIES: Final = ResourceRef(GROUP, "v1alpha1", "route53identities", "Route53Identity")
 ACCEPTED_TYPE: Final = "Accepted"

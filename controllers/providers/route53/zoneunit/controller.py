@@ -11,9 +11,9 @@ from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.reconciler import Lifecycle
 from controllers.runtime.controller import BATCH_DELAY_S, Controller, Watches
 from controllers.runtime.writes import send_patches
-from kube.client import Client
-from kube.informer import Informer
-from kube.objects import ObjectKey
+from lib.kube.client import Client
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey
 
 GATHER_S: Final = 3 * BATCH_DELAY_S
 """The core can write the A and AAAA records of a hostname one pause apart. This delay lets them share a batch."""

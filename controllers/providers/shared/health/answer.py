@@ -9,7 +9,7 @@ from controllers.api.condition import ConditionResult, ConditionStatus, Reason, 
 from controllers.api.routing import MAX_ID_CHARS, MAX_WEIGHT, ROUTING, HealthState, Policy, ValueHealth
 from controllers.api.switches import HEALTH_CHECK_LIMIT, HEALTH_CHECKS
 from controllers.api.zone_unit import UnitRecordSet
-from kube.text import format_list
+from lib.base.text import format_list
 
 LIMIT_REACHED: Final = "the namespace has reached its limit of"
 MAX_VALUES_IN_MESSAGE: Final = 3

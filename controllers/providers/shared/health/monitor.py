@@ -23,7 +23,7 @@ from controllers.providers.shared.health.check import Checker, Outcome, Result, 
 from controllers.providers.shared.health.networks import AllowedNetworks
 from controllers.runtime.controller import Controller, Requeue
 from controllers.runtime.metrics import HEALTH_CHECKS
-from kube import system
+from lib.base import system
 
 DEFAULT_NAMESPACE_LIMIT: Final = 100
 START_RATE_PER_S: Final = 100

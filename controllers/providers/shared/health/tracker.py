@@ -35,9 +35,9 @@ from controllers.providers.shared.health.selection import OtherFamily, Selection
 from controllers.providers.shared.status import ItemHealth, ItemResult, ZoneUnitItem
 from controllers.runtime.controller import Channel
 from controllers.runtime.recorder import EventRecorder, EventType
-from kube.objects import ObjectKey, ObjectReference
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
+from lib.kube.objects import ObjectKey, ObjectReference
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 
 ItemT = TypeVar("ItemT", bound=ZoneUnitItem)
 _OTHER_FAMILY: Final = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}

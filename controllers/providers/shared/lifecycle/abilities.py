@@ -15,9 +15,9 @@ from controllers.api.replacement import involves_cname
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord, RemoteZone, ZoneSearch
 from controllers.providers.shared.lifecycle.state import ZoneChange
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordType
 from ownership.backends.protocol import Backend as OwnershipBackend
-from zonemodel.records import RecordType
 
 
 class RoutingPeers(Protocol):

@@ -37,8 +37,8 @@ from controllers.providers.shared.api import READY, RECORD_DELETION_ERROR, Delet
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Identities, Identity, Parameters
 from controllers.providers.shared.view import IDENTITY_REASONS, PROPAGATED_REASONS, ZoneUnitView, evaluate_unit_class
 from controllers.providers.shared.zoneclass_errors import forbid_identity_ref
-from kube.objects import ObjectKey
-from zonemodel.model import Model
+from lib.base.model import Model
+from lib.kube.objects import ObjectKey
 
 ZONE_PROPAGATED_REASONS: Final = PROPAGATED_REASONS | IDENTITY_REASONS
 """ZoneClass condition reasons that are copied to its Zones."""

@@ -19,8 +19,8 @@ from controllers.providers.shared.lifecycle.model import Change, Listing
 from controllers.providers.shared.lifecycle.peers import desired_members_of
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
-from kube.objects import ObjectKey
-from kube.text import format_list
+from lib.base.text import format_list
+from lib.kube.objects import ObjectKey
 from ownership.member import Member
 from ownership.naming import quote
 

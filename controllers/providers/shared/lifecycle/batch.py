@@ -23,8 +23,8 @@ from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, P
 from controllers.providers.shared.lifecycle.model import BatchLimits, BatchSize, Change, Receipt, RemoteZone
 from controllers.providers.shared.lifecycle.plan import Plan, total_size
 from controllers.providers.shared.lifecycle.protocol import Backend
-from kube import system
-from kube.objects import ObjectKey
+from lib.base import system
+from lib.kube.objects import ObjectKey
 
 MAX_RETRIES_PER_SYNC: Final = 1000
 """The most rejected changes that one sync retries in separate requests.

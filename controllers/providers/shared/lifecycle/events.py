@@ -12,7 +12,7 @@ from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.move import zone_of_place
 from controllers.api.proxy import ProxyDecision
 from controllers.runtime.recorder import EventRecorder, EventType
-from kube.objects import ObjectKey, ObjectReference
+from lib.kube.objects import ObjectKey, ObjectReference
 
 ADOPTED: Final = "ExternalResourceAdopted"
 DELETED: Final = "ExternalResourceDeleted"

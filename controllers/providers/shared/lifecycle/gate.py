@@ -24,13 +24,13 @@ from controllers.providers.shared.lifecycle.peers import is_routed, set_identifi
 from controllers.providers.shared.lifecycle.plan import Plan, States, refuse_reserved
 from controllers.providers.shared.lifecycle.registry import HOST_TYPES
 from controllers.providers.shared.lifecycle.state import RecordSetState
-from kube.objects import ObjectKey
-from kube.text import format_list
+from lib.base.text import format_list
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hostname import hostnames_of
+from lib.zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn
+from lib.zonemodel.records import RecordType, encode_bodies
+from lib.zonemodel.records.txt import join_strings
 from ownership.external_dns import HERITAGE
-from zonemodel.hostname import hostnames_of
-from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn
-from zonemodel.records import RecordType, encode_bodies
-from zonemodel.records.txt import join_strings
 
 _TRAFFIC_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.HTTPS, RecordType.SVCB})
 """The types that decide where a hostname's traffic goes. An alias is listed with the type that it answers with."""

@@ -33,13 +33,13 @@ from controllers.providers.shared.lifecycle.peers import is_peer, is_routed, set
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import Codec
 from controllers.providers.shared.lifecycle.registry import HOST_TYPES, Heir
+from lib.zonemodel.hostname import hostnames_of, is_proof
+from lib.zonemodel.name import Fqdn, relative_to
+from lib.zonemodel.records import RecordType
 from ownership.entry import TENANT_KEY, Entry
 from ownership.naming import tenant_tag
 from ownership.policy import is_released
 from ownership.view import RecordKey
-from zonemodel.hostname import hostnames_of, is_proof
-from zonemodel.name import Fqdn, relative_to
-from zonemodel.records import RecordType
 
 
 @dataclass(frozen=True, slots=True)

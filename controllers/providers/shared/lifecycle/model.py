@@ -18,9 +18,9 @@ from controllers.api.proxy import ProxyDecision
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.api import AdoptionMatch
 from controllers.providers.shared.status import ProviderFields
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 from ownership.view import RecordKey
-from zonemodel.name import Fqdn
 
 
 @dataclass(frozen=True, slots=True)

@@ -41,11 +41,11 @@ from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.registry import read_entries
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.status import invalid_item_result
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn, relative_to
+from lib.zonemodel.records import RecordType
 from ownership.entry import Entry
 from ownership.view import RecordKey
-from zonemodel.name import Fqdn, relative_to
-from zonemodel.records import RecordType
 
 MAX_CLOCK_SKEW: Final = timedelta(seconds=5)
 """The tolerance when a record's creation time is compared with the time of a listing. The service reports both."""

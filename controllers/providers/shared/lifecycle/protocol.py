@@ -19,10 +19,10 @@ from controllers.providers.shared.lifecycle.events import ZoneEvents
 from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone
 from controllers.providers.shared.lifecycle.state import DefaultFormat, StateFormat
 from controllers.providers.shared.ownership import ImportRegistry, OwnershipParameter
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 from ownership.member import Member
 from ownership.policy import Members
-from zonemodel.name import Fqdn
 
 
 class Codec(Protocol):
@@ -75,7 +75,7 @@ class Backend(Protocol):
 
     A manager that has lost the Lease must not write, so the lifecycle then cancels a running method at any `await`.
     That does not stop other tasks or threads. A method that writes from another task must wrap its work in
-    `kube.fencing.fenced`. A method that writes from a thread must call `assert_leading` in the thread.
+    `lib.kube.fencing.fenced`. A method that writes from a thread must call `assert_leading` in the thread.
     """
 
     @property

@@ -39,11 +39,11 @@ from controllers.providers.shared.view import (
 )
 from controllers.runtime.controller import Requeue, earlier_errors
 from controllers.runtime.metrics import observe_provider_calls
-from kube import system
-from kube.fencing import fenced
-from kube.objects import ObjectKey
-from kube.ratelimit import Backoff, TokenBucket
-from zonemodel.name import Fqdn
+from lib.base import system
+from lib.base.ratelimit import Backoff, TokenBucket
+from lib.kube.fencing import fenced
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 
 BULK_RECORDS: Final = 20
 """A zone with more unfinished RecordSets than this is doing bulk work, and sends changes only once per poll interval.

@@ -51,9 +51,9 @@ from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
 from controllers.runtime.metrics import DRIFT_REPAIRS
 from controllers.runtime.recorder import EventType
-from kube.fairness import TimeSlice
-from kube.objects import ObjectKey
-from zonemodel.name import Fqdn
+from lib.base.fairness import TimeSlice
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 
 SENDING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The change is about to be sent.")
 SUBMITTED: Final = condition_false(

@@ -21,9 +21,9 @@ from controllers.providers.shared.lifecycle.model import RemoteRecord
 from controllers.providers.shared.lifecycle.peers import set_identifier_of
 from controllers.providers.shared.lifecycle.protocol import Codec
 from controllers.providers.shared.ownership import NAMESPACE_PATTERN, ImportRegistry
+from lib.zonemodel.records import RecordType
 from ownership.external_dns import TYPE_TEMPLATE, Affix, parse_txt_name, parse_txt_value
 from ownership.member import MemberType
-from zonemodel.records import RecordType
 
 HOST_TYPES: Final = frozenset({"A", "AAAA", "CNAME"})
 SHARED_OWNER_ID: Final = "default"

@@ -23,9 +23,9 @@ from controllers.providers.shared.lifecycle.registry import HOST_TYPES, read_ent
 from controllers.providers.shared.lifecycle.selection import PLAIN_NAME
 from controllers.providers.shared.ownership import ImportRegistry
 from controllers.runtime.recorder import EventType
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import is_at_or_below, validate_absolute_name
 from ownership.external_dns import format_txt_name, parse_txt_name
-from zonemodel.name import is_at_or_below, validate_absolute_name
 
 
 @dataclass(frozen=True, slots=True)

@@ -29,12 +29,12 @@ from controllers.providers.shared.lifecycle.model import Listing, RemoteRecord, 
 from controllers.providers.shared.lifecycle.protocol import Backend, Codec, Parameters
 from controllers.providers.shared.lifecycle.registry import Heir, find_imports, without_releases
 from controllers.runtime.recorder import EventType
-from kube.text import format_list, pluralize
+from lib.base.model import Model
+from lib.base.text import format_list, pluralize
 from ownership.backends.protocol import Backend as OwnershipBackend
 from ownership.errors import OwnershipError
 from ownership.naming import OwnerID, owner_hash, state_hash
 from ownership.state import read_state
-from zonemodel.model import Model
 
 IMPORTING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Reading the registry of external-dns.")
 MAX_STATE_BYTES: Final = 384 * 1024

@@ -13,12 +13,12 @@ from controllers.providers.shared.api import parse_adoption
 from controllers.providers.shared.lifecycle.abilities import Alterations, CodecAbilities
 from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item, Receipt
 from controllers.providers.shared.lifecycle.protocol import Codec
+from lib.zonemodel.name import APEX, Fqdn, OwnerName, owner_fqdn, validate_name_length
+from lib.zonemodel.records import MAX_TTL_S, RecordType, body_field, encode_bodies
+from lib.zonemodel.records.rdata import canonical_rdata
+from lib.zonemodel.records.txt import join_strings
 from ownership.member import Member
 from ownership.policy import Members
-from zonemodel.name import APEX, Fqdn, OwnerName, owner_fqdn, validate_name_length
-from zonemodel.records import MAX_TTL_S, RecordType, body_field, encode_bodies
-from zonemodel.records.rdata import canonical_rdata
-from zonemodel.records.txt import join_strings
 
 _RECORD_OVERHEAD_OCTETS: Final = 12
 """The octets that a record takes in a DNS message, in addition to its data and the text of its name.

@@ -29,7 +29,7 @@ from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTr
 from controllers.providers.shared.lifecycle.plan import Plan, Planner, States
 from controllers.providers.shared.lifecycle.registry_import import ImportPhase
 from controllers.providers.shared.lifecycle.store import StatusStore
-from kube.fairness import TimeSlice
+from lib.base.fairness import TimeSlice
 
 Inputs = TypeVar("Inputs")
 Rule = Callable[[list[Plan], Inputs], Iterable[Plan]]

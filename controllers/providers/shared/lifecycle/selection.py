@@ -18,8 +18,8 @@ from controllers.providers.shared.lifecycle.gate import hostnames_controlled, is
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.protocol import Codec
 from controllers.providers.shared.lifecycle.store import StatusStore
-from kube.objects import ObjectKey
-from zonemodel.name import Fqdn
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 
 FEW_NAMES: Final = 3
 """Up to this many names may be read one by one, even if listing the whole zone would take fewer requests.

@@ -32,7 +32,7 @@ from controllers.providers.shared.reporter import StatusReporter
 from controllers.providers.shared.status import ItemHealth, ItemResult, ProviderFields, ZoneResult, invalid_item_result
 from controllers.providers.shared.view import ZoneUnitView
 from controllers.runtime.writes import PatchSequence
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from ownership.naming import OwnerID
 
 SendPatches = Callable[[Iterable[PatchSequence]], Awaitable[None]]

@@ -11,8 +11,8 @@ from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.zoneclass_rules import zone_class_patches
 from controllers.runtime.controller import Controller, Watches, own_key
 from controllers.runtime.writes import send_patches
-from kube.client import Client
-from kube.objects import ObjectKey
+from lib.kube.client import Client
+from lib.kube.objects import ObjectKey
 
 
 def setup_zone_class_controller(

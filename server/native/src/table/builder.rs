@@ -11,9 +11,9 @@ use crate::table::zone::{Editor, Zone};
 use crate::zonefile::{Record, Source};
 
 const PARTITION_BITS: u32 = 6;
-/// The largest RDATA that fits in a response to any question. Must match the limit in `zonemodel.rrset`.
+/// The largest RDATA that fits in a response to any question. Must match the limit in `lib.zonemodel.rrset`.
 const MAX_RDATA_LEN: usize = 65535 - 282 - 12;
-/// The limits of `zonemodel/nsec3.py`.
+/// The limits of `lib/zonemodel/nsec3.py`.
 const MAX_NSEC3_ITERATIONS: u16 = 50;
 const MAX_NSEC3_SALT_OCTETS: u8 = 32;
 

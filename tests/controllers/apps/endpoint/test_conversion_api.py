@@ -26,10 +26,10 @@ from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.core.webhook.server import ServingCertificate, WebhookServer
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
-from kube.client import Client
-from kube.transport import ClientConfig
+from lib.kube.client import Client
+from lib.kube.transport import ClientConfig
 from tests.controllers.apps.endpoint.conversion_request import GROUP, PATH, REQUEST
-from tests.standalone.insecure import InsecureApiServer
+from tests.dns_api.standalone.insecure import InsecureApiServer
 from tools.certificates import CertificateAuthority, KeyPairFiles
 
 pytestmark = pytest.mark.real_process  # The simulator skips TLS.

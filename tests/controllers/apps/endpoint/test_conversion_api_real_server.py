@@ -15,12 +15,12 @@ import pytest
 
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.registry import REGISTRATIONS
-from kube.tls import client_context
+from lib.base.tls import client_context
 from tests.cluster.installation import WEBHOOK_SERVICE
 from tests.cluster.product import ClusterProduct
 from tests.controllers.apps.endpoint.conversion_request import PATH, REQUEST
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.helm.chart import PROVIDERS
-from tests.standalone.kubectl.command import Command
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.chart import BIN, NAMESPACE
 from tools.control_plane import ControlPlane, binary_dir

@@ -11,8 +11,16 @@ import pytest
 from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
 from controllers.apps.endpoint import conversion_client
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
-from kube.errors import BadRequest, Forbidden, KubeError, ResourceNotServed, ServerTimeout, Unauthorized, Unavailable
-from kube.ratelimit import Backoff
+from lib.base.ratelimit import Backoff
+from lib.kube.errors import (
+    BadRequest,
+    Forbidden,
+    KubeError,
+    ResourceNotServed,
+    ServerTimeout,
+    Unauthorized,
+    Unavailable,
+)
 from tests.controllers.apps.conftest import NAMESPACE, Fault, Harness
 from tools.polling import wait_until
 

@@ -21,7 +21,7 @@ from controllers.api.zone import Zone
 from controllers.api.zone_sources import SourceSettings
 from controllers.apps.endpoint.freezing import find_outdated_annotations
 from controllers.apps.source.zones import SourceZones
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, status, store
 from tests.controllers.apps.conftest import target
 from tests.controllers.apps.endpoint.views import Views

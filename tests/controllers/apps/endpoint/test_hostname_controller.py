@@ -20,7 +20,7 @@ from controllers.apps.registry import AppsConfig
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from controllers.runtime.recorder import EVENTS
-from kube.errors import Invalid
+from lib.kube.errors import Invalid
 from tests.controllers.apps.conftest import NAMESPACE, PROVIDER, Harness, WriteBlocker, grant
 from tests.support.events import is_shown_for_name
 from tools.polling import wait_until

@@ -41,9 +41,9 @@ from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, SkippedHost
 from controllers.apps.source.events import HostnameEvents
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.runtime.controller import Blocked
-from kube.errors import Forbidden
-from kube.informer import Change
-from kube.objects import ObjectKey, ObjectMeta
+from lib.kube.errors import Forbidden
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey, ObjectMeta
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, owner_labels, status, store
 from tests.support.objects import zone_class
 

@@ -15,9 +15,9 @@ from controllers.api.zone import is_usable
 from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.writer import RecordSetWriter
 from controllers.apps.registry import AppsConfig
-from kube.client import Client
-from kube.errors import Forbidden
-from kube.objects import ResourceRef
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden
+from lib.kube.objects import ResourceRef
 from tests.controllers.apps.conftest import EXAMPLE_CONVERSION, NAMESPACE
 from tests.controllers.apps.provider_harness import CLOSED, READY, UNREADY, ProviderHarness, is_programmed
 from tests.controllers.providers.shared.example_provider import Notebook

@@ -19,8 +19,8 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.apps.registry import AppsConfig
 from controllers.providers.external.contract import ENDPOINT as EXTERNAL
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
-from kube.errors import Unauthorized
-from kube.objects import ReadOnlyManifest, ResourceRef
+from lib.kube.errors import Unauthorized
+from lib.kube.objects import ReadOnlyManifest, ResourceRef
 from tests.controllers.apps.conftest import NAMESPACE, Harness, grant
 from tests.controllers.apps.provider_harness import PROVIDER, READY, ProviderHarness
 from tests.controllers.providers.shared.example_provider import BINDING, Notebook

@@ -14,7 +14,7 @@ from controllers.apps.endpoint.budget import Budget
 from controllers.apps.endpoint.matching import SourceMetadata
 from controllers.apps.endpoint.precedent import Precedent
 from controllers.apps.endpoint.selection import Placement, SourceRequest, explain_left_out, find_replaced_origins, place
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.apps.caches import HOSTNAME, NAMESPACE, Caches
 from tests.controllers.apps.endpoint.views import as_targets, provider, weighted
 

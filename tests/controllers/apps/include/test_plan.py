@@ -18,11 +18,11 @@ from controllers.core.state.parts import build_item
 from controllers.core.webhook.zone_sources import validate_include
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
-from kube.informer import Change
-from kube.objects import ObjectKey
+from lib.base.field import Field
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordType
 from tests.controllers.apps.caches import DELETING, NAMESPACE, Caches, status
-from zonemodel.field import Field
-from zonemodel.records import RecordType
 
 INSIDE = ObjectKey(NAMESPACE, "inside")
 SOURCE, ORIGINAL = ObjectKey(NAMESPACE, "zone"), ObjectKey(NAMESPACE, "original")

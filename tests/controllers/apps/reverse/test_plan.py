@@ -17,12 +17,12 @@ from controllers.core.state.parts import build_item
 from controllers.core.webhook.zone_sources import validate_reverse
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from controllers.runtime.controller import Watches
-from kube.errors import Forbidden
-from kube.objects import ObjectKey
+from lib.base.field import Field
+from lib.kube.errors import Forbidden
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.reverse import reverse_owner
 from tests.controllers.apps.caches import DELETING, NAMESPACE, Caches, store
 from tests.cost import CallCounter
-from zonemodel.field import Field
-from zonemodel.reverse import reverse_owner
 
 DOMAIN = "2.0.192.in-addr.arpa"
 KEY, FORWARD = ObjectKey(NAMESPACE, "reverse"), ObjectKey(NAMESPACE, "zone")

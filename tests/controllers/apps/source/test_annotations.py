@@ -13,12 +13,12 @@ from controllers.apps.shared.hostnames import Hostnames, partition_hostnames
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION, parse_annotations
 from controllers.apps.source.gateway_plan import HTTP_ROUTES
 from controllers.apps.source.writer import endpoint_key
-from kube.errors import Invalid
-from kube.objects import ObjectKey
+from lib.kube.errors import Invalid
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import validate_absolute_name
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 from tests.controllers.apps.provider_harness import READY, ProviderHarness
 from tests.controllers.providers.shared.example_provider import Notebook
-from zonemodel.name import validate_absolute_name
 
 
 def parse_hostnames(annotations: dict[str, str]) -> Hostnames:

@@ -13,9 +13,9 @@ from controllers.apps.source.gateway_plan import (
     HTTP_ROUTES,
 )
 from controllers.apps.source.writer import endpoint_key
-from kube.objects import ObjectKey
-from kube.timestamp import format_time, utc_now
-from operations.read.store import describe_source
+from dns_api.operations.read.store import describe_source
+from lib.base.timestamp import format_time, utc_now
+from lib.kube.objects import ObjectKey
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 
 pytestmark = pytest.mark.slow

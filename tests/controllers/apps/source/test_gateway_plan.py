@@ -21,9 +21,9 @@ from controllers.apps.source.gateway_plan import (
     parse_route,
 )
 from controllers.apps.source.plan import KEEP, DesiredEndpoint, Published, classify_targets
-from kube.errors import Forbidden
-from kube.informer import Change
-from kube.objects import ObjectKey, ObjectMeta
+from lib.kube.errors import Forbidden
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey, ObjectMeta
 from tests.controllers.apps.caches import NAMESPACE, Caches, store
 from tests.controllers.apps.source_objects import gateway, manifest, source_context, targets
 from tests.support.gateway_move import with_listener_set

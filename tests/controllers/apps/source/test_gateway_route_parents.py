@@ -14,7 +14,7 @@ from controllers.apps.shared.hostnames import read_skipped_hostnames
 from controllers.apps.source.gateway import RoutePlanner
 from controllers.apps.source.gateway_plan import HTTP_ROUTES, parse_gateway, parse_route
 from controllers.apps.source.writer import EndpointWriter
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.apps.caches import HOSTNAME, Caches, store
 from tests.controllers.apps.source_objects import LISTENER, gateway, manifest, source_context
 

@@ -15,7 +15,7 @@ from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES
-from kube.objects import ObjectKey, ResourceRef
+from lib.kube.objects import ObjectKey, ResourceRef
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 from tests.controllers.apps.provider_harness import READY, ProviderHarness
 from tests.controllers.providers.shared.example_provider import Notebook

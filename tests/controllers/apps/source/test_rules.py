@@ -24,8 +24,8 @@ from controllers.apps.source.plan import KEEP
 from controllers.apps.source.service import ServicePlanner, parse_service
 from controllers.apps.source.traefik import parse_ingress_route, plan_ingress_route
 from controllers.apps.source.writer import EndpointWriter, _owner_labels, endpoint_key
-from kube.informer import Change
-from kube.objects import ObjectKey
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
 from tests.controllers.apps.source_objects import BALANCED, PUBLISHED, annotated, manifest, source_context, targets
 

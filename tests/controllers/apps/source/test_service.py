@@ -11,8 +11,8 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, MANAGED_BY_LABE
 from controllers.api.group import RECORD_SETS, SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.writer import endpoint_key
-from kube.errors import Invalid
-from kube.objects import ObjectKey
+from lib.kube.errors import Invalid
+from lib.kube.objects import ObjectKey
 from tests.controllers.apps.conftest import NAMESPACE, Harness, WriteBlocker
 from tools.control_plane import binary_dir
 from tools.polling import wait_until

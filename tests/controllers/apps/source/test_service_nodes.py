@@ -8,8 +8,8 @@ from unittest.mock import MagicMock
 import pytest
 
 from controllers.apps.source.service import ServicePlanner, parse_service
-from kube.informer import Change
-from kube.objects import ObjectKey
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey
 from tests.controllers.apps.caches import store
 from tests.controllers.apps.source_objects import manifest, targets
 

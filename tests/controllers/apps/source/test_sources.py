@@ -30,9 +30,9 @@ from controllers.apps.source.plan import KEEP
 from controllers.apps.source.service import SERVICE_SOURCES, ServicePlanner, parse_service
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.runtime.recorder import EVENTS
-from kube.errors import Invalid
-from kube.objects import ResourceRef
-from standalone.up.install import install
+from dns_api.standalone.up.install import install
+from lib.kube.errors import Invalid
+from lib.kube.objects import ResourceRef
 from tests.cluster.api import allow_sources
 from tests.controllers.apps.conftest import NAMESPACE, Harness, grant
 from tests.controllers.apps.gateway_api import definition

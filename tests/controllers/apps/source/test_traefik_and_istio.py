@@ -17,7 +17,7 @@ from controllers.apps.source.istio import (
 )
 from controllers.apps.source.plan import KEEP, DesiredHostname, Targets
 from controllers.apps.source.traefik import MAX_RULE_CHARS, parse_ingress_route, plan_ingress_route, rule_hosts
-from kube.informer import Informer
+from lib.kube.informer import Informer
 from tests.controllers.apps.caches import Caches
 from tests.controllers.apps.source_objects import PUBLISHED, source_context
 from tests.interop.external_dns.workloads import hosts, istio_balancer, istio_gateway, traefik, virtual_service

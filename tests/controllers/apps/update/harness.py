@@ -24,8 +24,8 @@ from controllers.apps.update.keys import KeyStore
 from controllers.apps.update.view import Scope, UpdateContext, ZoneView, object_name
 from controllers.core.state.grant import evaluate_grants, has_grant
 from controllers.core.zoneunit.compose import compose
-from kube.informer import Indexer, ObjectVersion
-from kube.objects import ObjectMeta
+from lib.kube.informer import Indexer, ObjectVersion
+from lib.kube.objects import ObjectMeta
 from tests.controllers.core import build
 from tests.controllers.core.build import meta
 

@@ -32,7 +32,7 @@ from controllers.apps.update.replay import Signature
 from controllers.apps.update.view import Scope, dynamic_scopes
 from controllers.apps.update.writer import PendingError, Transaction
 from controllers.core.zoneunit.compose import compose
-from kube.informer import Change
+from lib.kube.informer import Change
 from tests.controllers.apps.update.harness import CLOUD, GRANT, SECRET, Gateway, dynamic, put, unit_of
 from tests.controllers.core import build
 

@@ -20,8 +20,8 @@ from controllers.apps.update.keys import parse_credentials
 from controllers.apps.update.message import Record, RejectedError
 from controllers.apps.update.powerdns_content import format_content, parse_content
 from controllers.apps.update.powerdns_patch import MAX_RRSETS, order_update, parse_patch
+from lib.zonemodel.records.rdata import canonical_rdata, load_rdata
 from tests.controllers.apps.update.harness import KEY, SECRET
-from zonemodel.records.rdata import canonical_rdata, load_rdata
 
 ORIGIN = dns.name.from_text("example.com")
 

@@ -8,7 +8,7 @@ import pytest
 from dns.rcode import Rcode
 
 from controllers.apps.update.replay import POSSIBLE_REPLAY, Failure, ReplayLog, Result, Signature
-from kube import system
+from lib.base import system
 
 THROTTLED = Failure("throttled", Rcode.REFUSED)
 

@@ -10,7 +10,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.core import build
 
 BODIES: dict[str, dict[str, Any]] = {

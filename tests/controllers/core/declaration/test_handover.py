@@ -10,9 +10,9 @@ from controllers.api.endpoint_group import LEAVING_ANNOTATION, OWNER_NAME_LABEL
 from controllers.api.ownership import OwnershipStatus
 from controllers.core.state.inputs import Namespaces, ReplacementInputs
 from controllers.core.zoneunit.write_failure import revert_changes
+from lib.zonemodel.records.address import ABody
 from tests.controllers.core import build
 from tests.controllers.core.declaration.tenants import LABELS, SharedZone, grant
-from zonemodel.records.address import ABody
 
 LEAVING = {"annotations": {LEAVING_ANNOTATION: "true"}}
 GENERATED = {"labels": {OWNER_NAME_LABEL: "web"}}

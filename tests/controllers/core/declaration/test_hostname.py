@@ -13,7 +13,7 @@ from controllers.api.zone import ZoneStatus
 from controllers.core.declaration.hostname import HostnameIndex, guess_endpoint_namespaces
 from controllers.core.state.inputs import Namespaces
 from controllers.core.state.name_servers import name_server_names
-from operations.change.predict.assumed_status import with_conditions
+from dns_api.operations.change.predict.assumed_status import with_conditions
 from tests.controllers.core import build
 from tests.controllers.core.declaration.tenants import LABELS, SharedZone, grant
 

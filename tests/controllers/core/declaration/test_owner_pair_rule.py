@@ -19,7 +19,7 @@ from controllers.core.providercontract.contract import Contract
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.core.build import TYPES, inputs, provider, record_set, schema, two_versions, units, zone
 from tests.controllers.core.declaration.payloads import BODIES, FLATTENING
 

@@ -24,10 +24,10 @@ from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
 from controllers.core.zoneunit.projection import project_record_set
 from controllers.core.zoneunit.writer import _is_still_valid
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import GROUP as HOSTED
 from tests.controllers.core import build
 from tests.controllers.core.declaration.tenants import LABELS, PROVIDERS, SharedZone, grant
-from zonemodel.hosted_zone import GROUP as HOSTED
 
 EVERYONE = {"namespaces": {"from": "All"}}
 ROUNDS = 12

@@ -17,7 +17,7 @@ from controllers.core.declaration.zone_rule import check_zone_unit_binding, dele
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
 from controllers.core.zoneunit.projection import project_record_set, project_zone
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.core.build import (
     NOW,
     condition,

@@ -26,7 +26,7 @@ from controllers.core.preview.zone_diff import (
     make_plan,
 )
 from controllers.core.zoneunit.compose import compose
-from kube.objects import ObjectKey, ObjectMeta
+from lib.kube.objects import ObjectKey, ObjectMeta
 from tests.controllers.core.build import (
     WEBHOOK,
     ZONE,

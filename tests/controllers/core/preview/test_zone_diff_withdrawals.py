@@ -21,11 +21,11 @@ from controllers.core.preview.zone_diff import (
 )
 from controllers.core.state.parts import build_item
 from controllers.core.zoneunit.compose import compose
-from kube.objects import ObjectKey, ObjectMeta
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.name import Fqdn
 from tests.controllers.core import build
 from tests.controllers.core.build import record_set
 from tests.controllers.core.withdrawal.build import ADDRESS, inputs, provider, waiver, withdrawal
-from zonemodel.name import Fqdn
 
 OLD = ObjectKey("team", "old-ip")
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.controllers.core.providercontract.fake_webhook import ConversionServer
-from tests.kube.virtual_loop import VirtualTimeLoop
+from tests.lib.kube.virtual_loop import VirtualTimeLoop
 from tests.simulator.world import active_world
 from tools.certificates import CertificateAuthority
 

@@ -19,8 +19,8 @@ from controllers.core.providercontract.conversion import (
     Converted,
 )
 from controllers.core.providercontract.conversion_queue import BATCH_SIZE, WORKERS_PER_WEBHOOK, ConversionQueue
-from kube.objects import ObjectKey
-from tests.kube.virtual_loop import eventually
+from lib.kube.objects import ObjectKey
+from tests.lib.kube.virtual_loop import eventually
 
 ZONE, OTHER = ObjectKey("team", "example"), ObjectKey("team", "other")
 DOWN = ConversionUnavailable("connection refused")

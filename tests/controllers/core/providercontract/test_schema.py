@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from controllers.core.providercontract.schema import MAX_WORK, CompiledSchema, validate_schema
-from zonemodel.field import Field, FieldError
+from lib.base.field import Field, FieldError
 
 Json = dict[str, Any]
 

@@ -13,7 +13,7 @@ from controllers.core.state.authority import ZoneDirectory, domain_keys
 from controllers.core.state.inputs import class_key_of, zone_key_of
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
-from kube.objects import ObjectKey, ObjectMeta
+from lib.kube.objects import ObjectKey, ObjectMeta
 from tests.controllers.core import build
 
 OK, DENIED, CONFLICT = "Accepted", "DeniedByPolicy", "RecordSetConflict"

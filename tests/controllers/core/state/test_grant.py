@@ -24,8 +24,8 @@ from controllers.core.state.grant import (
 from controllers.core.webhook.claims import validate_grants
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose
+from lib.base.field import Field
 from tests.controllers.core.build import inputs, record_set, zone, zone_class
-from zonemodel.field import Field
 
 LABELS = {"team": "web", "tier": "front"}
 GRANTED = {"matchLabels": {"team": "web"}}

@@ -20,7 +20,7 @@ from controllers.core.state.parts import (
 )
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.items import _build_part
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.core.build import inputs, position, record_set, stored_in, unit
 from tests.controllers.core.withdrawal.build import inputs as with_withdrawal
 from tests.controllers.core.withdrawal.build import withdrawal

@@ -13,8 +13,8 @@ from controllers.api.zone import Zone, parse_zone
 from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.webhook.claims import Resolution
 from controllers.core.webhook.handler import LookupUnavailableError
-from kube.objects import ObjectKey
-from zonemodel.field import FieldError
+from lib.base.field import FieldError
+from lib.kube.objects import ObjectKey
 
 Manifest = dict[str, Any]
 

@@ -8,8 +8,8 @@ from typing import Any
 from controllers.core.webhook.claims import validate_record_set, validate_zone, validate_zone_class
 from controllers.core.webhook.provider import validate_provider
 from controllers.core.webhook.status import validate_record_set_status, validate_zone_status
+from lib.base.field import FieldError
 from tests.controllers.core.webhook.build import RESOLUTION, STORAGE, Manifest, provider, record_set, zone, zone_class
-from zonemodel.field import FieldError
 
 LABELS = {f"l{i}": "v" for i in range(100_000)}
 PATTERNS = [{"name": {"pattern": "(\\pL{20}){9}" + str(i)}, "types": ["A"]} for i in range(20_000)]

@@ -11,7 +11,7 @@ from controllers.api.crd import custom_resource_definitions
 from controllers.core.webhook.handler import AdmissionHandlers, AdmissionHook, LookupUnavailableError, NullReader
 from controllers.core.webhook.manifests import TIMEOUT_S, validating_webhook_configuration, webhook_manifests
 from controllers.core.webhook.server import DEFAULT_PORT, ServerLimits
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 HOOKS = AdmissionHandlers(NullReader()).hooks()
 WEBHOOKS = validating_webhook_configuration(HOOKS)["webhooks"]

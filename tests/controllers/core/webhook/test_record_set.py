@@ -8,9 +8,9 @@ import pytest
 
 from controllers.core.providercontract.contract import provider_not_found
 from controllers.core.webhook.claims import validate_record_set
+from lib.base.field import FieldError
+from lib.zonemodel.rrset import MAX_ANSWER_OCTETS
 from tests.controllers.core.webhook.build import ABSENT, BODIES, RESOLUTION, TYPES, contract, error_summary, record_set
-from zonemodel.field import FieldError
-from zonemodel.rrset import MAX_ANSWER_OCTETS
 
 
 def validate(record_type: str, changes: dict[str, Any], domain: str | None = "example.com") -> list[FieldError]:

@@ -12,7 +12,7 @@ from controllers.core.webhook.secondary import validate_zone_kind
 from controllers.providers.external.registration import EXTERNAL
 from controllers.providers.hosted.registration import HOSTED
 from controllers.providers.registration import ProviderRegistration
-from zonemodel.field import Field
+from lib.base.field import Field
 
 SECONDARY = {"secondary": {"primaries": ["192.0.2.1", "[2001:db8::1]:54"]}}
 FORCED = {"secondary": SECONDARY["secondary"] | {"forceConversion": True}}

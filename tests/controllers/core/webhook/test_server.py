@@ -22,7 +22,7 @@ from controllers.core.webhook.server import (
     ServingCertificate,
     WebhookServer,
 )
-from kube.fairness import FairScheduler
+from lib.base.fairness import FairScheduler
 from tests.controllers.core.webhook.build import FakeReader, Manifest, record_set, review, zone
 from tools.certificates import CertificateAuthority, KeyPairFiles
 

@@ -8,8 +8,8 @@ import pytest
 
 from controllers.core.providercontract.contract import provider_not_found
 from controllers.core.webhook.claims import validate_zone
+from lib.base.field import FieldError
 from tests.controllers.core.webhook.build import ABSENT, RESOLUTION, contract, error_summary, zone
-from zonemodel.field import FieldError
 
 GRANT = "spec.allowedRecordSets.0"
 GRANT_PATH = "spec.allowedRecordSets[0]"

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from controllers.core.webhook.claims import validate_zone_class
+from lib.base.field import FieldError
 from tests.controllers.core.webhook.build import ABSENT, RESOLUTION, contract, error_summary, zone_class
-from zonemodel.field import FieldError
 
 NAMESPACES = "spec.allowedZones.namespaces"
 

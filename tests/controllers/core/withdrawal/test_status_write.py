@@ -9,12 +9,12 @@ import pytest
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS, RecordWithdrawalStatus, parse_record_withdrawal
 from controllers.api.zone import ProviderData
 from controllers.runtime.writes import send_patch, status_patch
-from kube.client import Client
-from kube.errors import Conflict, NotFound
-from kube.transport import ClientConfig
-from standalone.up.install import install
+from dns_api.standalone.up.install import install
+from lib.kube.client import Client
+from lib.kube.errors import Conflict, NotFound
+from lib.kube.transport import ClientConfig
 from tests.controllers.core import build
-from tests.standalone.insecure import InsecureApiServer
+from tests.dns_api.standalone.insecure import InsecureApiServer
 
 SPEC = {
     "zoneRef": {"name": "example"},

@@ -22,15 +22,15 @@ from controllers.core.state.withdrawal_informers import WithdrawalInformers
 from controllers.core.waiver.controller import WaiverReconciler, build_status
 from controllers.core.withdrawal.waiver import spec_digest, waiver_mismatch
 from controllers.runtime.recorder import EventRecorder
-from kube.client import Client
-from kube.informer import Change
-from kube.objects import ResourceRef
-from kube.transport import REQUEST_COUNTS, ClientConfig
-from standalone.up.install import install
+from dns_api.standalone.up.install import install
+from lib.kube.client import Client
+from lib.kube.informer import Change
+from lib.kube.objects import ResourceRef
+from lib.kube.transport import REQUEST_COUNTS, ClientConfig
 from tests.controllers.core import build
 from tests.controllers.core.withdrawal.build import waiver, withdrawal
-from tests.kube.virtual_loop import eventually
-from tests.standalone.insecure import InsecureApiServer
+from tests.dns_api.standalone.insecure import InsecureApiServer
+from tests.lib.kube.virtual_loop import eventually
 from tests.support import objects
 
 

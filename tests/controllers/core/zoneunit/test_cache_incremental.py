@@ -15,12 +15,12 @@ from controllers.core.declaration.owner import find_hidden
 from controllers.core.zoneunit.acceptance import with_pending_claims
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose
-from kube.objects import ObjectKey
+from lib.base.overlay import OverlayDict
+from lib.kube.objects import ObjectKey
 from tests.controllers.core import build
 from tests.controllers.core.build import NOW, TYPES, inputs, meta, record_set, zone
 from tests.controllers.core.declaration.payloads import BODIES
 from tests.effort import effort
-from zonemodel.overlay import OverlayDict
 
 NAMES = ("@", "a", "b", "c", "*", "*.a", "x.a", "y.a", "x.b", "x.y.a", "x.y.c", "y.y.c")
 GRANT = {

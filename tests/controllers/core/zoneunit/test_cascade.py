@@ -13,9 +13,9 @@ from controllers.core.state.inputs import (
 )
 from controllers.core.zoneunit.cascade import RECORD_SET_CRD, read_cascades
 from controllers.core.zoneunit.compose import compose
-from kube.client import Client
-from kube.objects import ResourceRef
-from kube.transport import ClientConfig
+from lib.kube.client import Client
+from lib.kube.objects import ResourceRef
+from lib.kube.transport import ClientConfig
 from tests.controllers.core.build import deleting, inputs, record_set, units, zone_class
 
 PROTECTED = zone_class(deletionProtection=True)

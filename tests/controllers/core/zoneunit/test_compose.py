@@ -18,8 +18,8 @@ from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
 from controllers.core.zoneunit.controller import keys_for_claim
-from kube.informer import Change
-from kube.objects import ObjectKey
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey
 from tests.controllers.core.build import (
     ZONE,
     deleting,

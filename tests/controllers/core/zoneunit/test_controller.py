@@ -44,14 +44,14 @@ from controllers.providers.hosted.contract import provider_manifest
 from controllers.runtime.controller import BATCH_DELAY_S, Requeue
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import REJECTION_TTL_S
-from kube.client import Client
-from kube.errors import Conflict, Invalid, ResourceNotServed, StatusCause, TooLarge
-from kube.informer import Informer
-from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
-from kube.timestamp import utc_now
-from kube.transport import ClientConfig
+from lib.base.timestamp import utc_now
+from lib.kube.client import Client
+from lib.kube.errors import Conflict, Invalid, ResourceNotServed, StatusCause, TooLarge
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
+from lib.kube.transport import ClientConfig
 from tests.controllers.core.build import condition, deleting
-from tests.standalone.insecure import InsecureApiServer
+from tests.dns_api.standalone.insecure import InsecureApiServer
 from tests.support.objects import PROVIDER, new_namespace
 from tools.polling import wait_until
 

@@ -12,7 +12,7 @@ from controllers.api.zone import Zone
 from controllers.core.state.authority import domain_keys
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.controller import OverlapTracker
-from kube.informer import Change
+from lib.kube.informer import Change
 from tests.controllers.core.build import ZONE, inputs, record_set, units, zone
 
 CHILD = replace(zone(domainName="shop.example.com"), meta=replace(zone().meta, name="shop"))

@@ -22,11 +22,11 @@ from controllers.core.providercontract.conversion import ConversionClient
 from controllers.core.state.inputs import CoreInformers
 from controllers.core.zoneunit.controller import CoreReconciler
 from controllers.runtime.recorder import EventRecorder
-from kube.client import Client
-from kube.errors import NotFound, ResourceNotServed
-from kube.informer import Informer
-from kube.objects import ObjectMeta, ResourceRef
-from kube.transport import ClientConfig
+from lib.kube.client import Client
+from lib.kube.errors import NotFound, ResourceNotServed
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectMeta, ResourceRef
+from lib.kube.transport import ClientConfig
 from tests.controllers.core.build import TYPES, condition, schema
 from tests.controllers.core.providercontract.fake_webhook import (
     ConversionServer,
@@ -35,7 +35,7 @@ from tests.controllers.core.providercontract.fake_webhook import (
     hang,
     uid_of,
 )
-from tests.standalone.insecure import InsecureApiServer
+from tests.dns_api.standalone.insecure import InsecureApiServer
 from tests.support.objects import PROVIDER
 from tools.certificates import CertificateAuthority
 from tools.polling import wait_until

@@ -13,9 +13,9 @@ from controllers.core.state.inputs import (
 )
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.controller import _deletion_advice
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordType
 from tests.controllers.core.build import deleting, inputs, record_set, units, with_terminating, zone, zone_class
-from zonemodel.records import RecordType
 
 GRANTS = [
     {

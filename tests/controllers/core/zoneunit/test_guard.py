@@ -39,7 +39,7 @@ from controllers.core.zoneunit.guard import (
     find_changes,
 )
 from controllers.core.zoneunit.projection import project_record_set, project_zone
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.core.build import (
     NOW,
     ZONE,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 
 from controllers.api.zone_unit import UnitRecordSet
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 ITEM = {"recordSetNamespace": "shop", "recordSetName": "www", "observedGeneration": 1, "name": "www", "type": "A"}
 

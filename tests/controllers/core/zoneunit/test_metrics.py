@@ -12,8 +12,8 @@ from prometheus_client import REGISTRY
 from controllers.api.condition import Condition, ConditionStatus
 from controllers.api.record_set import RecordSet, RecordSetStatus
 from controllers.core.zoneunit.metrics import UnprogrammedMetrics
-from kube.informer import Change
-from kube.timestamp import format_time
+from lib.base.timestamp import format_time
+from lib.kube.informer import Change
 from tests.controllers.core.build import record_set
 
 CREATED_S = 1_793_491_200.0

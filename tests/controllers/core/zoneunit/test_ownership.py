@@ -29,7 +29,7 @@ from controllers.core.state.parts import MAX_PART_ITEMS, MergedZoneUnit
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.metrics import _pending_reason
 from controllers.core.zoneunit.projection import project_zone
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.core import build
 
 ORPHANS: dict[str, Any] = {

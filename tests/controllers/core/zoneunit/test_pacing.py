@@ -25,7 +25,7 @@ from controllers.core.zoneunit.pacing import (
     find_backlog,
     postpone_excess,
 )
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.core.build import (
     TYPES,
     condition,

@@ -29,7 +29,7 @@ from controllers.core.zoneunit.projection import (
     project_zone,
     strip_provider_status,
 )
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.core.build import EARLIER, NOW, ZONE, condition, deleting, inputs, record_set, units, zone
 
 TRUE, FALSE, UNKNOWN = ConditionStatus.TRUE, ConditionStatus.FALSE, ConditionStatus.UNKNOWN

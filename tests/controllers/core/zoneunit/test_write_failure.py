@@ -17,7 +17,7 @@ from controllers.core.zoneunit.write_failure import (
     errors_by_claim,
     fallback_specs,
 )
-from kube.errors import Invalid, StatusCause, TooLarge
+from lib.kube.errors import Invalid, StatusCause, TooLarge
 from tests.controllers.core.build import deleting, inputs, provider, record_set, units
 
 

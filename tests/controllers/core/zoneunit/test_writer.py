@@ -23,10 +23,10 @@ from controllers.core.zoneunit.writer import (
     _differs,
     _is_still_valid,
 )
-from kube.client import Client, PropagationPolicy
-from kube.errors import Conflict, Forbidden, Invalid, StatusCause, TooLarge
-from kube.objects import ResourceRef
-from kube.transport import ClientConfig
+from lib.kube.client import Client, PropagationPolicy
+from lib.kube.errors import Conflict, Forbidden, Invalid, StatusCause, TooLarge
+from lib.kube.objects import ResourceRef
+from lib.kube.transport import ClientConfig
 from tests.controllers.core.build import deleting, inputs, meta, provider, record_set, unit, units, zone
 
 EMPTY_COMPOSITION = Composition(MergedZoneUnit({}, {}, {}), None, {}, zone_needs_finalizer=True)

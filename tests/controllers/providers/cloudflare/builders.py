@@ -12,8 +12,8 @@ from controllers.providers.cloudflare.records import CloudflareRecords
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.state import NO_RECORDS, RecordSetState
+from lib.zonemodel.name import Fqdn
 from tests.controllers.providers.shared.planning import plan_all
-from zonemodel.name import Fqdn
 
 DOMAIN = Fqdn("example.com")
 NOW = datetime(2026, 11, 30, 12, 0, tzinfo=UTC)

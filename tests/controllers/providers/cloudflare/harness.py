@@ -16,9 +16,9 @@ from controllers.providers.cloudflare.config import ApiEndpoint, CloudflareConfi
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES, CloudflareIdentity, parse_identity
 from controllers.providers.cloudflare.registration import enable_cloudflare
 from controllers.runtime.recorder import EVENTS
-from kube.informer import Informer
-from kube.objects import ObjectKey, ResourceRef
-from kube.ratelimit import RateLimitPolicy
+from lib.base.ratelimit import RateLimitPolicy
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey, ResourceRef
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.support import objects
 from tests.support.installation import Installation

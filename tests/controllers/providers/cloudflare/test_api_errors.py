@@ -11,9 +11,9 @@ import pytest
 
 from controllers.api.group import RECONCILE_REQUEST, RECORD_SETS, ZONES
 from controllers.runtime.writes import Patch, send_patch
-from kube.client import Client
-from kube.errors import Conflict
-from kube.ratelimit import RateLimitPolicy
+from lib.base.ratelimit import RateLimitPolicy
+from lib.kube.client import Client
+from lib.kube.errors import Conflict
 from tests.controllers.providers.cloudflare.fake.errors import Call, FaultKind
 from tests.controllers.providers.cloudflare.harness import DOMAIN, INTERVALS, TEAM, ZONE, Harness, a, txt
 from tools.polling import wait_until

@@ -23,7 +23,7 @@ from controllers.providers.cloudflare.errors import (
     classify_error,
     sanitize_message,
 )
-from kube.ratelimit import RateLimiter
+from lib.base.ratelimit import RateLimiter
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.fake.state import new_id

@@ -15,7 +15,7 @@ from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
 from controllers.api.group import RECORD_SETS
-from kube.errors import Conflict, NotFound
+from lib.kube.errors import Conflict, NotFound
 from tests.controllers.providers.cloudflare.fake.errors import Call, FaultKind
 from tests.controllers.providers.cloudflare.harness import DOMAIN, INTERVALS, TEAM, Harness, a, cname, txt
 from tests.effort import effort

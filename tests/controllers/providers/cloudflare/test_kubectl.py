@@ -25,9 +25,9 @@ from tests.controllers.providers.cloudflare.harness import (
     zone,
     zone_class,
 )
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.product.product import Product
 from tests.product.run import run_product
-from tests.standalone.kubectl.command import Command
 from tests.support.objects import Object
 
 MAIL = {"records": [{"preference": 10, "exchange": "mail.example.net"}]}

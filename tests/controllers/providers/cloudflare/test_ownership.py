@@ -14,14 +14,14 @@ from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.config import ApiEndpoint
 from controllers.providers.cloudflare.ownership_backend import CloudflareBackend
 from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
-from kube.ratelimit import RateLimiter
+from lib.base.ratelimit import RateLimiter
+from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import Backend
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, owner_state_name
 from ownership.publish import Publisher
 from ownership.view import read_ownership
-from tests.cli.command import Cli, documents, run_import
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.harness import (
@@ -35,8 +35,8 @@ from tests.controllers.providers.cloudflare.harness import (
     cname,
     txt,
 )
+from tests.dns_api.cli.command import Cli, documents, run_import
 from tests.ownership.contract import BackendContract
-from zonemodel.name import Fqdn
 
 pytestmark = pytest.mark.slow
 

@@ -19,10 +19,10 @@ from controllers.providers.registration import FlagError, ProviderContext, Provi
 from controllers.providers.shared.context import SharedInformers
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.recorder import EventRecorder
-from kube.client import Client
-from kube.informer import Informer
-from kube.objects import ResourceRef
-from kube.transport import ClientConfig
+from lib.kube.client import Client
+from lib.kube.informer import Informer
+from lib.kube.objects import ResourceRef
+from lib.kube.transport import ClientConfig
 
 
 def provider_context() -> ProviderContext:

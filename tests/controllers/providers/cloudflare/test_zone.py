@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONES
-from kube.errors import KubeError
+from lib.kube.errors import KubeError
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind
 from tests.controllers.providers.cloudflare.harness import (
     DOMAIN,

@@ -15,8 +15,8 @@ from controllers.probe.round import ProbeRound
 from controllers.providers.external.config import BINDING, ExternalConfig
 from controllers.providers.external.registration import lead
 from controllers.providers.registration import AttachedProvider, EnabledProvider, ProviderContext
-from kube.objects import ResourceRef
-from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.kube.objects import ResourceRef
 from tests.support import objects
 from tests.support.installation import Installation
 from tools.polling import wait_until

@@ -18,7 +18,7 @@ from controllers.providers.external.comparison import (
     compare_records,
     lines_to_set,
 )
-from zonemodel.name import Fqdn
+from lib.zonemodel.name import Fqdn
 
 DOMAIN = Fqdn("shop.test")
 

@@ -15,8 +15,8 @@ from controllers.probe.address import Address, ServerName
 from controllers.providers.external.config import BINDING
 from controllers.providers.external.contract import provider_manifest
 from controllers.providers.external.parameters import DeletionPolicy, ProbeSettings, evaluate_parameters, parse_duration
-from zonemodel.field import Field
-from zonemodel.name import Fqdn
+from lib.base.field import Field
+from lib.zonemodel.name import Fqdn
 
 PROVIDER = {"name": BINDING.provider_name, "version": BINDING.provider_version}
 CONTRACT = ContractCache().resolve(parse_provider(provider_manifest()), BINDING.provider)

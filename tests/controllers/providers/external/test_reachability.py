@@ -20,8 +20,8 @@ from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.probe.address import Address
 from controllers.providers.external.registration import EXTERNAL
-from kube.client import Client
-from kube.transport import ClientConfig
+from lib.kube.client import Client
+from lib.kube.transport import ClientConfig
 from tests.controllers.probe.reference_servers import run_reference_server, zone_text
 from tests.controllers.providers.external.harness import DOMAIN, Harness
 from tools.control_plane import binary_dir

@@ -17,11 +17,11 @@ from controllers.probe.prober import ProbePlan, Prober
 from controllers.probe.round import ProbeRound
 from controllers.providers.external.comparison import build_desired, compare_records, evaluate_zone_authority
 from controllers.providers.shared.withdrawal import ServerObservation, build_observation, probe_key_for
-from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 from tests.controllers.probe.reference_servers import run_reference_server, zone_text
 from tests.support.name_servers import KINDS
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
 
 pytestmark = pytest.mark.real_process  # Probes third-party name servers.
 

@@ -11,11 +11,11 @@ from controllers.providers.hosted.parameters import Parameters, ZoneHeader, buil
 from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet, DesiredRecordSets, build_desired
 from controllers.providers.hosted.zoneunit.view import ManifestObject, parse_hosted_object
 from controllers.providers.shared.view import ItemCache
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.snapshot import page_index
 from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, item
 from tests.support.objects import CONTROLLER, PROVIDER
-from zonemodel.name import Fqdn
-from zonemodel.snapshot import page_index
 
 DOMAIN = Fqdn("example.test")
 NOW = "2026-11-30T12:00:00Z"

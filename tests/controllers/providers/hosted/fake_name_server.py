@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from controllers.api.group import ENDPOINT_SLICES, HOSTED_ZONES
-from kube.client import Client
-from kube.errors import NotFound
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey
-from zonemodel.hosted_zone import HostedZoneSpec, Page
-from zonemodel.snapshot import Snapshot, SnapshotError, assemble
+from lib.kube.client import Client
+from lib.kube.errors import NotFound
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import HostedZoneSpec, Page
+from lib.zonemodel.snapshot import Snapshot, SnapshotError, assemble
 
 
 @dataclass(frozen=True)

@@ -34,11 +34,11 @@ from controllers.providers.hosted.zoneunit.view import HostedInformers
 from controllers.providers.registration import ProviderContext
 from controllers.providers.shared.context import SharedInformers
 from controllers.runtime.recorder import EventRecorder
-from kube.client import Client
-from kube.errors import KubeError
-from kube.informer import Informer
-from kube.objects import ObjectKey
-from kube.timestamp import utc_now
+from lib.base.timestamp import utc_now
+from lib.kube.client import Client
+from lib.kube.errors import KubeError
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey
 from tests.controllers.core.providercontract.fake_webhook import LocalResolver
 from tests.controllers.providers.hosted.fake_name_server import FakeNameServer, publish_endpoints
 from tests.support import objects

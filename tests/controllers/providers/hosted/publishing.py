@@ -23,11 +23,11 @@ from controllers.providers.hosted.zoneunit.view import (
     parse_hosted_object,
 )
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter
-from kube.client import Client
-from kube.errors import AlreadyExists, NotFound
+from lib.kube.client import Client
+from lib.kube.errors import AlreadyExists, NotFound
+from lib.zonemodel.hosted_zone import HostedZoneSpec
+from lib.zonemodel.snapshot import Snapshot, assemble
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY, build_items, header, unit, zone_class
-from zonemodel.hosted_zone import HostedZoneSpec
-from zonemodel.snapshot import Snapshot, assemble
 
 START = datetime(2026, 11, 30, 12, tzinfo=UTC)
 START_S = int(START.timestamp())

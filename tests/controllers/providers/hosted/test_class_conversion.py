@@ -11,7 +11,7 @@ from aiohttp import web
 from controllers.api.condition import Condition, find_condition
 from controllers.api.group import PROVIDERS
 from controllers.providers.hosted.contract import provider_manifest
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.core.build import schema
 from tests.controllers.core.providercontract.fake_webhook import ConversionServer, failure, uid_of
 from tests.controllers.providers.hosted.harness import TEAM, Harness, item

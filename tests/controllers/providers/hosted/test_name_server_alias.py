@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.hosted.harness import TEAM, Harness, item, keys
 
 ZONE = ObjectKey(TEAM, "zone")

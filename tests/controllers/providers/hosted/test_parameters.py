@@ -12,7 +12,7 @@ from controllers.providers.hosted.parameters import (
     parse_parameters,
     servers_without_addresses,
 )
-from zonemodel.name import Fqdn
+from lib.zonemodel.name import Fqdn
 
 SERVERS = [{"name": "ns1.dns.test"}]
 

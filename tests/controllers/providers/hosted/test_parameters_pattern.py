@@ -16,7 +16,7 @@ from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.providers.hosted.contract import provider_manifest
 from controllers.providers.hosted.parameters import Parameters, parse_parameters
-from zonemodel.field import Field
+from lib.base.field import Field
 
 SERVERS = [{"name": "ns1.dns.test"}]
 

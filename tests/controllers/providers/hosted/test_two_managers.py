@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from controllers.providers.hosted.zoneunit.view import HostedObject, ManifestObject
-from kube.informer import Change
-from kube.objects import ObjectKey
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.hosted.harness import TEAM, Harness, item
 
 pytestmark = pytest.mark.slow

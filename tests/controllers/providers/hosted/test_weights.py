@@ -11,11 +11,11 @@ from controllers.api.condition import ACCEPTED
 from controllers.providers.hosted.zoneunit.status import WEIGHTS_NOT_TRANSFERRED
 from controllers.providers.hosted.zoneunit.view import PublishAction, PublishDecision
 from controllers.providers.shared.reporter import StatusReporter
+from lib.zonemodel.hosted_zone import Transfer
 from tests.controllers.providers.hosted.builders import single_item, unit
 from tests.controllers.providers.hosted.dnssec.signing import NOW, new_signer
 from tests.controllers.providers.hosted.harness import item
 from tests.controllers.providers.hosted.reconciling import Steps
-from zonemodel.hosted_zone import Transfer
 
 MEMBERS = [{"id": "blue", "weight": 3, "values": ["192.0.2.1"]}, {"id": "green", "weight": 1, "values": ["192.0.2.2"]}]
 WEIGHTED = item("www", a={"addresses": ["192.0.2.1", "192.0.2.2"]}, options={"routing": {"weighted": MEMBERS}})

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from controllers.api.group import CORE_FINALIZER, HOSTED_ZONES, NAMESPACES, ZONE_UNITS
-from kube.errors import NotFound
-from kube.objects import ObjectKey
+from lib.kube.errors import NotFound
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.hosted.harness import TEAM, Harness, item, keys
 from tools.polling import wait_until
 

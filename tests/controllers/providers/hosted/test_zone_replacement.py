@@ -8,8 +8,8 @@ import pytest
 
 from controllers.api.group import CORE_FINALIZER, ZONE_CLASSES, ZONE_UNITS
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter
-from kube.errors import Forbidden
-from kube.objects import ObjectKey
+from lib.kube.errors import Forbidden
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.hosted.builders import text_item
 from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, Harness, item, keys
 from tools.polling import wait_until

@@ -19,8 +19,9 @@ from controllers.providers.rfc2136.name_servers import find_unserved
 from controllers.providers.shared.account import ExternalDnsFlags
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteZone
 from controllers.providers.shared.lifecycle.rrset import RRsetCodec
-from kube import system
-from kube.objects import ObjectKey
+from lib.base import system
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 from ownership.backends.rfc2136 import Rfc2136Backend
 from ownership.entry import Entry, build_entry, sorted_entries
 from ownership.member import Member, MemberType
@@ -33,7 +34,6 @@ from tests.controllers.providers.shared.lifecycle.fake import DOMAIN
 from tests.controllers.providers.shared.lifecycle.rrsets import item
 from tests.ownership import golden
 from tests.support.name_servers import HOST
-from zonemodel.name import Fqdn
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 

@@ -25,12 +25,12 @@ from controllers.providers.rfc2136.name_servers import find_unserved, is_served
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
 from controllers.providers.shared.lifecycle.model import Listing
 from controllers.providers.shared.lifecycle.rrset import Edit
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordType
 from tests.controllers.providers.rfc2136.servers import KEY
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN
 from tests.controllers.providers.shared.lifecycle.rrsets import WWW, item, rrset
 from tests.support.name_servers import HOST
-from zonemodel.records import RecordType
 
 SOA = dns.rrset.from_text(f"{DOMAIN}.", 60, "IN", "SOA", "ns. hostmaster. 1 1 1 1 1")
 Script = Callable[[dns.message.Message], list[bytes]]

@@ -9,10 +9,10 @@ from controllers.providers.route53.codec import Route53Record
 from controllers.providers.route53.record_group import desired_sets
 from controllers.providers.route53.records import Route53Records
 from controllers.providers.shared.lifecycle.model import Item
+from lib.zonemodel.name import Fqdn
 from tests.controllers.providers.route53.harness import DOMAIN
 from tests.controllers.providers.route53.in_memory_harness import item
 from tests.support.objects import Object
-from zonemodel.name import Fqdn
 
 ONE, TWO = "192.0.2.1", "192.0.2.2"
 CODEC = Route53Records()

@@ -24,15 +24,15 @@ from controllers.providers.shared.context import CLASS_INDEX, DOMAIN_INDEX, ZONE
 from controllers.providers.shared.lifecycle.reconciler import Lifecycle
 from controllers.runtime.recorder import EventRecorder
 from controllers.runtime.writes import send_patches
-from kube import system
-from kube.client import Client
-from kube.errors import Invalid
-from kube.informer import Informer
-from kube.objects import ObjectKey
-from kube.ratelimit import KeyedRateLimiter, RateLimiter, RateLimitPolicy
-from kube.timestamp import utc_now
-from standalone.patch.json_patch import json_patch
-from standalone.status import ApiError
+from dns_api.standalone.patch.json_patch import json_patch
+from dns_api.standalone.status import ApiError
+from lib.base import system
+from lib.base.ratelimit import KeyedRateLimiter, RateLimiter, RateLimitPolicy
+from lib.base.timestamp import utc_now
+from lib.kube.client import Client
+from lib.kube.errors import Invalid
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.route53 import harness
 from tests.controllers.providers.route53.fake.server import FakeAws
 

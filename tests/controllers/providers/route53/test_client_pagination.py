@@ -13,7 +13,7 @@ import pytest
 from controllers.providers.route53.client import Route53Api
 from controllers.providers.route53.errors import ServiceUnavailableError
 from controllers.providers.route53.session import CredentialChain, SessionCache
-from kube.ratelimit import RateLimiter, RateLimitPolicy
+from lib.base.ratelimit import RateLimiter, RateLimitPolicy
 
 
 class Pages:

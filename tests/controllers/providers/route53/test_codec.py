@@ -20,14 +20,14 @@ from controllers.providers.route53.codec import (
     quote,
     strip_id_prefix,
 )
+from lib.zonemodel.records import RecordBodies, RecordType
+from lib.zonemodel.records.address import AAAABody
+from lib.zonemodel.records.caa import CAABody, CAARecord
+from lib.zonemodel.records.cname import CNAMEBody
+from lib.zonemodel.records.mx import MXBody, MXRecord
+from lib.zonemodel.records.txt import TXTBody
 from tests.controllers.providers.route53.fake import name as fake_names
 from tests.controllers.providers.route53.fake.value import check_value, parse_strings
-from zonemodel.records import RecordBodies, RecordType
-from zonemodel.records.address import AAAABody
-from zonemodel.records.caa import CAABody, CAARecord
-from zonemodel.records.cname import CNAMEBody
-from zonemodel.records.mx import MXBody, MXRecord
-from zonemodel.records.txt import TXTBody
 
 OCTETS = st.binary(min_size=1, max_size=20)
 PRINTABLE = st.text(st.characters(min_codepoint=0x20, max_codepoint=0x7E), min_size=1, max_size=980)

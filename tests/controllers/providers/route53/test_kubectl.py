@@ -16,7 +16,6 @@ import yaml
 from botocore.config import Config
 from moto.server import ThreadedMotoServer
 
-from tests.cli.command import run_import
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.controllers.providers.route53.harness import (
     KEY_ID,
@@ -31,9 +30,10 @@ from tests.controllers.providers.route53.harness import (
     zone,
     zone_class,
 )
+from tests.dns_api.cli.command import run_import
+from tests.dns_api.standalone.kubectl.command import Command
 from tests.product.product import Up
 from tests.product.run import run_product
-from tests.standalone.kubectl.command import Command
 from tests.support.objects import Object
 
 pytestmark = [pytest.mark.slow, pytest.mark.cluster]

@@ -17,15 +17,15 @@ from controllers.providers.route53.identity.resource import IdentitySpec
 from controllers.providers.route53.ownership_backend import Route53Backend
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
-from kube.objects import ObjectKey
-from kube.ratelimit import RateLimiter, RateLimitPolicy
-from kube.timestamp import utc_now
+from lib.base.ratelimit import RateLimiter, RateLimitPolicy
+from lib.base.timestamp import utc_now
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
 from ownership.publish import Publisher
 from ownership.view import ZoneOwnership, read_ownership
-from tests.cli.command import Cli, documents, run_import
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import (
@@ -41,9 +41,9 @@ from tests.controllers.providers.route53.harness import (
     zone,
     zone_class,
 )
+from tests.dns_api.cli.command import Cli, documents, run_import
 from tests.support.objects import Object
 from tools.polling import wait_until
-from zonemodel.name import Fqdn
 
 pytestmark = pytest.mark.slow
 

@@ -15,9 +15,10 @@ from controllers.providers.route53.ownership_backend import Route53Backend
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from controllers.providers.shared.lifecycle.model import Listing
 from controllers.providers.shared.lifecycle.throttling import MAX_ATTEMPTS
-from kube.objects import ObjectKey
-from kube.ratelimit import RateLimiter, RateLimitPolicy
-from kube.timestamp import utc_now
+from lib.base.ratelimit import RateLimiter, RateLimitPolicy
+from lib.base.timestamp import utc_now
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import Backend, TxtEdit, TxtRecord, add_and_verify, delete_all_and_verify
 from ownership.codec.encoding import compute_digest
 from ownership.entry import build_entry
@@ -30,7 +31,6 @@ from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, api_record_set
 from tests.ownership.contract import BackendContract
-from zonemodel.name import Fqdn
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
-from kube import system
+from lib.base import system
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.harness import DOMAIN, Harness, a, alias, api_record_set, cname, record, txt
 from tools.polling import wait_until

@@ -21,9 +21,9 @@ from controllers.providers.route53.codec import (
 from controllers.providers.route53.errors import BatchRejectedError
 from controllers.providers.route53.identity.resource import IdentitySpec
 from controllers.providers.route53.session import CredentialChain, SessionCache
-from kube.objects import ObjectKey
-from kube.ratelimit import RateLimiter, RateLimitPolicy
-from kube.timestamp import utc_now
+from lib.base.ratelimit import RateLimiter, RateLimitPolicy
+from lib.base.timestamp import utc_now
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.recordings import Exchange, find_recording, read_exchanges
 from tests.controllers.providers.route53.fake import server, xml
 from tests.controllers.providers.route53.fake.errors import AwsError

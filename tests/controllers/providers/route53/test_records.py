@@ -46,8 +46,8 @@ from controllers.providers.shared.lifecycle.state import (
     ZoneOperation,
     ZoneState,
 )
+from lib.zonemodel.name import Fqdn
 from tests.controllers.providers.shared.planning import plan_all
-from zonemodel.name import Fqdn
 
 ZONE = "Z1"
 KEY = RecordKey("www.example.test", "A")

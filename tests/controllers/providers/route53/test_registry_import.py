@@ -14,9 +14,9 @@ from controllers.providers.shared.lifecycle.record_set import plan_and_review
 from controllers.providers.shared.lifecycle.registry import Heir, find_imports
 from controllers.providers.shared.lifecycle.state import NO_RECORDS
 from controllers.providers.shared.ownership import ImportRegistry
+from lib.zonemodel.name import Fqdn
 from tests.controllers.providers.route53.builders import CODEC, TWO, convert, sets, weighted
 from tests.controllers.providers.shared.planning import ZONE, describe
-from zonemodel.name import Fqdn
 
 REGISTRIES = [ImportRegistry(owner_id="blue")]
 

@@ -14,13 +14,13 @@ from controllers.providers.shared.lifecycle.holders import Holders
 from controllers.providers.shared.lifecycle.model import Listing
 from controllers.providers.shared.lifecycle.peers import share_ttl
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
+from lib.zonemodel.name import Fqdn
 from tests.controllers.providers.route53.builders import CODEC, ONE, TWO, convert, routed, sets, weighted
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, Harness, a
 from tests.controllers.providers.route53.in_memory_harness import InMemoryHarness, item
 from tests.controllers.providers.shared.planning import plan_all
 from tests.support.objects import Object
-from zonemodel.name import Fqdn
 
 ALIAS = {"dnsName": "lb.example.net.", "hostedZoneID": "Z14GRHDCWA56QT", "evaluateTargetHealth": True}
 

@@ -21,8 +21,8 @@ from controllers.providers.route53.client import RECORDS_PER_NAME, Route53Api
 from controllers.providers.route53.codec import RecordKey, parse_name
 from controllers.providers.route53.ownership_backend import user_credentials
 from controllers.providers.route53.session import SessionCache
-from kube.ratelimit import RateLimiter, RateLimitPolicy
-from kube.timestamp import utc_now
+from lib.base.ratelimit import RateLimiter, RateLimitPolicy
+from lib.base.timestamp import utc_now
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 
 pytestmark = pytest.mark.slow

@@ -8,12 +8,12 @@ import pytest
 
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.route53.records import Route53Records
+from lib.zonemodel.name import Fqdn
 from tests.controllers.providers.route53.fake.errors import AwsError
 from tests.controllers.providers.route53.fake.name import parse_name
 from tests.controllers.providers.route53.fake.zone import CLOUDFRONT_ZONE_ID, HostedZone, Wire
 from tests.controllers.providers.route53.harness import api_record_set
 from tests.controllers.providers.route53.in_memory_harness import item
-from zonemodel.name import Fqdn
 
 WEB = api_record_set("web.z.test", "A", "192.0.2.1")
 

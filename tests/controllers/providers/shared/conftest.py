@@ -10,11 +10,11 @@ import pytest
 from controllers.api.crd import build_crd
 from controllers.api.group import CRDS, PROVIDERS, ZONE_CLASSES
 from controllers.providers.registration import ProviderOptions
-from kube.client import Client
-from kube.errors import KubeError
-from kube.objects import ResourceRef
-from standalone.up.config import SYSTEM_NAMESPACE
-from standalone.up.install import install
+from dns_api.standalone.up.config import SYSTEM_NAMESPACE
+from dns_api.standalone.up.install import install
+from lib.kube.client import Client
+from lib.kube.errors import KubeError
+from lib.kube.objects import ResourceRef
 from tests.controllers.providers.shared.example_provider import (
     BINDING,
     KINDS,

@@ -42,11 +42,11 @@ from controllers.providers.shared.view import (
 from controllers.providers.shared.zoneclass_rules import zone_class_patches
 from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, own_key
 from controllers.runtime.writes import send_patches
-from kube.client import Client
-from kube.informer import Informer
-from kube.objects import ObjectKey, ResourceRef
-from zonemodel.field import FieldError
-from zonemodel.model import Model
+from lib.base.field import FieldError
+from lib.base.model import Model
+from lib.kube.client import Client
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey, ResourceRef
 
 GROUP = "notebook.example"
 BINDING = ProviderBinding.for_provider(GROUP)

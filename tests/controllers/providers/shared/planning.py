@@ -10,8 +10,8 @@ from controllers.providers.shared.lifecycle.model import BatchLimits, BatchSize,
 from controllers.providers.shared.lifecycle.plan import Plan, Planner
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Codec
 from controllers.providers.shared.lifecycle.state import NO_RECORDS, RecordSetState
-from kube.objects import ObjectKey
-from zonemodel.name import Fqdn
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
 
 LIMIT = BatchSize(1000, 32_000)
 ZONE = RemoteZone("Z1", (), BatchLimits(LIMIT, LIMIT, "1,000 records"))

@@ -8,7 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from controllers.providers.shared.credential_schedule import CredentialSchedule
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 
 KEY = ObjectKey("team", "identity")
 

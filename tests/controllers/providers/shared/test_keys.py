@@ -18,10 +18,10 @@ from controllers.providers.shared.context import SharedInformers
 from controllers.providers.shared.keys import KeyMapper
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.recorder import EventRecorder
-from kube.client import Client
-from kube.informer import Change, Informer
-from kube.objects import ObjectKey
-from kube.transport import ClientConfig
+from lib.kube.client import Client
+from lib.kube.informer import Change, Informer
+from lib.kube.objects import ObjectKey
+from lib.kube.transport import ClientConfig
 from tests.controllers.core import build
 
 

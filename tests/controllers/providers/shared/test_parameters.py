@@ -11,8 +11,8 @@ from controllers.providers.shared.api import AdoptionMatch, parse_adoption
 from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.ownership import OwnershipParameter
 from controllers.providers.shared.secret_identity import validate_secret_ref
-from zonemodel.field import Field
-from zonemodel.records import RecordType
+from lib.base.field import Field
+from lib.zonemodel.records import RecordType
 
 
 @pytest.mark.parametrize(

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONES
-from kube.client import Client
-from kube.errors import Forbidden
-from kube.objects import ResourceRef
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden
+from lib.kube.objects import ResourceRef
 from tests.controllers.providers.shared.conftest import Harness
 
 
@@ -23,7 +23,7 @@ async def test_zone_reports_read_errors_until_they_end(tmp_path: Path, monkeypat
         return watch(client, ref, **options)
 
     monkeypatch.setattr(Client, "watch", deny)
-    monkeypatch.setattr("kube.informer.PERSISTENT_AFTER_S", 0.01)
+    monkeypatch.setattr("lib.kube.informer.PERSISTENT_AFTER_S", 0.01)
     monkeypatch.setattr("controllers.manager.READ_ERROR_POLL_S", 0.02)
     monkeypatch.setattr("controllers.core.zoneunit.controller.PROVISIONAL_STATUS_DELAY_S", 0.02)
     async with Harness(tmp_path) as env:

@@ -23,11 +23,11 @@ from controllers.providers.shared.reporter import StatusReporter
 from controllers.providers.shared.status import ZoneResult
 from controllers.runtime.recorder import EventRecorder
 from controllers.runtime.writes import send_patch, send_patches
-from kube.client import Client
-from kube.errors import Conflict, Invalid, NotFound, StatusCause, TooLarge
-from kube.informer import Informer
-from kube.transport import ClientConfig
-from tests.standalone.preinstalled import preinstalled_api
+from lib.kube.client import Client
+from lib.kube.errors import Conflict, Invalid, NotFound, StatusCause, TooLarge
+from lib.kube.informer import Informer
+from lib.kube.transport import ClientConfig
+from tests.dns_api.standalone.preinstalled import preinstalled_api
 from tests.support.objects import new_namespace
 
 NAMESPACE = "team"

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from controllers.providers.shared.source_zone import SkipReason, SourceZone
-from zonemodel import rdtype
-from zonemodel.name import WireName, to_wire
-from zonemodel.rrset import ZoneData
-from zonemodel.zonefile.reader import UnparsedRecord, ZoneFileError
+from lib.zonemodel import rdtype
+from lib.zonemodel.name import WireName, to_wire
+from lib.zonemodel.rrset import ZoneData
+from lib.zonemodel.zonefile.reader import UnparsedRecord, ZoneFileError
 
 ORIGIN, WWW = to_wire("example.test"), to_wire("www.example.test")
 ONE, TWO = to_wire("one.test"), to_wire("two.test")

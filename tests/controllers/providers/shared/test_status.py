@@ -33,8 +33,8 @@ from controllers.providers.shared.status import (
     compute_statuses,
 )
 from controllers.providers.shared.view import ItemCache
-from kube.objects import ObjectKey
-from standalone.patch.json_patch import json_patch
+from dns_api.standalone.patch.json_patch import json_patch
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.hosted.builders import NOW, unit
 from tests.controllers.providers.hosted.harness import item
 

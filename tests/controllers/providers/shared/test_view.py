@@ -22,7 +22,7 @@ from controllers.providers.shared.view import (
     get_stored_class,
 )
 from controllers.providers.shared.zoneclass_rules import zone_class_patches
-from kube.informer import Informer
+from lib.kube.informer import Informer
 from tests.controllers.apps.caches import store
 from tests.controllers.providers.hosted.builders import KEY, NOW, unit, zone_class
 

@@ -20,9 +20,9 @@ from controllers.providers.shared.withdrawal import (
     hint_probe_for,
     probe_key_for,
 )
+from lib.zonemodel.name import Fqdn
 from tests.controllers.probe.fake_network import RESOLVER, FakeNetwork, build_network
 from tests.controllers.providers.shared.withdrawal_data import ADDRESS, WITHDRAWAL
-from zonemodel.name import Fqdn
 
 ZONE = Fqdn("shop.test")
 ONE, TWO = "192.0.2.11", "192.0.2.12"

@@ -27,12 +27,12 @@ from controllers.providers.webhook.contract import Parameters, check_endpoint, c
 from controllers.providers.webhook.ownership_backend import WebhookOwnershipBackend
 from controllers.providers.webhook.zone import ListingHistory, WebhookZone
 from controllers.providers.webhook.zone_access import ZONE_ACCESS
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 from ownership.errors import ConflictError, RejectedError, UnavailableError
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, NOW
 from tests.controllers.providers.shared.lifecycle.rrsets import WWW, item, rrset, source
 from tests.controllers.providers.shared.planning import ZONE
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
 
 FIELDS = {"name": "main", "url": "http://127.0.0.1:8888", "namespaces": ["dns"], "types": ["A"], "properties": ["tier"]}
 ENDPOINT = WebhookEndpoint.model_validate(FIELDS)

@@ -13,17 +13,17 @@ from pathlib import Path
 import aiohttp
 import pytest
 
-from kube.client import Client
-from kube.objects import ObjectKey
-from kube.ratelimit import Backoff
-from kube.transport import ClientConfig
+from lib.base.ratelimit import Backoff
+from lib.kube.client import Client
+from lib.kube.objects import ObjectKey
+from lib.kube.transport import ClientConfig
 from server import storage
 from server.config import ServerConfig
 from server.sources.hosted import cache as cache_writer
 from server.sources.hosted.cache import SnapshotCache
 from server.sources.hosted.content import SnapshotContent
 from server.storage import CacheError
-from tests.kube.fake_api import error_response
+from tests.lib.kube.fake_api import error_response
 from tests.server.async_server import ANY_PORT, query_rdata, run_hosted_server, run_server, wait_for_answer
 from tests.server.hosted_api import FakeHostedApi, a, manifest, paged_manifest
 from tools.polling import wait_until

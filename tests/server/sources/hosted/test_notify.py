@@ -6,10 +6,10 @@ import asyncio
 
 import pytest
 
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import SecondaryState
 from server.sources.hosted import notify
 from server.sources.hosted.notify import NotifyRelay, is_from_primary
-from zonemodel.hosted_zone import SecondaryState
 
 KEY = ObjectKey("default", "zone")
 

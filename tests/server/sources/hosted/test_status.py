@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
-from kube.timestamp import format_time, utc_now
+from lib.base.timestamp import format_time, utc_now
+from lib.zonemodel.hosted_zone import ServerState, ServerStatus
 from server.sources.hosted.status import MAX_ENTRIES, STALE_AFTER, field_manager, find_stale_entries
-from tests.kube.fake_api import error_response
+from tests.lib.kube.fake_api import error_response
 from tests.server.async_server import run_hosted_server, wait_for_answer
 from tests.server.hosted_api import COLLECTION, NAMESPACE, FakeHostedApi, a, manifest
 from tools.polling import wait_until
-from zonemodel.hosted_zone import ServerState, ServerStatus
 
 NOW = datetime(2026, 6, 1, tzinfo=UTC)
 

@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import NameServer
 from server.app import NameServer as Server
 from server.config import Limits, ZoneFile
 from server.monitoring import ServerCollector, readiness_message
@@ -17,11 +18,10 @@ from server.sources.hosted.manifest import HOSTED_ZONES
 from server.sources.hosted.store import SnapshotStore
 from server.sources.hosted.watcher import HostedZoneWatcher
 from server.zone.validation import InvalidZoneError
-from tests.kube.fake_api import Json, error_response
+from tests.lib.kube.fake_api import Json, error_response
 from tests.server.async_server import query_rdata, query_server, run_hosted_server, wait_for_answer
 from tests.server.hosted_api import COLLECTION, NAMESPACE, FakeHostedApi, a, cname, manifest, paged_manifest, txt
 from tools.polling import wait_until
-from zonemodel.hosted_zone import NameServer
 
 pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
 

@@ -9,16 +9,16 @@ from typing import Any
 import pytest
 import yaml
 
-from kube.client import Client
-from kube.objects import ResourceRef
-from kube.transport import ClientConfig
+from lib.kube.client import Client
+from lib.kube.objects import ResourceRef
+from lib.kube.transport import ClientConfig
 from server.app import NameServer
 from server.config import ServerConfig
 from server.sources.hosted.manifest import HOSTED_ZONES
+from tests.dns_api.standalone.insecure import InsecureApiServer
 from tests.server.async_server import ANY_PORT, run_server, wait_for_answer
 from tests.server.hosted_api import NAMESPACE, a, manifest, paged_manifest
 from tests.server.process import ROOT
-from tests.standalone.insecure import InsecureApiServer
 from tests.support.objects import new_namespace
 from tools.polling import wait_until
 

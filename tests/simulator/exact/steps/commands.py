@@ -9,8 +9,8 @@ from dataclasses import replace
 from typing import Final
 
 from controllers.api.group import RECORD_SETS
-from kube.timestamp import format_now
-from tests.cli.command import Result
+from lib.base.timestamp import format_now
+from tests.dns_api.cli.command import Result
 from tests.simulator.cluster import Object
 from tests.simulator.exact import manifests
 from tests.simulator.exact.checks import parse_value

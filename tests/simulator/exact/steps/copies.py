@@ -12,7 +12,7 @@ import dns.zone
 from dns.rdatatype import RdataType
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
-from tests.cli.command import Result
+from tests.dns_api.cli.command import Result
 from tests.simulator.backends import REAL_PENDING_S
 from tests.simulator.cluster import ADDRESSES, DNS_PORT
 from tests.simulator.exact.checks import SERVERS, SIGNER_TYPES, parse_value, wrong_links

@@ -10,7 +10,7 @@ from typing import Final
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import CRDS, ZONE_UNITS
 from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES
-from kube.objects import ResourceRef
+from lib.kube.objects import ResourceRef
 from tests.product.harness import condition
 from tests.simulator import faults
 from tests.simulator.backends import CloudflareBackend, Rfc2136Backend, Route53Backend, WebhookBackend

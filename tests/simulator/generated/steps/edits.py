@@ -8,7 +8,7 @@ from typing import Final
 
 import yaml
 
-from kube.errors import KubeError
+from lib.kube.errors import KubeError
 from tests.simulator.cluster import Object
 from tests.simulator.generated.dice import Dice, NoCandidateError
 from tests.simulator.generated.findings import Finding

@@ -6,7 +6,7 @@ from base64 import b64encode
 from pathlib import Path
 from typing import Any, Final, cast
 
-from kube.timestamp import format_now
+from lib.base.timestamp import format_now
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET
 from tests.simulator.backends import RFC2136_PORT
 from tests.simulator.generated.dice import Dice

@@ -6,8 +6,8 @@ from functools import partial
 from typing import Final
 
 from controllers.api.group import SECRETS, ZONES
-from kube.leader_election import LEASES
-from standalone.store.record import Event
+from dns_api.standalone.store.record import Event
+from lib.kube.leader_election import LEASES
 from tests.simulator.cluster import Object
 from tests.simulator.generated.checks import REGISTRY
 from tests.simulator.generated.dice import Dice

@@ -10,7 +10,7 @@ from typing import Final
 
 from controllers.api.group import PROVIDER_FINALIZER
 from controllers.api.update_key import UNDO_ANNOTATION
-from kube.errors import KubeError
+from lib.kube.errors import KubeError
 from tests.simulator.generated.dice import Dice
 from tests.simulator.generated.installation import CAPPED, LOGIN, PUBLIC, grants
 from tests.simulator.generated.model import Place, Record, Zone

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Final
 
 from controllers.api.group import ZONE_CLASSES
-from operations.backup.zone_backup import backup_name
-from operations.read.objects import StoredZone
+from dns_api.operations.backup.zone_backup import backup_name
+from dns_api.operations.read.objects import StoredZone
 from tests.simulator.cluster import Object
 from tests.simulator.generated.checks import REGISTRY
 from tests.simulator.generated.dice import Dice

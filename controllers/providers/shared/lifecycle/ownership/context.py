@@ -17,13 +17,13 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMe
 from controllers.providers.shared.lifecycle.peers import desired_members_of, set_identifier_of, split_by_set_identifier
 from controllers.providers.shared.lifecycle.plan import Plan, States
 from controllers.providers.shared.lifecycle.protocol import Codec
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 from ownership.entry import Entry
 from ownership.member import Member, proxied_member
 from ownership.naming import OwnerID
 from ownership.policy import Members, RecordSetPolicy, Units
 from ownership.view import RecordKey, ZoneOwnership
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
 
 OTHER_FAMILY: Final = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}
 

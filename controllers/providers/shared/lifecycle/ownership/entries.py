@@ -14,14 +14,14 @@ from controllers.providers.shared.lifecycle.ownership.context import OwnershipCo
 from controllers.providers.shared.lifecycle.ownership.review import Review
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.registry import Heir
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 from ownership.entry import Entry
 from ownership.errors import FormatError
 from ownership.member import Member, proxied_member
 from ownership.naming import tenant_tag
 from ownership.policy import mark_retained, mark_withdrawn
 from ownership.view import RecordKey
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
 
 
 def compute_entries(review: Review, key: RecordKey, plans: Sequence[Plan]) -> frozenset[Entry]:

@@ -23,10 +23,10 @@ from controllers.providers.shared.lifecycle.peers import is_peer
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import Codec
 from controllers.providers.shared.lifecycle.state import RecordSetState
+from lib.zonemodel.name import Fqdn, relative_to
+from lib.zonemodel.records import RecordType
 from ownership.entry import RETAINED_KEY, Entry
 from ownership.view import RecordKey
-from zonemodel.name import Fqdn, relative_to
-from zonemodel.records import RecordType
 
 _TOKEN_DIGITS: Final = 16
 

@@ -21,11 +21,11 @@ from controllers.providers.shared.lifecycle.ownership.context import OTHER_FAMIL
 from controllers.providers.shared.lifecycle.ownership.snapshot import describe_competing_histories
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.ownership import RESERVED_NAME, ownership_error_condition
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordType
 from ownership.errors import FormatError
 from ownership.naming import is_ownership_name
 from ownership.policy import Members, format_owners
-from zonemodel.records import RecordType
 
 CHECKING_OWNERS: Final = condition_false(
     Reason.PROVIDER_CHANGE_PENDING, "Checking whether another owner shares the records."

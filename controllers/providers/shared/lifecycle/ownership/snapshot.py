@@ -17,7 +17,9 @@ from controllers.api.ownership import TrackingFault, TrackingProblem
 from controllers.providers.shared.lifecycle.abilities import ListingReuse
 from controllers.providers.shared.lifecycle.model import Listing
 from controllers.providers.shared.lifecycle.protocol import Codec
-from kube.text import format_list
+from lib.base.text import format_list
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 from ownership.backends.protocol import Backend, TxtRecord, delete_all_and_verify
 from ownership.capacity import EntryChange, find_excess
 from ownership.entry import TENANT_KEY, Entry
@@ -35,8 +37,6 @@ from ownership.naming import Layout, OwnerID, is_marker_name, is_ownership_name,
 from ownership.publish import Publisher
 from ownership.state import ZoneState, assemble_state, confirm_state, list_states, read_state, refresh_state
 from ownership.view import RecordKey, ZoneOwnership
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
 
 REVISION_DELAY_S: Final = 30.0
 """How long the ownership snapshot may lag behind an edit. All edits within this time are written in one revision."""

@@ -38,16 +38,16 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import (
 from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids, refuse_reserved
 from controllers.providers.shared.lifecycle.registry import Heir
 from controllers.providers.shared.ownership import ownership_error_condition, ownership_error_problem
-from kube import system
-from kube.fairness import TimeSlice
-from kube.objects import ObjectKey
+from lib.base import system
+from lib.base.fairness import TimeSlice
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 from ownership.backends.protocol import Backend, StateLookup
 from ownership.errors import FormatError, OwnershipError
 from ownership.naming import OwnerID, tenant_tag
 from ownership.policy import check_zone_deletion, mark_released, mark_retained
 from ownership.view import RecordKey, read_ownership
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
 
 _VERIFYING_ABSENCE: Final = condition_false(
     Reason.PROVIDER_CHANGE_PENDING, "Verifying that the hostname's previous records have been deleted."

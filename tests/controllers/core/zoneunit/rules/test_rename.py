@@ -17,7 +17,8 @@ from controllers.core.state.inputs import (
 )
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.rules.rename import find_replacement_zone
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordType
 from tests.controllers.core.build import (
     ZONE,
     deleting,
@@ -28,7 +29,6 @@ from tests.controllers.core.build import (
     zone,
     zone_class,
 )
-from zonemodel.records import RecordType
 
 NEW = ObjectKey("team", "new")
 WWW = {"www": {RecordType.A}}

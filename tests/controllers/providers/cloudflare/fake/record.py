@@ -10,7 +10,7 @@ from enum import Enum, auto
 from ipaddress import AddressValueError, IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Any
 
-from kube.timestamp import utc_now
+from lib.base.timestamp import utc_now
 from tests.controllers.providers.cloudflare.fake.errors import ADDRESS_OR_CNAME, CNAME, IDENTICAL, NS, ApiError
 
 Record = dict[str, Any]

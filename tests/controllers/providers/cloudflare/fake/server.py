@@ -17,7 +17,7 @@ from cloudflare.types.dns import RecordBatchResponse, RecordResponse
 from cloudflare.types.user import TokenVerifyResponse
 from cloudflare.types.zones import Zone, ZoneDeleteResponse
 
-from kube.timestamp import utc_now
+from lib.base.timestamp import utc_now
 from tests.controllers.providers.cloudflare.fake.errors import (
     BAD_HEADER,
     INVALID_TOKEN,

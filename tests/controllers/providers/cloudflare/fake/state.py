@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from kube import system
+from lib.base import system
 from tests.controllers.providers.cloudflare.fake.errors import (
     NO_RECORD,
     NO_ROUTE,

@@ -14,8 +14,8 @@ import pytest
 
 from controllers.api.group import RECORD_SETS, SECRETS, ZONES
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES
-from kube.errors import KubeError
-from kube.timestamp import format_time, utc_now
+from lib.base.timestamp import format_time, utc_now
+from lib.kube.errors import KubeError
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.harness import (
@@ -331,7 +331,7 @@ async def _is(value: bool) -> bool:
 
 
 async def test_recreated_identity_is_checked_again(env: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kube.informer.Indexer.remove", lambda *_: None)  # The controller misses the deletion.
+    monkeypatch.setattr("lib.kube.informer.Indexer.remove", lambda *_: None)  # The controller misses the deletion.
     monkeypatch.setattr("controllers.providers.shared.credential_schedule.CredentialSchedule.is_due", lambda *_: False)
     await env.apply(secret())
     await env.apply(identity())

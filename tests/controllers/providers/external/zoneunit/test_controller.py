@@ -42,12 +42,12 @@ from controllers.providers.external.zoneunit.controller import (
 from controllers.providers.shared.status import BasicItem, ZoneResult
 from controllers.providers.shared.view import ZoneUnitView
 from controllers.runtime.writes import PatchSequence
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.address import ABody
 from tests.controllers.core.build import NOW, meta
 from tests.controllers.providers.shared.withdrawal_data import WITHDRAWAL
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
-from zonemodel.records.address import ABody
 
 DOMAIN = Fqdn("shop.test")
 CLASS = ClassBinding(uid="class", generation=1)

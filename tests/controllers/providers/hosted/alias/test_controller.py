@@ -14,9 +14,9 @@ from controllers.probe.address import Address
 from controllers.probe.answer import TIMED_OUT, Answer, Question
 from controllers.probe.client import NetworkDnsClient
 from controllers.providers.hosted.alias.lookup import resolve_target
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordType
 from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, Harness, item, keys
-from zonemodel.records import RecordType
 
 pytestmark = pytest.mark.slow
 

@@ -20,12 +20,12 @@ from controllers.providers.hosted.alias.refresher import MAX_TARGETS_PER_LANE
 from controllers.providers.hosted.config import Intervals
 from controllers.providers.hosted.zoneunit.content import desired_entries
 from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import NameServer
+from lib.zonemodel.name import Fqdn
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY, build_items, header, text_item
 from tests.controllers.providers.hosted.harness import TEAM, item
 from tools.polling import TIMEOUT_S
-from zonemodel.hosted_zone import NameServer
-from zonemodel.name import Fqdn
 
 POLICY = AliasPolicy(KEY, DOMAIN, "platform", (Address("127.0.0.1"),), allow_internal=False)
 TENANT = Requester(KEY, DOMAIN, "tenant")

@@ -24,8 +24,8 @@ from controllers.providers.hosted.dnssec.parent import ParentMonitor
 from controllers.providers.hosted.dnssec.secret import KeySecret, secret_name
 from controllers.providers.hosted.parameters import DnssecPolicy
 from controllers.providers.shared.context import ANCESTOR_INDEX, DOMAIN_INDEX
-from kube.errors import KubeError, NotFound
-from kube.objects import ObjectKey, ResourceRef
+from lib.kube.errors import KubeError, NotFound
+from lib.kube.objects import ObjectKey, ResourceRef
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY, header, unit
 from tests.support.objects import CONTROLLER
 

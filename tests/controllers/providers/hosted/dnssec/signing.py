@@ -14,9 +14,9 @@ from controllers.providers.hosted.dnssec.rollover import add_keys
 from controllers.providers.hosted.dnssec.signer import SigningConfig, ZoneSigner
 from controllers.providers.hosted.parameters import DnssecPolicy, Parameters, build_header
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEntry
-from zonemodel import rdtype
-from zonemodel.hosted_zone import HostedRecordSet
-from zonemodel.name import Fqdn
+from lib.zonemodel import rdtype
+from lib.zonemodel.hosted_zone import HostedRecordSet
+from lib.zonemodel.name import Fqdn
 
 DOMAIN, NOW = Fqdn("z.test"), 1_800_000_000
 HEADER = build_header(

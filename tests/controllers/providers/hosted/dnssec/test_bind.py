@@ -10,7 +10,7 @@ import pytest
 
 from controllers.providers.hosted.dnssec.bind import format_key_files
 from controllers.providers.hosted.dnssec.keys import KeyState, Role, generate_key, load_private_key
-from operations.zones.key_store import read_bind_key
+from dns_api.operations.zones.key_store import read_bind_key
 from tests.support.requirements import require
 
 

@@ -10,7 +10,7 @@ from controllers.providers.hosted.dnssec.keys import CacheBound, ClockMargin
 from controllers.providers.hosted.dnssec.secret import ABANDON_ANNOTATION, RETIRE_ANNOTATION
 from controllers.providers.hosted.dnssec.signer import ZoneSigner
 from controllers.providers.hosted.parameters import DAY_S
-from kube.errors import Forbidden
+from lib.kube.errors import Forbidden
 from tests.controllers.providers.hosted.dnssec.rig import DNSKEY_TTL_S, SECURE, SIGNING, START_S, ZONE_TTL_S, Rig
 from tests.controllers.providers.hosted.dnssec.signing import HEADER, NOW, entries, new_signer, signatures, validate
 

@@ -20,7 +20,7 @@ from controllers.providers.hosted.dnssec.rrsig import SignatureFields
 from controllers.providers.hosted.parameters import DAY_S
 from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION
 from controllers.runtime.metrics import SIGNATURE_EXPIRY
-from kube import system
+from lib.base import system
 from tests.controllers.providers.hosted.harness import PARAMETERS, SYSTEM, TEAM, Harness, item
 from tools.polling import wait_until
 

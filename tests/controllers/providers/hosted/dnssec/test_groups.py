@@ -14,10 +14,10 @@ from controllers.providers.hosted.dnssec.inputs import ZoneInputs, find_active_p
 from controllers.providers.hosted.dnssec.managed_parent import find_managed_parent
 from controllers.providers.hosted.dnssec.secret import secret_name
 from controllers.providers.hosted.zoneunit.view import PublishAction, PublishDecision
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY
 from tests.controllers.providers.hosted.dnssec.rig import POLICY, SECRET, SECURE, ZONE_TTL_S, FakeUnits, Rig, zone_unit
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 
 async def test_view_gets_its_own_keys_although_the_parent_has_the_ds_record_of_the_other() -> None:

@@ -28,8 +28,10 @@ from controllers.providers.hosted.dnssec.secret import (
 from controllers.providers.hosted.parameters import DAY_S, DnssecPolicy
 from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey
-from kube.errors import Conflict, Forbidden
-from kube.objects import ObjectKey
+from lib.kube.errors import Conflict, Forbidden
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import Transfer
+from lib.zonemodel.records import RecordType
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY, build_items, manifest, unit
 from tests.controllers.providers.hosted.dnssec.rig import (
     DNSKEY_TTL_S,
@@ -44,8 +46,6 @@ from tests.controllers.providers.hosted.dnssec.rig import (
     zone_unit,
 )
 from tests.controllers.providers.hosted.harness import item
-from zonemodel.hosted_zone import Transfer
-from zonemodel.records import RecordType
 
 WAITING = "WaitingForDS: KSK Ready, ZSK Active"
 DISABLING = "Disabling: KSK Active, ZSK Active"

@@ -14,7 +14,7 @@ from controllers.probe.address import Address
 from controllers.probe.delegation import DelegationResolver
 from controllers.probe.round import Server
 from controllers.providers.hosted.dnssec.parent import Incomplete, ParentCheck, ParentMonitor, ParentRequest, parse_ds
-from kube.informer import Change
+from lib.kube.informer import Change
 from tests.controllers.providers.hosted.dnssec.rig import FOREIGN_DS, FakeUnits, zone_unit
 from tests.controllers.providers.hosted.harness import item
 

@@ -29,8 +29,8 @@ from controllers.providers.hosted.dnssec.secret import (
     merge_keys,
 )
 from controllers.providers.hosted.parameters import DAY_S, DnssecPolicy
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.name import Fqdn
+from lib.kube.objects import ObjectKey, ObjectMeta
+from lib.zonemodel.name import Fqdn
 
 DOMAIN, NOW = Fqdn("z.test"), 1_800_000_000
 GUIDE = Path(__file__).parents[5] / "docs/reference/dnssec.md"

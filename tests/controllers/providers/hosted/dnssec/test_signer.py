@@ -16,6 +16,9 @@ from controllers.providers.hosted.dnssec.denial import NsecChain
 from controllers.providers.hosted.dnssec.signer import ZoneSigner
 from controllers.providers.hosted.parameters import DAY_S
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEntry, changed_keys
+from lib.zonemodel import rdtype
+from lib.zonemodel.hosted_zone import HostedRecordSet
+from lib.zonemodel.name import Fqdn
 from tests.controllers.providers.hosted.dnssec.signing import (
     BODIES,
     DOMAIN,
@@ -27,9 +30,6 @@ from tests.controllers.providers.hosted.dnssec.signing import (
     signatures,
     validate,
 )
-from zonemodel import rdtype
-from zonemodel.hosted_zone import HostedRecordSet
-from zonemodel.name import Fqdn
 
 
 @pytest.mark.parametrize("nsec3", [False, True])

@@ -8,7 +8,9 @@ import pytest
 
 from controllers.providers.hosted.secondary.copy import ZoneCopy
 from controllers.providers.hosted.secondary.primary import Primary
-from kube import system
+from lib.base import system
+from lib.zonemodel.name import to_wire
+from lib.zonemodel.protocol.client import Budget, Client, PrimaryError
 from tests.controllers.providers.hosted.secondary.fake_primary import (
     ZONE,
     FakePrimary,
@@ -18,8 +20,6 @@ from tests.controllers.providers.hosted.secondary.fake_primary import (
     zone_records,
 )
 from tests.support.name_servers import HOST
-from zonemodel.name import to_wire
-from zonemodel.protocol.client import Budget, Client, PrimaryError
 
 FULL_ZONE = zone_records(2, "www", "new")
 

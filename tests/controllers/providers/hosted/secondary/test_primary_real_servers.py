@@ -9,16 +9,16 @@ import pytest
 
 from controllers.providers.hosted.secondary.copy import ZoneCopy, build_copy
 from controllers.providers.hosted.secondary.primary import Primary
-from kube import system
+from lib.base import system
+from lib.zonemodel.hosted_zone import Transfer
+from lib.zonemodel.name import WireName, to_wire
+from lib.zonemodel.protocol.client import Budget, Client
+from lib.zonemodel.protocol.sequence import Ixfr
+from lib.zonemodel.protocol.tsig import TsigKey
 from tests.server.transfer.daemon import KEY, KEY_NAME, KINDS, Role, run_daemon
 from tests.server.transfer.harness import TIMEOUT_S, ZONE, edit, run_primary
 from tests.server.transfer.zone import MutableZone, wait_for_serial
 from tests.support.name_servers import HOST
-from zonemodel.hosted_zone import Transfer
-from zonemodel.name import WireName, to_wire
-from zonemodel.protocol.client import Budget, Client
-from zonemodel.protocol.sequence import Ixfr
-from zonemodel.protocol.tsig import TsigKey
 
 pytestmark = pytest.mark.real_process
 

@@ -40,15 +40,15 @@ from controllers.providers.hosted.secondary.refresher import (
     require_room,
 )
 from controllers.providers.hosted.secondary.zones import find_conversion_obstacle, follow_primary
-from kube import system
-from kube.objects import ObjectKey
-from zonemodel.hosted_zone import SOA, HostedRecordSet, NameServer, Transfer
-from zonemodel.name import Fqdn, WireName, to_wire
-from zonemodel.protocol.client import Budget, Client, PrimaryError
-from zonemodel.protocol.record import Record
-from zonemodel.protocol.sequence import SequenceError, TransferParser
-from zonemodel.protocol.tsig import TsigKey
-from zonemodel.snapshot import to_rrset
+from lib.base import system
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import SOA, HostedRecordSet, NameServer, Transfer
+from lib.zonemodel.name import Fqdn, WireName, to_wire
+from lib.zonemodel.protocol.client import Budget, Client, PrimaryError
+from lib.zonemodel.protocol.record import Record
+from lib.zonemodel.protocol.sequence import SequenceError, TransferParser
+from lib.zonemodel.protocol.tsig import TsigKey
+from lib.zonemodel.snapshot import to_rrset
 
 DOMAIN = Fqdn("example.test")
 ORIGIN = dns.name.from_text(DOMAIN)

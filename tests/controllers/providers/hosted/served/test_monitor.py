@@ -23,10 +23,10 @@ from controllers.probe.round import Server
 from controllers.providers.hosted.parameters import DAY_S
 from controllers.providers.hosted.served.monitor import ServedZoneMonitor, build_expectations
 from controllers.providers.hosted.served.validate import ExpectedZone, find_problem
+from lib.zonemodel import rdtype
 from tests.controllers.providers.hosted.builders import KEY, manifest, report
 from tests.controllers.providers.hosted.dnssec.signing import DOMAIN, NOW, ORIGIN, new_signer, parse_zone
 from tests.controllers.providers.hosted.harness import INTERVALS, Harness, item
-from zonemodel import rdtype
 
 ADDRESS = Address("192.0.2.1")
 SERVER = Server("ns-a", (ADDRESS,))

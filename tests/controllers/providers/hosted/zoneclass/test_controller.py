@@ -9,7 +9,7 @@ import pytest
 from controllers.api.condition import Condition, find_condition
 from controllers.api.group import PROVIDERS
 from controllers.providers.hosted.contract import provider_manifest
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, Harness
 
 

@@ -29,10 +29,10 @@ from controllers.providers.hosted.zoneunit.snapshot import (
 )
 from controllers.providers.hosted.zoneunit.status import PENDING
 from controllers.providers.shared.dangling import DANGLING_TARGET
+from lib.zonemodel.name import OwnerName
+from lib.zonemodel.records import RecordType
 from tests.controllers.providers.hosted.builders import DOMAIN, build_items, single_item
 from tests.controllers.providers.hosted.harness import item
-from zonemodel.name import OwnerName
-from zonemodel.records import RecordType
 
 WWW = RecordKey("www", RecordType.A)
 OLD = single_item(item("www", "192.0.2.1")).entry

@@ -7,7 +7,7 @@ from time import monotonic
 
 import pytest
 
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.hosted.fake_name_server import FakeNameServer
 from tests.controllers.providers.hosted.harness import INTERVALS, TEAM, Harness, item, keys
 from tools.polling import wait_until

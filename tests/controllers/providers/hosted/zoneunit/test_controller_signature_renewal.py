@@ -16,8 +16,8 @@ from controllers.providers.hosted.dnssec.parent import Incomplete, ParentMonitor
 from controllers.providers.hosted.parameters import DAY_S
 from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter, ManifestPlan
-from kube import system
-from kube.errors import Conflict, KubeError, TooLarge, Unavailable
+from lib.base import system
+from lib.kube.errors import Conflict, KubeError, TooLarge, Unavailable
 from tests.controllers.providers.hosted.harness import PARAMETERS, SYSTEM, TEAM, Harness, item
 from tools.polling import wait_until
 

@@ -11,11 +11,11 @@ import pytest
 from controllers.providers.hosted.parameters import DAY_S
 from controllers.providers.hosted.zoneunit.view import PublishAction, PublishDecision
 from controllers.providers.shared.reporter import StatusReporter
-from kube import own_writes
+from lib.kube import own_writes
+from lib.zonemodel.hosted_zone import SERVER_GROUP_LABEL
 from tests.controllers.providers.hosted.builders import KEY, build_items
 from tests.controllers.providers.hosted.harness import item
 from tests.controllers.providers.hosted.reconciling import Steps
-from zonemodel.hosted_zone import SERVER_GROUP_LABEL
 
 
 @pytest.fixture

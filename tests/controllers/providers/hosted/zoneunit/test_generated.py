@@ -15,13 +15,13 @@ from controllers.providers.hosted.secondary.zones import FIRST_TRANSFER, Seconda
 from controllers.providers.hosted.zoneunit.generated import GeneratedZone, Generation
 from controllers.providers.hosted.zoneunit.view import PublishAction, PublishDecision
 from controllers.providers.shared.context import CATALOG_INDEX, SharedInformers
-from kube.informer import Informer
+from lib.kube.informer import Informer
+from lib.zonemodel.hosted_zone import SecondaryState
 from tests.controllers.apps.caches import store
 from tests.controllers.providers.hosted.builders import manifest, single_item, unit, zone_class
 from tests.controllers.providers.hosted.harness import TEAM, item
 from tests.controllers.providers.hosted.publishing import START, Publishing
 from tests.controllers.providers.hosted.reconciling import decide, view
-from zonemodel.hosted_zone import SecondaryState
 
 SECONDARY = {"primaries": ["192.0.2.1"]}
 WWW = item("www")

@@ -40,8 +40,8 @@ def random_item(rng: random.Random, claim: str) -> DesiredRecordSet:
 @pytest.mark.parametrize("seed", range(effort(3, full=30)))
 @pytest.mark.slow
 def test_incremental_publication_equals_full_publication(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zonemodel.snapshot.MAX_INLINE_BYTES", 200)
-    monkeypatch.setattr("zonemodel.snapshot.PAGE_TARGET_BYTES", 64)
+    monkeypatch.setattr("lib.zonemodel.snapshot.MAX_INLINE_BYTES", 200)
+    monkeypatch.setattr("lib.zonemodel.snapshot.PAGE_TARGET_BYTES", 64)
     rng, cache, history, update = random.Random(seed), ZoneCache(), SnapshotHistory(), StatusUpdate()
     units = [unit(part=part) for part in range(PARTS)]
     parts: list[DesiredRecordSets] = [()] * PARTS

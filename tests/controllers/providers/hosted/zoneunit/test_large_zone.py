@@ -9,7 +9,7 @@ import pytest
 
 from controllers.api.group import ZONE_UNITS
 from controllers.providers.hosted.zoneunit.publisher import PAGE_COUNT_ANNOTATION
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.hosted.builders import colliding_texts
 from tests.controllers.providers.hosted.harness import INTERVALS, TEAM, Harness, item, keys
 from tools.polling import wait_until

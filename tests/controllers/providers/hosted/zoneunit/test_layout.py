@@ -14,10 +14,10 @@ from hypothesis import strategies as st
 from controllers.providers.hosted.zoneunit.content import desired_entries
 from controllers.providers.hosted.zoneunit.layout import PagePlan, SnapshotLayout, build_layout, infer_page_count
 from controllers.providers.hosted.zoneunit.snapshot import MAX_ENTRY_BYTES, SnapshotEntry, stored_bytes
+from lib.zonemodel.hosted_zone import SIGNER_TYPES, HostedRecordSet, HostedZoneSpec, Page, PageRef
+from lib.zonemodel.snapshot import Snapshot, assemble
 from tests.controllers.providers.hosted.builders import DOMAIN, build_items, colliding_texts, header, text_item
 from tests.effort import effort
-from zonemodel.hosted_zone import SIGNER_TYPES, HostedRecordSet, HostedZoneSpec, Page, PageRef
-from zonemodel.snapshot import Snapshot, assemble
 
 BULK = "x" * 3000
 

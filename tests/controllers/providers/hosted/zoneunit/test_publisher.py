@@ -13,7 +13,7 @@ from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATIO
 from controllers.providers.hosted.zoneunit.snapshot import SnapshotHistory
 from controllers.providers.hosted.zoneunit.ttl_history import UNSIGNED_UNTIL
 from controllers.providers.hosted.zoneunit.view import ConflictingZone, PublishAction
-from kube.errors import Conflict
+from lib.kube.errors import Conflict
 from tests.controllers.providers.hosted.builders import manifest, report, text_item, unit, zone_class
 from tests.controllers.providers.hosted.harness import item
 from tests.controllers.providers.hosted.publishing import START_S, Publishing

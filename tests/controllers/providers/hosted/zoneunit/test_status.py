@@ -14,9 +14,9 @@ from controllers.providers.hosted.zoneunit.snapshot import (
 )
 from controllers.providers.hosted.zoneunit.status import build_item_results, compute_rollout
 from controllers.providers.hosted.zoneunit.view import PublishAction, PublishDecision
+from lib.zonemodel.records import RecordType
 from tests.controllers.providers.hosted.builders import build_items, manifest, report
 from tests.controllers.providers.hosted.harness import item
-from zonemodel.records import RecordType
 
 WWW, MAIL = RecordKey("www", RecordType.A), RecordKey("mail", RecordType.A)
 

@@ -14,9 +14,9 @@ from controllers.providers.hosted.zoneunit.layout import build_layout
 from controllers.providers.hosted.zoneunit.ttl_history import TTL_HISTORY, build_annotations, read_ttl_history
 from controllers.providers.hosted.zoneunit.view import ManifestObject, parse_hosted_object
 from controllers.providers.shared.ttl_history import TtlHistory
+from lib.zonemodel.hosted_zone import NameServer
 from tests.controllers.providers.hosted.builders import build_items, header, manifest, text_item
 from tests.controllers.providers.hosted.harness import item
-from zonemodel.hosted_zone import NameServer
 
 NOW = datetime(2026, 1, 2, tzinfo=UTC)
 YESTERDAY = NOW - timedelta(days=1)

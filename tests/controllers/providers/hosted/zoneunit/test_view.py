@@ -14,11 +14,11 @@ from controllers.providers.hosted.zoneunit.view import (
     PublishAction,
     find_replacement,
 )
+from lib.zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION, SOA
 from tests.controllers.providers.hosted.builders import manifest, report, unit, zone_class
 from tests.controllers.providers.hosted.harness import TEAM
 from tests.controllers.providers.hosted.reconciling import decide, view
 from tests.support.objects import CONTROLLER
-from zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION, SOA
 
 OTHER = "other.example/controller"
 FOREIGN = {"provider": {"name": "other.example", "version": "v1alpha1"}}

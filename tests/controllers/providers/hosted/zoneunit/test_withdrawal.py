@@ -28,15 +28,15 @@ from controllers.providers.hosted.zoneunit.withdrawal import PublishedState, Wit
 from controllers.providers.registration import ProviderContext
 from controllers.providers.shared.context import SharedInformers
 from controllers.runtime.recorder import EventRecorder
-from kube.client import Client
-from kube.informer import Informer
-from kube.objects import ObjectKey
-from kube.transport import ClientConfig
+from lib.kube.client import Client
+from lib.kube.informer import Informer
+from lib.kube.objects import ObjectKey
+from lib.kube.transport import ClientConfig
+from lib.zonemodel.hosted_zone import HostedRecordSet, NameServer
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY, header, unit, zone_class
 from tests.controllers.providers.shared.withdrawal_data import ADDRESS, WITHDRAWAL
-from zonemodel.hosted_zone import HostedRecordSet, NameServer
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
 
 ITEM = WITHDRAWAL | {"allowed": True}
 SERVERS = (Server("pod-a", (Address("192.0.2.10"),)), Server("pod-b", (Address("192.0.2.11"),)))

@@ -8,9 +8,9 @@ import pytest
 
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEntry
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedZone
-from zonemodel.hosted_zone import HostedRecordSet, NameServer
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
+from lib.zonemodel.hosted_zone import HostedRecordSet, NameServer
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 
 ADDRESS = "192.0.2.1"
 

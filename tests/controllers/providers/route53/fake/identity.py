@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Any
 
-from kube import system
-from kube.timestamp import utc_now
+from lib.base import system
+from lib.base.timestamp import utc_now
 from tests.controllers.providers.route53.fake.errors import AwsError, access_denied
 
 CREDENTIAL = re.compile(r"Credential=([A-Za-z0-9]+)/")

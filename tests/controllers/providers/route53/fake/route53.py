@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Any
 
-from kube import system
-from kube.timestamp import utc_now
+from lib.base import system
+from lib.base.timestamp import utc_now
 from tests.controllers.providers.route53.fake.errors import (
     AwsError,
     invalid_input,

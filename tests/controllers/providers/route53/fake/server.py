@@ -13,7 +13,7 @@ from urllib.parse import parse_qsl
 
 from aiohttp import web
 
-from kube import system
+from lib.base import system
 from tests.controllers.providers.route53.fake import xml
 from tests.controllers.providers.route53.fake.errors import (
     AwsError,

@@ -13,9 +13,9 @@ from controllers.api.group import ZONES
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES, IdentitySpec, Role
 from controllers.providers.route53.session import CredentialChain, SessionCache, is_region, session_name
 from controllers.providers.route53.webhook import validate_identity, validate_spec, validate_status
-from kube.errors import Invalid
-from kube.objects import ObjectKey
-from kube.timestamp import utc_now
+from lib.base.timestamp import utc_now
+from lib.kube.errors import Invalid
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.route53.fake.errors import FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import (
@@ -263,7 +263,7 @@ def test_invalid_identity_status_is_rejected() -> None:
 
 
 async def test_recreated_identity_is_checked_again(env: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kube.informer.Indexer.remove", lambda *_: None)  # The controller misses the deletion.
+    monkeypatch.setattr("lib.kube.informer.Indexer.remove", lambda *_: None)  # The controller misses the deletion.
     await env.apply(identity())
     await ready(env, "True", "Ready")
     await env.delete(ROUTE53_IDENTITIES, "identity")

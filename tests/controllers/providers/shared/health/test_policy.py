@@ -18,9 +18,9 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.hosted.zoneunit.snapshot import build_desired
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedZone
 from controllers.providers.shared.health.answer import apply_selection
+from lib.zonemodel.name import Fqdn
+from lib.zonemodel.records import RecordType
 from tests.controllers.providers.shared.health.fake import CHECK
-from zonemodel.name import Fqdn
-from zonemodel.records import RecordType
 
 ONE, TWO, THREE, BACKUP = "192.0.2.1", "192.0.2.2", "192.0.2.3", "203.0.113.1"
 DOMAIN = Fqdn("z.test")

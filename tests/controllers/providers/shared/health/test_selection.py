@@ -10,8 +10,8 @@ from controllers.api.routing import HealthCheck, Policy
 from controllers.providers.shared.health.check import NO_ROUTE, SUCCESS, TIMED_OUT, Result, Target
 from controllers.providers.shared.health.monitor import Subscription
 from controllers.providers.shared.health.selection import select_values
+from lib.zonemodel.records import RecordType
 from tests.controllers.providers.shared.health.fake import CHECK, REFUSED
-from zonemodel.records import RecordType
 
 ONE, TWO, BACKUP = VALUES = "192.0.2.1", "192.0.2.2", "203.0.113.1"
 

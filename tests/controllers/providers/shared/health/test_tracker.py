@@ -14,7 +14,7 @@ from controllers.providers.shared.health.check import NO_ROUTE, TIMED_OUT, Resul
 from controllers.providers.shared.health.tracker import ItemCodec, ProviderHealth, ZoneHealth, needs_checks
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Item
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.shared.health.failover import BACKUP, ONE, TWO, healthy, www
 from tests.controllers.providers.shared.health.fake import CHECK, REFUSED
 from tests.controllers.providers.shared.lifecycle.fake import TARGET, cname

@@ -30,13 +30,13 @@ from controllers.providers.shared.lifecycle.model import (
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import Backend, Codec
 from controllers.providers.shared.lifecycle.state import NO_RECORDS, RecordSetState, ZoneChange
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn
+from lib.zonemodel.records import RecordType
 from ownership.member import Member, members_of
 from ownership.policy import Members
 from tests.controllers.providers.shared.planning import ZONE, plan_all
 from tests.ownership.fake_zone import FakeBackend
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn
-from zonemodel.records import RecordType
 
 DOMAIN = Fqdn("example.com")
 NOW = datetime(2026, 11, 30, 12, 0, tzinfo=UTC)

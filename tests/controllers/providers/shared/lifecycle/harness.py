@@ -24,8 +24,8 @@ from controllers.providers.shared.lifecycle.protocol import ApiProvider, Identit
 from controllers.providers.shared.lifecycle.reconciler import Lifecycle
 from controllers.providers.shared.ownership import ImportRegistries, OwnershipParameter
 from controllers.runtime.writes import send_patches
-from kube.objects import ObjectKey, ObjectReference
-from standalone.patch.json_patch import json_patch
+from dns_api.standalone.patch.json_patch import json_patch
+from lib.kube.objects import ObjectKey, ObjectReference
 from tests.controllers.providers.shared.example_provider import BINDING, PenSpec, provider_manifest
 from tests.controllers.providers.shared.health.fake import FakeChecks
 from tests.controllers.providers.shared.lifecycle.fake import CODEC, DOMAIN, NOW, FakeService, item

@@ -7,9 +7,9 @@ from typing import Any
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.rrset import RRset, RRsetCodec
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.rdata import parse_rdata
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN
-from zonemodel.records import RecordType
-from zonemodel.records.rdata import parse_rdata
 
 CODEC = RRsetCodec()
 WWW = f"www.{DOMAIN}"

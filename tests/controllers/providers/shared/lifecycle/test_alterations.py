@@ -12,11 +12,11 @@ from controllers.api.condition import Reason
 from controllers.api.ttl import TTL_ADJUSTMENT
 from controllers.providers.shared.lifecycle.model import Change, Listing, Receipt, RemoteZone
 from controllers.providers.shared.lifecycle.rrset import RRset, applied_receipt, merge_edits, with_ttl
+from lib.zonemodel.records import MAX_TTL_S
 from tests.controllers.providers.shared.lifecycle.fake import ADDRESS, OTHER_ADDRESS, FakeService, a
 from tests.controllers.providers.shared.lifecycle.harness import Cluster
 from tests.controllers.providers.shared.lifecycle.rrsets import CODEC, item, rrset
 from tests.controllers.providers.shared.lifecycle.tracked_zone import check_drift
-from zonemodel.records import MAX_TTL_S
 
 MIN_TTL_S = 300
 RAISED = rrset("A", ADDRESS, ttl_s=MIN_TTL_S)

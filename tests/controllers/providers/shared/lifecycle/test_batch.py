@@ -16,7 +16,7 @@ from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, P
 from controllers.providers.shared.lifecycle.model import BatchLimits, BatchSize, Change
 from controllers.providers.shared.lifecycle.plan import Plan, total_size
 from controllers.providers.shared.lifecycle.state import NO_RECORDS
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.shared.lifecycle.fake import INVALID, OTHER_ADDRESS, OVER_QUOTA, FakeService, Record, a
 from tests.controllers.providers.shared.lifecycle.harness import published
 from tests.controllers.providers.shared.planning import ZONE

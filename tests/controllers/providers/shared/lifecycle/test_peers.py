@@ -14,11 +14,11 @@ from controllers.providers.shared.lifecycle.plan import Plan, Planner
 from controllers.providers.shared.lifecycle.record_set import plan_and_review
 from controllers.providers.shared.lifecycle.registry import Heir
 from controllers.providers.shared.lifecycle.state import NO_RECORDS
+from lib.zonemodel.name import Fqdn
 from tests.controllers.providers.route53.builders import CODEC, ONE, TWO, convert, sets, weighted
 from tests.controllers.providers.route53.in_memory_harness import item
 from tests.controllers.providers.shared.planning import ZONE, describe
 from tests.ownership.fake_zone import run
-from zonemodel.name import Fqdn
 
 GRANTED = {"tenantNamespace": "shop", "mayAdopt": True}
 

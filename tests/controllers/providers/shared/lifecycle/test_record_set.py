@@ -17,7 +17,7 @@ from controllers.providers.shared.lifecycle.model import BatchSize, Listing, Rec
 from controllers.providers.shared.lifecycle.plan import DISABLED_BUT_RETAINED
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.lifecycle.record_set import DEFERRED, NOT_VISIBLE, SENDING
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
     INVALID,

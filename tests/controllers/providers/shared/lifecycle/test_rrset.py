@@ -11,13 +11,13 @@ from controllers.providers.shared.lifecycle.model import Adoption, Change, Item,
 from controllers.providers.shared.lifecycle.record_set import NOT_VISIBLE
 from controllers.providers.shared.lifecycle.rrset import Edit, RRset, applied_receipt, merge_edits
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
-from kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.records import RecordType
 from ownership.member import Member
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, NOW, LostResponseError, a
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, published
 from tests.controllers.providers.shared.lifecycle.rrsets import CODEC, WWW, item, rrset
 from tests.controllers.providers.shared.planning import ZONE, plan_all
-from zonemodel.records import RecordType
 
 
 def change(of: Item, *records: RRset) -> Change:

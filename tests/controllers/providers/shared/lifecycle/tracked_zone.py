@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock
 from controllers.api.ownership import OwnershipStatus, TrackingFault
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.protocol import Intervals
+from lib.zonemodel.name import Fqdn
 from ownership.codec.snapshot import next_snapshot
 from ownership.entry import Entry, build_entry
 from ownership.member import Member, MemberType
@@ -16,7 +17,6 @@ from ownership.publish import Publisher
 from ownership.state import ZoneState, read_state
 from tests.controllers.providers.shared.lifecycle.fake import ADDRESS, DOMAIN, PROXIED_NETWORK
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, published, run
-from zonemodel.name import Fqdn
 
 ME, OTHER = OwnerID("me"), OwnerID("other")
 WWW = Fqdn(f"www.{DOMAIN}")

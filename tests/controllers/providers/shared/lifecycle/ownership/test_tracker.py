@@ -16,6 +16,7 @@ from controllers.providers.shared.lifecycle.model import Item, Listing
 from controllers.providers.shared.lifecycle.ownership.snapshot import DUPLICATE_REPORT_S, REVISION_DELAY_S
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.ownership import RESERVED_NAME
+from lib.zonemodel.name import Fqdn
 from ownership.entry import TENANT_KEY, WITHDRAWN_KEY, build_entry
 from ownership.errors import QuotaError, RejectedError, UnavailableError
 from ownership.member import Member, MemberType
@@ -64,7 +65,6 @@ from tests.controllers.providers.shared.lifecycle.tracked_zone import (
 )
 from tests.ownership.contract import mail_entry, write_standard_snapshot
 from tests.ownership.fake_zone import CallOutcome
-from zonemodel.name import Fqdn
 
 
 def revision(cluster: Cluster) -> int:

@@ -17,6 +17,7 @@ from controllers.providers.shared.lifecycle.model import BatchSize, Item
 from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S, SnapshotMemory
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.lifecycle.store import OWNER_IDS_KEY, read_stored_zone
+from lib.zonemodel.records import RecordType
 from ownership.entry import WITHDRAWN_KEY, build_entry
 from ownership.errors import FormatError, QuotaError, RejectedError
 from ownership.member import Member, MemberType
@@ -56,7 +57,6 @@ from tests.controllers.providers.shared.lifecycle.tracked_zone import (
     with_twin,
 )
 from tests.ownership.fake_zone import CallOutcome
-from zonemodel.records import RecordType
 
 INTERVALS = Intervals()
 PAST_RESYNC_S = 2 * INTERVALS.resync_s

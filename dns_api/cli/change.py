@@ -1,0 +1,168 @@
+"""How every command shows, confirms and applies a change."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import suppress
+from functools import partial
+
+import typer
+
+from dns_api.cli.connection import run_with_client
+from dns_api.cli.write_flags import WriteFlags
+from dns_api.operations.change.diff import format_rows
+from dns_api.operations.change.proposal import Proposal, WriteContext
+from dns_api.operations.change.records import split_replacements
+from dns_api.operations.change.review import Plan, apply, review
+from dns_api.operations.change.waiting import with_progress
+from dns_api.operations.output.errors import StalePlanError
+from dns_api.operations.output.escaping import escape_line
+from dns_api.operations.output.notices import listen
+from dns_api.operations.read.reader import CachingReader, Reader
+from lib.base.text import pluralize
+from lib.kube.client import Client
+
+Propose = Callable[[Reader], Awaitable[Proposal]]
+Question = Callable[[Plan], str]
+"""Returns what to ask before a plan is applied, or empty text if it needs no confirmation."""
+Report = Callable[[Client, Plan], Awaitable[None]]
+
+
+def ask_always(plan: Plan) -> str:
+    return "Apply this plan?"
+
+
+def ask_if_exposed(plan: Plan, question: str = "") -> str:
+    """Return a question that says so if a plan exposes private data, or else empty text."""
+    return f"This makes private data public. {question or 'Continue?'}" if plan.exposures else ""
+
+
+def run_change(
+    flags: WriteFlags, propose: Propose, *, ask: Question | None = None, then: Report | None = None, attempts: int = 1
+) -> Plan:
+    """Review and show a proposal, and apply it unless this is a dry run. Exits on an error, or if the user declines.
+
+    Args:
+        propose: Reads the current state. It is called again after a prompt, which can stay open for hours.
+        ask: None for a command that has no question of its own. Any command asks before it exposes private data.
+        then: Reports the result of a plan that was applied.
+        attempts: How often to try after a concurrent edit. Only an edit that is safe to repeat may have several.
+    """
+    connection = flags.connect()
+    may_ask = ask is not None and not flags.yes
+    plans: list[Plan] = []
+
+    async def make_plan(client: Client) -> Plan:
+        reader = CachingReader(client, connection.namespace)
+        return await review(reader, await propose(reader), is_thorough=flags.dry_run or may_ask)
+
+    def question_for(plan: Plan) -> str:
+        if flags.yes or flags.dry_run or plan.is_empty:
+            return ""
+        own_question = ask(plan) if ask else ""
+        return ask_if_exposed(plan, own_question) or own_question
+
+    async def finish(client: Client, plan: Plan, confirmed: str | None = None) -> None:
+        timeout_s = flags.timeout_s + plan.proposal.delay_s
+        outcome = await apply(WriteContext(client, timeout_s), plan, confirmed)
+        if flags.wait:
+            await with_progress(outcome.wait(timeout_s))
+        if then:
+            await then(client, plan)
+
+    async def start(client: Client) -> None:
+        plan = await make_plan(client)
+        if not plans or plan.token != plans[-1].token:
+            show_plan(plan, flags.report)
+        plans.append(plan)
+        if not (flags.dry_run or plan.is_empty or question_for(plan)):
+            await finish(client, plan)
+
+    async def resume(client: Client) -> None:
+        with listen(lambda _: None):  # The first review has shown its notices.
+            current = await make_plan(client)
+        await finish(client, current, confirmed=plans[-1].token)
+
+    run_with_client(connection, partial(_repeat_if_stale, start, attempts))
+    plan = plans[-1]
+    if question := question_for(plan):
+        require_confirmation(question)
+        run_with_client(connection, resume)
+    _print_manifests(plan.proposal, flags)
+    return plan
+
+
+def _print_manifests(proposal: Proposal, flags: WriteFlags) -> None:
+    flags.print_manifests(proposal.manifests)
+    if flags.prints_manifests_only:
+        for each in split_replacements(proposal.changes):
+            if not each.new:
+                flags.report(f"remove the manifest of RecordSet {each.record.key}")
+
+
+async def _repeat_if_stale(action: Callable[[Client], Awaitable[None]], attempts: int, client: Client) -> None:
+    for _ in range(attempts - 1):
+        with suppress(StalePlanError):
+            await action(client)
+            return
+    await action(client)
+
+
+def is_confirmed(question: str) -> bool:
+    """Ask a question on the terminal. Ctrl-C and the end of the input mean no."""
+    try:
+        return typer.confirm(question, err=True)
+    except typer.Abort:
+        typer.echo(err=True)
+        return False
+
+
+def require_confirmation(question: str = "Apply this plan?") -> None:
+    """Exit unless the user confirms. Call this outside the event loop, so that Ctrl-C interrupts it."""
+    if not is_confirmed(question):
+        typer.echo("Nothing was changed. Use --yes to continue without a prompt.", err=True)
+        raise typer.Exit(1)
+
+
+def show_plan(plan: Plan, report: Callable[[str], None]) -> None:
+    """Pass a plan's text to `report`, and print its warnings. Raises CommandError if it would be rejected."""
+    if text := format_plan(plan):
+        report(text)
+    for warning in plan.warnings:
+        typer.echo(f"warning: {escape_line(warning)}", err=True)
+    plan.require_acceptable()
+
+
+def format_plan(plan: Plan, max_lines: int | None = None) -> str:
+    """Return a plan without its warnings. `max_lines` limits the differences, but never cuts the totals or notes."""
+    proposal = plan.proposal
+    lines = list(_format_differences(plan))
+    if max_lines is not None and len(lines) > max_lines:
+        omitted = pluralize(len(lines) - max_lines, "more line")
+        lines[max_lines:] = [f"  ... and {omitted}; --dry-run prints the whole plan"]
+    if proposal.title:
+        lines = [f"{proposal.title}:", *lines, _format_totals(proposal)]
+    return "\n".join(map(escape_line, [*lines, *proposal.notes]))
+
+
+def _format_differences(plan: Plan) -> Iterator[str]:
+    proposal = plan.proposal
+    for section in plan.sections:
+        if section.heading:
+            yield f"{section.heading}:"
+        indent = "  " if proposal.title or section.heading else ""
+        yield from (indent + line for line in format_rows(section.rows))
+    yield from (f"  skipped {each}" for each in proposal.skipped)
+    yield from plan.derived
+
+
+def _format_totals(proposal: Proposal) -> str:
+    changes = proposal.changes
+    created = sum(each.old is None for each in changes)
+    deleted = sum(each.new is None for each in changes)
+    totals = f"Plan: {created:,} to create, {len(changes) - created - deleted:,} to change, {deleted:,} to delete"
+    if proposal.skipped:
+        totals += f", {len(proposal.skipped):,} skipped"
+    if removed := proposal.removed_values:
+        totals += f"; removes {pluralize(removed, 'value')}"
+    return totals

@@ -1,0 +1,172 @@
+"""Pages that change a zone's settings, or delete or undelete it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from aiohttp import web
+
+from controllers.api.zone_tree import declared_reach
+from dns_api.cli.console.changes import collect_errors
+from dns_api.cli.console.cluster import zone_path
+from dns_api.cli.console.forms import EditForm
+from dns_api.cli.console.review import LIFE_CYCLE_WAIT_S, Dialog, Download, review_change
+from dns_api.cli.console.server import Page, Redirect, Request
+from dns_api.operations.backup.archive import encode_backup
+from dns_api.operations.backup.zone_backup import backup_name, collect_zone_backup, describe_secrets
+from dns_api.operations.change.revocation import Revocation
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read import reach
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.reader import Reader, fetch_zone
+from dns_api.operations.read.store import describe_delegation
+from dns_api.operations.zones import sharing
+from dns_api.operations.zones.deletion import Deletion, Erasure, kept_credentials, propose_deletion
+from dns_api.operations.zones.parent import TTL_FIELD, propose_delegation
+from dns_api.operations.zones.setting import DNSSEC, Edits, normalize, settings_of
+from dns_api.operations.zones.settings import (
+    edit_classes,
+    propose_settings,
+    read_class,
+    read_inherited_settings,
+    read_shared_domains,
+)
+from dns_api.operations.zones.undelete import propose_cancellation
+from lib.base.text import pluralize
+
+
+async def read_own_zone(request: Request) -> StoredZone:
+    """Return the Zone of the page. Raises CommandError if it is only shared with the user."""
+    zone = await request.cluster.zone(request.path)
+    if not zone.is_readable:
+        raise CommandError(f"Only the owner of {zone.domain} can use this page.")
+    return zone
+
+
+async def settings(request: Request) -> Page | Redirect:
+    client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
+    try:
+        zone_class = await read_class(client, zone)
+    except CommandError as error:
+        return Page("settings", 422 if request.is_post else None, zone=zone, unreadable=error.plain)
+    spec, shown = normalize(zone_class["spec"]), settings_of(zone)
+    stored = {name: "\n".join(each.shown(spec) if each.choices else each.texts(spec)) for name, each in shown.items()}
+    form = EditForm(request, stored)
+    if form.can_save:
+        with collect_errors(errors):
+            edits = {name: text.split() if shown[name].is_list else [text] for name, text in form.edits.items()}
+            return await review_settings(request, zone, edits, f"{zone_path(zone)}/settings")
+    others = await read_shared_domains(client, zone, zone_class)
+    inherited = await read_inherited_settings(client, zone)
+    return form.page("settings", errors=errors, zone=zone, settings=shown, others=others, inherited=inherited)
+
+
+async def review_settings(request: Request, zone: StoredZone, edits: Edits, destination: str) -> Page | Redirect:
+    """Show the plan for `edits`, or apply it if the request confirms that plan."""
+    (step,) = await edit_classes(request.cluster.client, [zone], edits)
+    proposal = propose_settings([step], request.cluster.system_namespace)
+    if step.is_empty and not proposal.warnings:
+        return Redirect(destination, "The settings are unchanged.")
+    verb = "Apply to all these zones" if step.others else "Apply"
+    dialog = Dialog(Redirect(destination, "Saved the settings."), zone, verb=verb, has_form=True)
+    if DNSSEC.name in edits:  # Signing and unsigning take several steps.
+        dialog = replace(dialog, done=Redirect(destination, "Saved. Follow the progress below."), wait_s=0)
+    return await review_change(request, proposal, dialog)
+
+
+async def delegation(request: Request) -> Page | Redirect:
+    client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
+    automatic = zone.spec.delegation
+    stored = {
+        "delegation": "off" if automatic is None else "on",
+        TTL_FIELD: str((automatic and automatic.ttl) or ""),
+        reach.FIELD: reach.format_reach(declared_reach(zone)),
+    }
+    form = EditForm(request, stored)
+    if form.can_save:
+        with collect_errors(errors):
+            edits = form.edits
+            enabled = edits["delegation"] == "on" if "delegation" in edits else None
+            ttl = None if enabled is False else edits.get(TTL_FIELD)
+            # Turning the delegation on would otherwise reset a reach that the form shows.
+            new_reach = form.values[reach.FIELD] if enabled else edits.get(reach.FIELD)
+            proposal = await propose_delegation(client, zone, enabled=enabled, ttl=ttl, reach=new_reach, force=False)
+            done = Redirect(f"{zone_path(zone)}/delegation", "Saved. The parent zone follows within a few seconds.")
+            dialog = Dialog(done, zone, always_asks=reach.FIELD in edits, wait_s=0)
+            return await review_change(request, proposal, dialog)
+    return form.page("delegation", errors=errors, zone=zone, state=describe_delegation(zone))
+
+
+async def share(request: Request) -> Page | Redirect:
+    client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
+    form = EditForm(request, {sharing.FIELD: "on" if sharing.allows_all_namespaces(zone) else "off"})
+    if form.can_save:
+        with collect_errors(errors):
+            done = Redirect(f"{zone_path(zone)}/sharing", "Saved.")
+            if sharing.TAKEOVER_FIELD in request.form:
+                values, remove = [request.field(sharing.TAKEOVER_FIELD)], "remove" in request.form
+                proposal = await sharing.propose_takeovers(client, zone, values, remove=remove, force=False)
+                return await review_change(request, proposal, Dialog(done, zone, always_asks=not remove))
+            is_allowed = form.values[sharing.FIELD] == "on"
+            proposal = await sharing.propose_sharing(client, zone, allowed=is_allowed, force=False)
+            return await review_change(request, proposal, Dialog(done, zone, always_asks=False))
+    shown = {"state": sharing.describe_sharing(zone), "takeovers": sharing.describe_takeovers(zone)}
+    return form.page("sharing", errors=errors, zone=zone, **shown)
+
+
+async def release(request: Request) -> Page | Redirect:
+    return await delete(request, keep_records=True)
+
+
+async def delete(request: Request, *, keep_records: bool = False) -> Page | Redirect:
+    client, zone = request.cluster.client, await read_own_zone(request)
+    records = await request.cluster.records(zone)
+    proposal = await propose_deletion(client, zone, records, keep_records=keep_records, force=True)
+    (deletion,) = proposal.steps_of(Deletion)
+    if deletion.can_keep_zone and deletion.erasure is not Erasure.NOTHING:
+        hint = 'To only stop managing the zone, choose "Delete, but keep the records" in its settings.'
+        proposal = replace(proposal, notes=[*proposal.notes, hint])
+    if "revoke" in request.form:  # The checkbox is next to the plan, so the text of the plan must not depend on it.
+        proposal = replace(proposal, steps=[*proposal.steps, Revocation(deletion.revocable)])
+    is_slow = proposal.delay_s >= LIFE_CYCLE_WAIT_S
+    sentences = [f"The deletion of {deletion.subject} has started." if is_slow else f"Deleted {deletion.subject}."]
+    kept = kept_credentials(proposal)
+    for each in deletion.credentials:
+        page = "Keys" if each.key else "Tokens"
+        sentences.append(f"Kept {each}, which you can revoke under {page}." if each in kept else f"Revoked {each}.")
+    path = f"{zone_path(zone)}/backup?erasure={deletion.erasure}"
+    dialog = Dialog(
+        Redirect("/", " ".join(sentences)),
+        zone,
+        f"Delete {deletion.subject}",
+        "Delete zone",
+        wait_s=0 if is_slow else LIFE_CYCLE_WAIT_S,
+        backup=Download(backup_name(zone), path, await describe_secrets(client, zone)),
+        choices={"revoke": f"Also revoke {', '.join(map(str, deletion.revocable))}"} if deletion.revocable else {},
+    )
+    return await review_change(request, proposal, dialog)
+
+
+async def backup(request: Request) -> web.Response:
+    """Download the file with which `dns-api restore` undoes the deletion of the zone."""
+    zone = await read_own_zone(request)
+    try:
+        erasure = Erasure(request.field("erasure") or Erasure.NOTHING)
+    except ValueError as error:
+        raise CommandError("The link is invalid. Download the backup from the page that deletes the zone.") from error
+    # The console's cache can lag behind the API server.
+    reader = Reader(request.cluster.client, request.cluster.namespace)
+    reader.other_namespaces = request.cluster.other_namespaces
+    zone = await fetch_zone(reader.client, zone.key)
+    content = encode_backup(await collect_zone_backup(reader, zone, erasure))
+    headers = {"Content-Disposition": f"attachment; filename={backup_name(zone)}"}
+    return web.Response(body=content, content_type="application/json", headers=headers)
+
+
+async def undelete(request: Request) -> Page | Redirect:
+    zone = await read_own_zone(request)
+    if not request.is_post:
+        return Redirect(zone_path(zone), "")
+    proposal = await propose_cancellation(request.cluster.client, zone, request.cluster.namespace)
+    done = Redirect(zone_path(zone), f"Restored the zone and {pluralize(len(proposal.changes), 'deleted record set')}.")
+    return await review_change(request, proposal, Dialog(done, zone, verb="Undelete zone", always_asks=False))

@@ -1,0 +1,270 @@
+"""`dns-api key`: manage the keys for dynamic updates."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Annotated
+
+import typer
+
+from controllers.api.condition import find_condition
+from controllers.api.switches import DYNDNS
+from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name, uses_http
+from dns_api.cli.connection import AllNamespacesOption, ConnectionFlags, run_with_client
+from dns_api.cli.flags import OutputFormat, OutputFormatOption, parse_address, print_objects
+from dns_api.operations.access.key_formats import Address, KeyFormat, check_server, format_key
+from dns_api.operations.access.update_keys import (
+    NEEDS_ADOPTION,
+    KeyRequest,
+    create_key,
+    describe_locked_records,
+    find_server,
+    is_dynamic,
+    list_covered_records,
+    read_credentials,
+)
+from dns_api.operations.change.revocation import delete_key
+from dns_api.operations.output.escaping import escape_line
+from dns_api.operations.output.table import TableWriter
+from dns_api.operations.read.credentials import find_missing_zones, list_parts, read_key
+from dns_api.operations.read.installation import find_up_address
+from dns_api.operations.read.objects import parse_each
+from dns_api.operations.read.store import format_keys, short_name
+from dns_api.operations.read.switches import find_key_warnings
+from lib.kube.client import Client
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import validate_host_name
+
+NameArgument = Annotated[str, typer.Argument(metavar="NAME", help="Name of the UpdateKey.")]
+ServerOption = Annotated[
+    str | None,
+    typer.Option(
+        metavar="HOST:PORT", help="Server address for --output. Default: `dns-api up` or the gateway's Service."
+    ),
+]
+
+
+class RespondWhen(StrEnum):
+    SERVED = "served"
+    STORED = "stored"
+
+
+def create_command(
+    name: NameArgument,
+    zones: Annotated[
+        list[str], typer.Option("--zone", metavar="[NAMESPACE/]ZONE", help="Name or domain of a Zone. Repeatable.")
+    ],
+    acme: Annotated[
+        bool, typer.Option("--acme", help="Allow only _acme-challenge TXT records, for each --name or the whole zone.")
+    ] = False,
+    names: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--name",
+            metavar="PATTERN",
+            help="Allowed relative name, such as @ or *.lan. Repeatable. Default: all, or all challenges.",
+        ),
+    ] = None,
+    types: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--type",
+            metavar="TYPE",
+            help="Allowed record type. Repeatable. Default: those that the client in --output needs.",
+        ),
+    ] = None,
+    adopt: Annotated[
+        bool,
+        typer.Option("--adopt", help="Allow taking over existing records, except those of a source or a GitOps tool."),
+    ] = False,
+    dyndns: Annotated[
+        bool, typer.Option("--dyndns", help="Also accept dyndns2 updates, and print a password for a router.")
+    ] = False,
+    reverse_zones: Annotated[
+        list[str] | None,
+        typer.Option("--reverse-zone", metavar="NETWORK|ZONE", help="Also allow this zone's PTR records. Repeatable."),
+    ] = None,
+    respond_when: Annotated[
+        RespondWhen | None,
+        typer.Option(help="Answer an update once it is served, or once it is stored. Default: served; stored for Kea."),
+    ] = None,
+    output: Annotated[
+        KeyFormat | None,
+        typer.Option(
+            "--output",
+            "-o",
+            "--format",
+            help="Output format: the client to configure, which also limits the key. Default: nsupdate, or dyndns.",
+        ),
+    ] = None,
+    server: ServerOption = None,
+    *,
+    flags: ConnectionFlags,
+) -> None:
+    """Create an UpdateKey and its Secret, and print the client's configuration.
+
+    A key for certbot, acme.sh, lego or cert-manager can change only ACME challenges, as with --acme, unless you set --type.
+    """
+    if acme and (types or dyndns):
+        raise typer.BadParameter("cannot be combined with --acme", param_hint="--type" if types else "--dyndns")
+    if output is KeyFormat.DYNDNS and not dyndns:
+        raise typer.BadParameter("dyndns requires --dyndns", param_hint="--output")
+    chosen = output or (KeyFormat.DYNDNS if dyndns else KeyFormat.NSUPDATE)
+    address = _parse_server(server, chosen)
+    connection = flags.connect()
+    key = ObjectKey(connection.namespace, name)
+    if error := validate_host_name(tsig_name(key)):
+        raise typer.BadParameter(f"the key name {tsig_name(key)} {error}", param_hint="NAME")
+    request = KeyRequest(
+        key,
+        zones,
+        names=names or (),
+        types=types or (),
+        acme=acme,
+        adopt=adopt,
+        dyndns=dyndns,
+        client=chosen,
+        respond_when=respond_when.capitalize() if respond_when else None,
+        reverse_zones=reverse_zones or (),
+    )
+
+    async def create(client: Client) -> None:
+        chosen_server = await _choose_server(client, chosen, address, zones[0], key.namespace)
+        await _create_and_print(client, request, chosen, chosen_server)
+
+    run_with_client(connection, create)
+
+
+async def _create_and_print(client: Client, request: KeyRequest, output: KeyFormat, server: Address | None) -> None:
+    created = await create_key(client, request)
+    credentials = created.credentials
+    for each in (credentials.main, *credentials.parts):
+        typer.echo(f"created UpdateKey {short_name(each.key.key)} for {each.scope}", err=True)
+    for warning in created.warnings:
+        typer.echo(_format_warning(warning), err=True)
+    if not await find_up_address(client):
+        setting, secret = f"updateGateway.namespaces.{request.key.namespace}", credentials.main.key.spec.secret_ref.name
+        typer.echo(f"note: the chart value {setting} must list {secret}; see `dns-api key list`", err=True)
+        if request.dyndns or request.powerdns:  # A tenant cannot see whether it is on.
+            typer.echo(f"note: {DYNDNS.title} needs the chart value {DYNDNS.chart_value}", err=True)
+    typer.echo(format_key(output, credentials, server))
+
+
+def _format_warning(text: str) -> str:
+    return f"warning: {text}" + ("; create it with --adopt" if text.endswith(NEEDS_ADOPTION) else "")
+
+
+def _parse_server(server: str | None, output: KeyFormat | None) -> Address | None:
+    if server and output in (None, KeyFormat.NSUPDATE):
+        raise typer.BadParameter("requires --format, because a key file has no address", param_hint="--server")
+    return parse_address(server, "--server") if server else None
+
+
+async def _choose_server(
+    client: Client, output: KeyFormat, server: Address | None, zone: str, namespace: str
+) -> Address | None:
+    if server is None and output.needs_server:
+        server = await find_server(client, zone, namespace)
+    check_server(output, server)
+    return server
+
+
+def list_command(
+    output: OutputFormatOption = OutputFormat.TABLE,
+    all_namespaces: AllNamespacesOption = False,
+    *,
+    flags: ConnectionFlags,
+) -> None:
+    """List UpdateKeys and what they allow."""
+
+    async def show(client: Client, namespace: str) -> None:
+        rows: list[tuple[str, ...]] = [("NAME", "TSIG NAME", "ZONE", "NAMES", "TYPES", "STATUS")]
+        listing = await client.list(UPDATE_KEYS, namespace=namespace)
+        if output is not OutputFormat.TABLE:
+            print_objects(listing.items, output)
+            return
+        keys = parse_each(parse_update_key, listing.items)
+        zones = [each.spec.zone_ref.resolve_key(each.meta.namespace) for each in keys]
+        missing = await find_missing_zones(client, zones)
+        for key, zone in zip(keys, zones, strict=True):
+            scope = format_keys([zone], key.meta.namespace)[0], ",".join(key.spec.names), ",".join(key.spec.types)
+            rows.append(
+                (key.meta.name, tsig_name(key.key), *scope, "ZoneNotFound" if zone in missing else _status(key))
+            )
+        typer.echo("\n".join(TableWriter().format_rows(rows)))
+
+    flags.run(show, all_namespaces=all_namespaces)
+
+
+def _status(key: UpdateKey) -> str:
+    accepted = find_condition(key.status.conditions, "Accepted")
+    return accepted.reason if accepted else "WaitingForGateway"
+
+
+def show_command(
+    name: NameArgument,
+    output: Annotated[
+        KeyFormat | None,
+        typer.Option(
+            "--output", "-o", "--format", help="Output format: a client's configuration, including the secret."
+        ),
+    ] = None,
+    server: ServerOption = None,
+    *,
+    flags: ConnectionFlags,
+) -> None:
+    """Show what a key allows and which records it cannot change, or print a client's configuration again."""
+    address = _parse_server(server, output)
+
+    async def show(client: Client, namespace: str) -> None:
+        key = ObjectKey(namespace, name)
+        if output is None:
+            typer.echo("\n".join(await _describe(client, await read_key(client, key))))
+        else:
+            credentials = await read_credentials(client, key)
+            for warning in await find_key_warnings(client, http=output is KeyFormat.DYNDNS or output.uses_powerdns_api):
+                typer.echo(_format_warning(warning), err=True)
+            zone = str(credentials.main.key.spec.zone_ref.resolve_key(key.namespace))
+            typer.echo(
+                format_key(output, credentials, await _choose_server(client, output, address, zone, key.namespace))
+            )
+
+    flags.run(show)
+
+
+async def _describe(client: Client, key: UpdateKey) -> list[str]:
+    spec, accepted = key.spec, find_condition(key.status.conditions, "Accepted")
+    dynamic = [each for each in await list_covered_records(client, key) if is_dynamic(each, key)]
+    values = {
+        "Name": short_name(key.key),
+        "TSIG name": f"{tsig_name(key.key)} ({spec.algorithm})",
+        "Status": f"{_status(key)}. {accepted.message}" if accepted else _status(key),
+        "Zone": format_keys([spec.zone_ref.resolve_key(key.meta.namespace)], key.meta.namespace)[0],
+        "Names": ", ".join(spec.names),
+        "Types": ", ".join(spec.types),
+        "Adopts": "yes" if spec.adopt else "no",
+        "dyndns2": "yes" if spec.dyndns else "no",
+        "PowerDNS API": "yes" if spec.powerdns else "no",
+        "Responds when": spec.respond_when.lower(),
+        "Limits": f"{spec.max_records} records, {spec.requests_per_second} requests per second",
+        "Secret": spec.secret_ref.name,
+        "Part of": spec.part_of or "",
+        "Parts": ", ".join(f"{each.meta.name} ({each.spec.zone_ref.name})" for each in await list_parts(client, key)),
+        "Record sets": f"{len(dynamic)} from dynamic updates",
+    }
+    lines = [f"{label + ':':15}{escape_line(value)}" for label, value in values.items() if value]
+    warnings = await describe_locked_records(client, key) + await find_key_warnings(client, http=uses_http(spec.dump()))
+    return lines + list(map(_format_warning, warnings))
+
+
+def delete_command(name: NameArgument, *, flags: ConnectionFlags) -> None:
+    """Revoke a key, and delete its parts for other zones and the Secret from `key create`. Its records are kept."""
+
+    async def delete(client: Client, namespace: str) -> None:
+        for key in await delete_key(client, ObjectKey(namespace, name)):
+            typer.echo(f"deleted UpdateKey {short_name(key)}")
+
+    flags.run(delete)
+
+
+SUBCOMMANDS = (create_command, list_command, show_command, delete_command)

@@ -1,0 +1,227 @@
+"""`dns-api delete`: delete objects and wait for their finalizers."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import groupby
+from typing import Annotated, Final
+
+import typer
+
+from dns_api.cli.connection import ConnectionFlags, SelectorOption, fail, print_error
+from dns_api.cli.flags import parse_duration
+from dns_api.cli.objects.apply import print_document_error
+from dns_api.cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
+from dns_api.operations.output.errors import CommandError, format_api_error
+from dns_api.operations.output.notices import warn
+from dns_api.operations.read.conditions import DeletionGoal
+from dns_api.operations.read.discovery import ResourceMapper, complete_resource_type, parse_resource_args
+from lib.base import system
+from lib.base.ratelimit import map_concurrently
+from lib.kube.client import Client, PropagationPolicy
+from lib.kube.documents import Document, read_documents
+from lib.kube.errors import Forbidden, KubeError, NotFound, RetryableError
+from lib.kube.objects import ObjectKey
+
+MAX_CONCURRENT_DELETES: Final = 16
+
+
+@dataclass(slots=True)
+class StageResult:
+    """The responses to the delete requests of one stage, in the order in which they arrived."""
+
+    gone: set[ObjectRef] = field(default_factory=set)
+    terminating: dict[ObjectRef, str] = field(default_factory=dict)
+    """The UID of each object that finalizers keep."""
+    errors: dict[ObjectRef, str] = field(default_factory=dict)
+
+    def accepted(self, stage: Sequence[ObjectRef]) -> list[ObjectRef]:
+        return [target for target in stage if target in self.gone or target in self.terminating]
+
+    def print_accepted(self, stage: Sequence[ObjectRef]) -> None:
+        for target in self.accepted(stage):
+            typer.echo(f"{target} {'deleted' if target in self.gone else 'deleting'}")
+
+
+@dataclass(frozen=True, slots=True)
+class DeleteRequest:
+    args: Annotated[
+        list[str] | None,
+        typer.Argument(
+            metavar="TYPE[,TYPE…] NAME… | TYPE/NAME…", autocompletion=complete_resource_type, help="Objects to delete."
+        ),
+    ] = None
+    filenames: Annotated[
+        list[str] | None,
+        typer.Option("--filename", "-f", metavar="FILE|DIR|-", help="Delete the objects defined in these manifests."),
+    ] = None
+    selector: SelectorOption = None
+    all_of_kind: Annotated[bool, typer.Option("--all", help="Delete all objects of the type in the namespace.")] = False
+    ignore_not_found: Annotated[bool, typer.Option("--ignore-not-found", help="Treat missing objects as deleted.")] = (
+        False
+    )
+    wait: Annotated[bool, typer.Option("--wait/--no-wait", help="Wait for deletion to complete.")] = True
+    timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait, such as 30s or 5m.")] = "5m"
+
+
+def delete_command(request: DeleteRequest, flags: ConnectionFlags) -> None:
+    """Delete objects and wait for deletion to complete.
+
+    A Zone is removed after its RecordSets, and a RecordSet after its records are no longer served. Progress
+    messages show what is blocking each object.
+
+    Exit codes: 0 success; 1 an object was not found or not deleted before the timeout; 2 usage error.
+    """
+    if bool(request.args) is bool(request.filenames):
+        raise typer.BadParameter("specify either TYPE and names, or manifests with -f")
+    if request.filenames and request.selector:
+        raise typer.BadParameter("cannot be combined with -f", param_hint="--selector")
+    timeout_s = parse_duration(request.timeout, "--timeout")
+    documents, load_errors = read_documents(request.filenames or ())
+    for error in load_errors:
+        print_document_error(error)
+    if load_errors and not documents:
+        raise typer.Exit(1)
+    for document in documents:
+        found = document.content["metadata"].get("namespace")
+        if flags.namespace and found and found != flags.namespace:
+            problem = (
+                f"{document.location}: metadata.namespace must match --namespace {flags.namespace!r}, got {found!r}"
+            )
+            raise fail(f"{problem}; nothing was deleted")
+    try:
+        flags.run(partial(_delete, request, documents, timeout_s, failed=bool(load_errors)))
+    except KeyboardInterrupt:
+        typer.echo("interrupted; deletions that were already requested will continue", err=True)
+        raise
+
+
+async def _delete(
+    request: DeleteRequest,
+    documents: Sequence[Document],
+    timeout_s: float,
+    client: Client,
+    namespace: str,
+    *,
+    failed: bool,
+) -> int:
+    kinds = await ResourceMapper.discover(client)
+    deadline = system.monotonic() + timeout_s
+    stages = await _plan_stages(client, kinds, request, documents, namespace)
+    await _warn_about_effects(client, namespace, [each for stage in stages for each in stage])
+    for number, stage in enumerate(stages, start=1):
+        result = await _delete_stage(client, request, stage)
+        failed |= bool(result.errors)
+        if not request.wait:
+            result.print_accepted(stage)
+            continue
+        left_s = max(0.0, deadline - system.monotonic())
+        remaining = await wait_until(
+            client, result.accepted(stage), DeletionGoal(), left_s, result.terminating, gone=result.gone
+        )
+        if remaining:
+            print_unmet(remaining, "is still terminating")
+            skipped = sum(map(len, stages[number:]))
+            rest = f"; deletion of {skipped:,} more was not requested" if skipped else ""
+            print_error(f"timed out after {timeout_s:g}s with {len(remaining):,} still terminating{rest}")
+            return 1
+    return int(failed)
+
+
+async def _warn_about_effects(client: Client, namespace: str, targets: Sequence[ObjectRef]) -> None:
+    from controllers.api.group import RECORD_SETS, ZONES
+
+    record_sets, zones = ({each.key for each in targets if each.kind.ref == ref} for ref in (RECORD_SETS, ZONES))
+    if not record_sets and not zones:
+        return
+    from dns_api.operations.change.writes import check_deletions
+    from dns_api.operations.read.reader import CachingReader
+
+    for concern in await check_deletions(CachingReader(client, namespace), record_sets, zones):
+        warn(concern.text)
+
+
+async def _plan_stages(
+    client: Client, kinds: ResourceMapper, request: DeleteRequest, documents: Sequence[Document], namespace: str
+) -> list[list[ObjectRef]]:
+    """Group the objects into stages, with dependents before their dependencies."""
+    if not documents:
+        args = parse_resource_args(kinds, request.args or ())
+        bare = [resource_arg.kind.ref.plural for resource_arg in args if not resource_arg.name]
+        if bare and not request.all_of_kind and not request.selector:
+            raise CommandError(f"{bare[0]}: specify object names, a selector with -l, or --all")
+        return [list(dict.fromkeys(await resolve_objects(client, args, namespace, request.selector)))]
+    ordered = sorted(documents, key=lambda each: -each.stage)
+    stages = [
+        list(dict.fromkeys(_document_ref(kinds, document, namespace) for document in stage))
+        for _, stage in groupby(ordered, key=lambda each: each.stage)
+    ]
+    for number, stage in enumerate(stages, start=1):
+        if await _hands_over_domain(client, stage):
+            # The RecordSets of a Zone that is renamed or moved stay until the Zone is deleted too.
+            return [[each for earlier in stages[:number] for each in earlier], *stages[number:]]
+    return stages
+
+
+async def _hands_over_domain(client: Client, stage: Sequence[ObjectRef]) -> bool:
+    """Return whether a Zone in `stage` has a replacement: in another namespace, or with its domain in the same one."""
+    from controllers.api.group import MOVE_TO, ZONES  # Slow to import, and needed only with -f.
+
+    zones = [each.key for each in stage if each.kind.ref == ZONES]
+    for namespace in {key.namespace for key in zones}:
+        with suppress(Forbidden):
+            listed = (await client.list(ZONES, namespace=namespace)).items
+            deleted = [each for each in listed if ObjectKey.parse(each) in zones]
+            staying = {each["spec"]["domainName"] for each in listed if ObjectKey.parse(each) not in zones}
+            for zone in deleted:
+                if MOVE_TO in zone["metadata"].get("annotations", {}) or zone["spec"]["domainName"] in staying:
+                    return True
+    return False
+
+
+def _document_ref(kinds: ResourceMapper, document: Document, namespace: str) -> ObjectRef:
+    kind = kinds.for_kind(document.api_version, document.kind)
+    metadata = document.content["metadata"]
+    return ObjectRef(
+        kind, ObjectKey(metadata.get("namespace") or namespace if kind.ref.namespaced else "", metadata["name"])
+    )
+
+
+async def _delete_stage(client: Client, request: DeleteRequest, stage: Sequence[ObjectRef]) -> StageResult:
+    """Send the requests concurrently, and print their errors in the order of `stage`. Raises KubeError."""
+    result = StageResult()
+    try:
+        await map_concurrently(partial(_delete_one, client, request, result), stage, MAX_CONCURRENT_DELETES)
+    except (KubeError, asyncio.CancelledError):
+        result.print_accepted(stage)  # The command ends here, but these deletions have happened.
+        raise
+    finally:
+        for target in stage:
+            if target in result.errors:
+                print_error(result.errors[target])
+    return result
+
+
+async def _delete_one(client: Client, request: DeleteRequest, result: StageResult, target: ObjectRef) -> None:
+    """Delete one object, and add the response to `result`. Raises KubeError if the server is unreachable."""
+    ref, (namespace, name) = target.kind.ref, target.key
+    try:
+        response = await client.delete(ref, namespace=namespace, name=name, propagation=PropagationPolicy.BACKGROUND)
+    except NotFound as error:
+        if not request.ignore_not_found:
+            result.errors[target] = error.message
+        return
+    except KubeError as error:
+        if isinstance(error, RetryableError) and not error.code:
+            raise
+        result.errors[target] = "\n  ".join([f"cannot delete {target}:", *format_api_error(error)])
+        return
+    metadata = response.get("metadata") or {}
+    if response.get("kind") == "Status" or not metadata.get("deletionTimestamp"):
+        result.gone.add(target)
+    else:
+        result.terminating[target] = str(metadata["uid"])

@@ -1,0 +1,59 @@
+"""Escaping of control characters in everything that the CLI prints.
+
+Object names, annotations, record data and messages are written by other people. Printed as they are, they could
+clear the screen, write to the clipboard (OSC 52), or hide and reorder text (Unicode TR 36).
+"""
+
+from __future__ import annotations
+
+import io
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, redirect_stderr, redirect_stdout
+from typing import TextIO
+
+import typer
+
+from dns_api.operations.output.escaping import escape_text
+
+
+class _EscapingStream(io.TextIOBase):
+    """A text stream that escapes what it passes on. It has no `buffer`, through which a caller could bypass it."""
+
+    def __init__(self, stream: TextIO) -> None:
+        self.stream = stream
+
+    def write(self, text: str) -> int:
+        self.stream.write(escape_text(text))
+        return len(text)
+
+    def flush(self) -> None:
+        self.stream.flush()
+
+    def close(self) -> None:
+        """Leave the underlying stream open."""
+
+    def isatty(self) -> bool:
+        return self.stream.isatty()
+
+    def fileno(self) -> int:
+        return self.stream.fileno()
+
+
+def unescaped_stderr() -> TextIO:
+    """Return standard error without escaping. Use this only for the CLI's own text, such as a progress bar."""
+    stream: object = sys.stderr
+    return stream.stream if isinstance(stream, _EscapingStream) else sys.stderr
+
+
+@contextmanager
+def escaped_output() -> Iterator[None]:
+    """Escape everything that is written to standard output and standard error."""
+    if sys.stdout is None or sys.stderr is None:  # The process was started with a closed descriptor.
+        yield
+        return
+    with (
+        redirect_stdout(_EscapingStream(typer.get_text_stream("stdout"))),
+        redirect_stderr(_EscapingStream(typer.get_text_stream("stderr"))),
+    ):
+        yield

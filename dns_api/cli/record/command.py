@@ -1,0 +1,572 @@
+"""`dns-api record`: add, set, delete and list records without writing manifests."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Annotated, Any, Final
+
+import typer
+from typer.core import TyperCommand
+
+from controllers.api.group import RECORD_SETS
+from controllers.api.proxy import leaves_proxy_open
+from controllers.api.reverse import PtrChoice
+from controllers.api.ttl import default_ttl_s
+from dns_api.cli.change import ask_always, run_change
+from dns_api.cli.connection import AllNamespacesOption
+from dns_api.cli.flags import OutputFormat, print_data, with_option_groups
+from dns_api.cli.write_flags import CommonFlags, ForceOption, WriteFlags
+from dns_api.operations.change.concern import Severity
+from dns_api.operations.change.proposal import Proposal
+from dns_api.operations.change.records import ADDRESSES, Change
+from dns_api.operations.change.review import Plan
+from dns_api.operations.change.steps import propose_edit
+from dns_api.operations.diagnose.audit import DISMISSIBLE, parse_causes, set_dismissed
+from dns_api.operations.input.routing import NO_EDIT, RoutingEdit, routing_of
+from dns_api.operations.input.values import ALIAS, InputError, Ttl, alias_target, is_alias, parse_record_ttl, parse_type
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.output.escaping import escape_line
+from dns_api.operations.output.ordering import name_order
+from dns_api.operations.read.apex import ApexRecord, list_apex_records
+from dns_api.operations.read.glue import glue_of, read_zone_class
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.proxy import has_proxy, proxy_setting
+from dns_api.operations.read.reader import CachingReader, Reader, get_optional
+from dns_api.operations.read.search import has_value
+from dns_api.operations.read.selection import with_domain
+from dns_api.operations.read.store import (
+    Record,
+    get_zone,
+    infer_zone,
+    infer_zones,
+    list_records,
+    record_namespace,
+    relative_name,
+)
+from dns_api.operations.records.editor import ZoneEditor
+from lib.kube.client import Client
+from lib.kube.objects import Manifest, ObjectKey
+from lib.zonemodel.name import APEX, OwnerName, is_at_or_below
+from lib.zonemodel.policies import is_only_first_tag
+from lib.zonemodel.records import RecordType
+
+if TYPE_CHECKING:
+    from dns_api.operations.diagnose.health import Health
+
+FIELD_MANAGER: Final = "dns-api-record"
+MAX_ATTEMPTS: Final = 10
+EXIT_INCOMPLETE: Final = 3
+_PROXY_CELLS: Final = {True: "proxied", False: "off", None: "-"}
+
+TtlOption = Annotated[
+    str | None,
+    typer.Option(
+        metavar="DURATION", help="TTL, such as 300, 5m or 1h, or auto at Cloudflare. Default: unchanged, or 5m."
+    ),
+]
+ProxiedOption = Annotated[
+    bool | None,
+    typer.Option("--proxied/--no-proxied", help="Turn Cloudflare's proxy on or off. Default: as the name has it now."),
+]
+CommentOption = Annotated[
+    str | None, typer.Option(metavar="TEXT", help="Note, also for Cloudflare's dashboard. Empty text removes it.")
+]
+PtrOption = Annotated[
+    PtrChoice | None, typer.Option(help="Whether the automatic PTR records of the addresses point to this name.")
+]
+VALUES_ARGUMENT: Final = typer.Argument(
+    metavar="VALUE", help="Record data, such as 10 mail.example.com. To give several such records, quote each one."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class RecordArguments:
+    name: Annotated[str, typer.Argument(metavar="NAME", help="Full name, or an IP address for its reverse name.")]
+    kind: Annotated[str, typer.Argument(metavar="TYPE", help="Record type, such as A, CNAME, MX or TXT, or ALIAS.")]
+    zone: Annotated[
+        str | None,
+        typer.Option(metavar="[NAMESPACE/]ZONE", help="Zone, which allows a relative NAME. Default: the closest one."),
+    ] = None
+    force: ForceOption = False
+
+    def check_type(self) -> None:
+        """Raise InputError unless TYPE is a record type. The usual cause is the argument order of another tool."""
+        if is_alias(self.kind):
+            return
+        try:
+            parse_type(self.kind)
+        except InputError as error:
+            if error.cli_fix:
+                raise
+            order = "the order is NAME TYPE VALUE, as in `dns-api record add nas.home.example A 192.0.2.5`"
+            raise InputError(error.field, error.problem, cli_fix=order) from error
+
+
+class _RecordCommand(TyperCommand):
+    """A command that reads negative numbers and the `-all` of an unquoted SPF policy as values."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # Typer's context type is private.
+        values = [f"\0{each}" if re.fullmatch(r"-all|-[\d.]+m?", each) else each for each in args]
+        return super().parse_args(ctx, values)
+
+
+def group_values(kind: str, args: Sequence[str]) -> list[str]:
+    """Return one string per record. The arguments are either whole records or the fields of a single one."""
+    args = [each.removeprefix("\0") for each in args]
+    has_one_field = kind in ("A", "AAAA", "CNAME", "DNAME", "NS", "PTR") and "\\#" not in args
+    are_whole = all((" " in each and kind != "HINFO") or each.startswith('"') for each in args)
+    if has_one_field or len(args) == 1 or are_whole:
+        return args
+    if kind not in ("TXT", "SPF"):  # Restore the quotes that the shell removed.
+        args = [f'"{each}"' if re.search(r"^$|[ ;()]", each) and '"' not in each else each for each in args]
+    return [" ".join(args)]
+
+
+def check_policy_is_complete(name: OwnerName, args: Sequence[str]) -> None:
+    """Raise InputError if a TXT value is only the first tag of a mail policy, a DKIM key or an ACME proof.
+
+    A shell ends the command at the semicolon of an unquoted `v=DMARC1; p=reject`, and runs the rest as a variable
+    assignment without an error. The remaining `v=DMARC1` would replace a working policy.
+    """
+    for value in args:
+        if is_only_first_tag(name, value):
+            problem = f"the value is only {value}, probably because the shell ended the command at a semicolon"
+            raise InputError("values", problem, cli_fix=f'put the whole value in quotes, as in "{value}; ..."')
+
+
+def register(app: typer.Typer, subcommand: str = "") -> None:
+    """Add the command group. If `subcommand` names one, the options of the others are not built."""
+    commands = typer.Typer(name="record", help="Add, change, delete and find records.", no_args_is_help=True)
+    functions = (add_command, set_command, delete_command, list_command, replace_command)
+    by_name = {each.__name__.removesuffix("_command"): each for each in functions}
+    for name, command in by_name.items():
+        if name == subcommand or subcommand not in by_name:
+            commands.command(name, cls=_RecordCommand)(with_option_groups(command))
+    app.add_typer(commands)
+
+
+@dataclass(frozen=True, slots=True)
+class RoutingFlags:
+    health_check: Annotated[
+        str | None,
+        typer.Option(
+            metavar="URL|off",
+            help="Check each value, such as http://:8080/healthz, 'https:// status=200,401' or 'tcp://:25 interval=5'.",
+        ),
+    ] = None
+    backup: Annotated[
+        list[str] | None, typer.Option(metavar="VALUE|off", help="Answer while all values are unhealthy. Repeatable.")
+    ] = None
+    weight: Annotated[
+        list[str] | None,
+        typer.Option(metavar="[ID=]VALUE=WEIGHT|off", help="Share of the answers, 0 to 255. Repeatable."),
+    ] = None
+    routing: Annotated[
+        str | None,
+        typer.Option(metavar="YAML|off", help="Replace spec.options.routing, such as with a Route 53 policy."),
+    ] = None
+
+    @property
+    def edit(self) -> RoutingEdit:
+        return RoutingEdit(self.health_check, self.backup or None, self.weight or None, self.routing)
+
+
+def add_command(
+    record: RecordArguments,
+    values: Annotated[list[str], VALUES_ARGUMENT],
+    *,
+    ttl: TtlOption = None,
+    proxied: ProxiedOption = None,
+    comment: CommentOption = None,
+    ptr: PtrOption = None,
+    routes: RoutingFlags,
+    flags: WriteFlags,
+) -> None:
+    """Add a record and keep the existing ones.
+
+    Example: `dns-api record add nas.home.example A 192.0.2.5`
+    """
+    _edit(record, _Edit("add", values, ttl, comment, routes.edit, ptr=ptr, proxied=proxied), flags)
+
+
+def set_command(
+    record: RecordArguments,
+    values: Annotated[list[str] | None, VALUES_ARGUMENT] = None,
+    *,
+    ttl: TtlOption = None,
+    proxied: ProxiedOption = None,
+    comment: CommentOption = None,
+    ptr: PtrOption = None,
+    disable: Annotated[
+        bool | None,
+        typer.Option("--disable/--enable", help="Stop serving the records but keep them, or serve them again."),
+    ] = None,
+    dismiss: Annotated[
+        list[str] | None,
+        typer.Option(metavar="CAUSE|off", help="Stop the audit from reporting a cause, such as TargetMissing."),
+    ] = None,
+    routes: RoutingFlags,
+    flags: WriteFlags,
+) -> None:
+    """Replace the values, TTL, comment or routing of a name and type, or disable it.
+
+    A CNAME also replaces the name's addresses, and an address replaces its CNAME. The name keeps resolving meanwhile.
+    A name that Cloudflare proxies stays proxied.
+
+    The type ALIAS makes a name, even the apex, answer with the addresses of another one.
+    """
+    changes_answers = values or ttl or routes.edit or ptr or proxied is not None
+    if dismiss and (changes_answers or comment is not None or disable is not None):
+        raise typer.BadParameter("cannot be combined with another change", param_hint="--dismiss")
+    if dismiss:
+        _dismiss(record, dismiss, flags)
+        return
+    if disable is not None and changes_answers:
+        raise typer.BadParameter("can be combined only with --comment", param_hint="--disable/--enable")
+    _edit(record, _Edit("set", values or [], ttl, comment, routes.edit, disable, ptr, proxied), flags)
+
+
+def delete_command(
+    record: RecordArguments, values: Annotated[list[str] | None, VALUES_ARGUMENT] = None, *, flags: WriteFlags
+) -> None:
+    """Delete the given values, or all values of a name and type."""
+    _edit(record, _Edit("delete", values or []), flags)
+
+
+@dataclass(frozen=True, slots=True)
+class _Edit:
+    """What `add`, `set` or `delete` was asked to do with a name and type."""
+
+    verb: str
+    args: Sequence[str]
+    ttl: str | None = None
+    comment: str | None = None
+    routing: RoutingEdit = NO_EDIT
+    disable: bool | None = None
+    ptr: PtrChoice | None = None
+    proxied: bool | None = None
+
+    def build(self, editor: ZoneEditor, name: OwnerName, kind: str) -> list[Change]:
+        if self.disable is not None:
+            aliased = [each for each in ADDRESSES if any(alias.type is each for alias in editor.find_aliases(name))]
+            kinds = aliased if is_alias(kind) else [parse_type(kind)]
+            return self._annotate(editor, editor.set_disabled(name, kinds, self.disable))
+        ttl = None if self.ttl is None else parse_record_ttl(self.ttl.removeprefix("\0"))
+        if is_alias(kind) and self.routing:
+            raise InputError(
+                "type", "health checks and weights need values; for aliases with routing, write a manifest"
+            )
+        if is_alias(kind):
+            return self._annotate(editor, self._build_alias(editor, name, ttl))
+        return self._annotate(editor, self._build_records(editor, name, parse_type(kind), ttl))
+
+    def _annotate(self, editor: ZoneEditor, changes: Sequence[Change]) -> list[Change]:
+        return [editor.set_comment(each, self.comment).with_ptr_choice(self.ptr) for each in changes]
+
+    @property
+    def _keeps_values(self) -> bool:
+        has_setting = any(each is not None for each in (self.ttl, self.comment, self.ptr, self.proxied)) or bool(
+            self.routing
+        )
+        return not self.args and has_setting
+
+    def _build_records(self, editor: ZoneEditor, name: OwnerName, kind: RecordType, ttl: Ttl | None) -> list[Change]:
+        values = group_values(kind, self.args)
+        if self.verb == "delete":
+            return editor.delete(name, kind, values)
+        if kind is RecordType.TXT:
+            check_policy_is_complete(name, self.args)
+        if self._keeps_values and (old := editor.find_served(name, kind)):
+            if old.alias and not self.routing:
+                return editor.set_alias(name, f"{old.alias.removesuffix('.')}.", ttl, [kind], proxied=self.proxied)
+            values = list(old.values)
+        write = editor.add if self.verb == "add" else editor.set
+        return write(name, kind, values, ttl, self.routing, proxied=self.proxied)
+
+    def _build_alias(self, editor: ZoneEditor, name: OwnerName, ttl: Ttl | None) -> list[Change]:
+        if self.verb == "delete":
+            return editor.delete_alias(name, self.args)
+        if self._keeps_values and (aliases := editor.find_aliases(name)):
+            return [change for each in aliases for change in self._build_records(editor, name, each.type, ttl)]
+        write = editor.add_alias if self.verb == "add" else editor.set_alias
+        return write(name, alias_target(self.args), ttl, proxied=self.proxied)
+
+
+async def _find_zone(reader: Reader, record: RecordArguments) -> StoredZone:
+    record.check_type()  # With swapped arguments, the search would fail first, and advise creating a zone.
+    if record.zone:
+        return await get_zone(reader.client, record.zone, reader.namespace, partial=True)
+    return await infer_zone(reader, record.name, RecordType.parse(record.kind.upper()))
+
+
+def _dismiss(record: RecordArguments, texts: Sequence[str], flags: WriteFlags) -> None:
+    async def run(client: Client, namespace: str) -> None:
+        causes, zone = parse_causes(texts), await _find_zone(CachingReader(client, namespace), record)
+        name, kind = relative_name(record.name, zone), None if is_alias(record.kind) else parse_type(record.kind)
+        listed = await list_records(client, [zone], namespace)
+        named = [each for each in listed if each.name == name and (each.type is kind if kind else each.alias)]
+        targets = [each for each in named if flags.includes(each.manifest) and not each.is_rejected]
+        if not targets:
+            raise InputError("name", f"there is no such record at {name}", cli_fix="see `dns-api record list`")
+        restored, stored = () if causes else DISMISSIBLE, []
+        for each in targets:
+            stored.append(
+                await set_dismissed(client, each.key, FIELD_MANAGER, add=causes, remove=restored, dry_run=flags.dry_run)
+            )
+            state = f"{', '.join(sorted(causes))} is dismissed" if causes else "no finding is dismissed"
+            flags.report(f"{each}: {state}{' (dry run)' if flags.dry_run else ''}")
+        flags.print_manifests(stored)
+
+    flags.run(run)
+
+
+def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
+    async def propose(reader: Reader) -> Proposal:
+        zone = await _find_zone(reader, record)
+        editor = await _read_editor(reader, zone, flags, force=record.force or flags.prints_manifests_only)
+        changes = edit.build(editor, relative_name(record.name, zone), record.kind)
+        for each in changes:
+            flags.require_namespace(each.record.manifest, str(each.record))
+        return propose_edit(zone, changes, FIELD_MANAGER)
+
+    plan = run_change(flags, propose, attempts=MAX_ATTEMPTS)
+    named = plan.proposal.changes[0]
+    flags.report(f"{named.record} {_describe_state(named, record, plan, flags)}")
+    if flags.wait and not flags.dry_run and named.old is None and named.new is not None:
+        _report_proxy(named.new, flags)
+
+
+def _report_proxy(created: Record, flags: WriteFlags) -> None:
+    """Say which proxy setting the provider has chosen. The plan cannot, if a hand-made wildcard has decided that."""
+
+    async def run(client: Client, _namespace: str) -> None:
+        stored = await get_optional(client, RECORD_SETS, created.key)
+        if stored is not None and (decision := Record(stored, created.domain).proxy_decision) is not None:
+            flags.report(f"{created} {decision.describe()}")
+
+    if leaves_proxy_open(created.provider_name, created.type, created.options):
+        flags.run(run)
+
+
+async def _read_editor(reader: Reader, zone: StoredZone, flags: WriteFlags, *, force: bool) -> ZoneEditor:
+    records = await list_records(reader.client, [zone], reader.namespace, await reader.list_record_sets([zone.key]))
+    zone_class = await read_zone_class(reader.client, zone)
+    namespace = record_namespace(flags.namespace, reader.namespace, zone)
+    glue = glue_of(zone_class, zone.domain, str(zone.key))
+    return ZoneEditor(zone, records, namespace, glue=glue, force=force, default_ttl_s=default_ttl_s(zone_class))
+
+
+def _describe_state(change: Change, typed: RecordArguments, plan: Plan, flags: WriteFlags) -> str:
+    """Say what has become of the record that the user named."""
+    is_override = change.old is None and change.glue is not None and change.glue.is_overridable
+    if not plan.sections and not is_override:
+        return "is unchanged"
+    if flags.dry_run:
+        return "would change (dry run)"
+    if not flags.wait:
+        return "is saved"
+    if change.new is None:
+        return "is deleted"
+    if change.new.disabled:
+        zone_key = plan.proposal.effects[0].zone.key
+        enable = f"dns-api record set {shlex.quote(change.record.fqdn)} {typed.kind} --enable --zone {zone_key}"
+        if change.record.key.namespace != zone_key.namespace:
+            enable += f" -n {change.record.key.namespace}"
+        return f"is disabled; serve it with `{enable}`"
+    return "is saved, but hidden" if plan.has(Severity.HIDDEN) else "is served"
+
+
+def list_command(
+    name: Annotated[
+        str | None, typer.Argument(metavar="ZONE|NAME", help="Show only this zone, or this name and those below it.")
+    ] = None,
+    kind: Annotated[str | None, typer.Argument(metavar="TYPE", help="Show only this type.")] = None,
+    zone: Annotated[str | None, typer.Option(metavar="[NAMESPACE/]ZONE", help="Show only this zone.")] = None,
+    all_namespaces: AllNamespacesOption = False,
+    *,
+    value: Annotated[
+        str | None,
+        typer.Option(metavar="ADDRESS|NETWORK|TEXT", help="Show only records with such an address, or with this text."),
+    ] = None,
+    objects: Annotated[
+        bool, typer.Option("--objects", help="With -o, print RecordSets instead of plain records.")
+    ] = False,
+    flags: CommonFlags,
+) -> None:
+    """List records with their status and what manages them.
+
+    The table includes the SOA and NS records and the name servers' addresses, which `zone set` changes.
+    """
+    from dns_api.cli.record.faults import (
+        warn_about_controllers,
+        warn_about_faults,
+    )  # Slow to import, and an edit does not need them.
+    from dns_api.operations.diagnose.health import Health, read_health
+
+    if objects and flags.output is OutputFormat.TABLE:
+        raise typer.BadParameter("requires -o json or -o yaml", param_hint="--objects")
+
+    async def show(client: Client, own: str) -> None:
+        wanted_type = None if kind is None else _parse_listed_type(kind)
+        zones, top = await _select_scope(client, own, zone, name)
+
+        def is_selected(record: Record | ApexRecord, holder: Manifest) -> bool:
+            in_subtree = top == APEX or is_at_or_below(record.name, top)
+            in_namespace = all_namespaces or flags.includes(holder)
+            is_wanted_alias = wanted_type == ALIAS and isinstance(record, Record) and bool(record.alias)
+            has_type = is_wanted_alias or wanted_type in (None, record.type)
+            return in_subtree and in_namespace and has_type and (value is None or has_value(record, value))
+
+        listed = await list_records(client, zones, own)
+        health = Health() if objects else await read_health(CachingReader(client, own), zones, listed)
+        records = [each for each in listed if is_selected(each, each.manifest)]
+        apex = [] if objects else await list_apex_records(client, zones, listed)
+        apex = [each for each in apex if is_selected(each, each.zone.manifest)]
+        for each in (zone for zone in zones if not zone.is_readable):
+            typer.echo(f"warning: you cannot see other teams' records in {each.domain}", err=True)
+        if flags.output is not OutputFormat.TABLE and not objects:
+            warn_about_controllers(health)
+            zones_by_key = {each.key: each for each in zones}
+            print_data(
+                [_plain_record(each, zones_by_key, health) for each in _in_dns_order(records, apex)], flags.output
+            )
+            return
+        if_empty = "no records found; see `dns-api record add --help`"
+        flags.print_list(
+            [each.manifest for each in records], list(_record_rows(records, apex, zones, health)), if_empty
+        )
+        warn_about_faults(health, records)
+
+    flags.run(show)
+
+
+def _parse_listed_type(text: str) -> str:
+    return text.upper() if text.upper() in ("SOA", ALIAS) else parse_type(text)
+
+
+async def _select_scope(
+    client: Client, namespace: str, zone: str | None, name: str | None
+) -> tuple[list[StoredZone], OwnerName]:
+    """Return the Zones to list, and the relative name at the top of the subtree to list."""
+    if zone:
+        found = await get_zone(client, zone, namespace, partial=True)
+        return [found], relative_name(name or APEX, found)
+    reader = CachingReader(client, namespace)
+    if not name:
+        return await reader.list_zones(), APEX
+    visible = [] if "/" in name else await reader.list_zones(with_domain([name]))
+    if len(visible) > 1:  # The table shows each record's view.
+        return await infer_zones(reader, name), APEX
+    try:
+        return [await get_zone(client, name, namespace, partial=True)], APEX
+    except InputError:  # It is a name inside a zone, or the domain of several Zones.
+        zones = await infer_zones(reader, name)
+        return zones, relative_name(name, zones[0])
+
+
+def _in_dns_order(records: Sequence[Record], apex: Sequence[ApexRecord]) -> list[Record | ApexRecord]:
+    rows: list[Record | ApexRecord] = [*apex, *records]
+    return sorted(rows, key=lambda each: name_order(each.fqdn))  # The sort keeps SOA and NS first.
+
+
+def _plain_record(
+    record: Record | ApexRecord, zones: Mapping[ObjectKey, StoredZone], health: Health
+) -> dict[str, object]:
+    """Return a record set for scripts. The fields after `zone` appear only if they apply."""
+    plain = {"name": record.fqdn, "type": record.type, "ttl": record.ttl, "values": record.values}
+    if isinstance(record, ApexRecord):
+        return {
+            **plain,
+            "status": record.status,
+            "zone": str(record.zone.key),
+            "managedBy": record.manager,
+        }
+    optional = {
+        "managedBy": record.owner.name if record.owner else None,
+        "disabled": record.disabled,
+        "automaticTTL": record.has_automatic_ttl,
+        "alias": record.alias,
+        "routing": routing_of(record.manifest["spec"]),
+        "comment": record.comment,
+        "ptr": None if record.ptr_choice == PtrChoice.AUTO else record.ptr_choice,
+    }
+    if fault := health.fault_of(record):
+        optional["problem"] = {"cause": str(fault.cause), "message": fault.message, "fix": fault.fix}
+    present: dict[str, object] = {name: each for name, each in optional.items() if each}
+    if (proxied := proxy_setting(record, zones[record.zone_key])) is not None:
+        present["proxied"] = proxied
+    if isinstance(record, Record) and record.proxy_decision is not None:
+        present["proxyReason"] = record.proxy_decision.reason
+    return {**plain, "status": health.record_status(record), "zone": str(record.zone_key), **present}
+
+
+def _record_rows(
+    records: Sequence[Record], apex: Sequence[ApexRecord], zones: Sequence[StoredZone], health: Health
+) -> Iterator[tuple[str, ...]]:
+    """Yield the table. It names each record's Zone if a domain has several, and the proxy if a Zone has one."""
+    has_views = len({each.domain for each in zones}) < len(zones)
+    zones_by_key = {each.key: each for each in zones}
+    shows_proxy = any(map(has_proxy, zones))
+    view = ["ZONE"] if has_views else []
+    proxy = ["PROXY"] if shows_proxy else []
+    yield "NAME", "TYPE", *view, "TTL", *proxy, "STATUS", "MANAGED BY", "VALUE"
+    for record in _in_dns_order(records, apex):
+        if isinstance(record, ApexRecord):
+            zone, status = record.zone.key, record.status
+            manager, values = record.manager, record.values
+            ttl = str(record.ttl or "-")
+        else:
+            zone, status = record.zone_key, health.record_status(record)
+            manager, values = record.owner.name if record.owner else "-", _annotated_values(record)
+            ttl = record.ttl_text
+        view = [zone.name] if has_views else []
+        proxy = [_PROXY_CELLS[proxy_setting(record, zones_by_key[zone])]] if shows_proxy else []
+        for value in values:
+            yield record.fqdn, record.type, *view, ttl, *proxy, status, manager, value
+
+
+def _annotated_values(record: Record) -> tuple[str, ...]:
+    first, *others = *record.answer_lines, *record.routing_lines, *record.health_lines
+    choice = "" if record.ptr_choice == PtrChoice.AUTO else f"PTR: {record.ptr_choice}"
+    if note := "; ".join(filter(None, (choice, record.comment))):
+        first += f"  ; {escape_line(note)}"
+    return first, *others
+
+
+def replace_command(
+    old: Annotated[str, typer.Argument(metavar="OLD", help="Address, or a network such as 192.0.2.0/24.")],
+    new: Annotated[str, typer.Argument(metavar="NEW", help="Address, or a network of the same size.")],
+    *,
+    zone: Annotated[
+        list[str] | None, typer.Option(metavar="[NAMESPACE/]ZONE", help="Change only this zone. Repeatable.")
+    ] = None,
+    force: ForceOption = False,
+    flags: WriteFlags,
+) -> None:
+    """Replace an address or renumber a network in all zones, after showing a plan.
+
+    PTR records, name server addresses, backups and weights follow. What cannot be changed is listed with the reason.
+
+    Exit codes: 0 success; 1 the change failed or was not confirmed; 2 usage error; 3 something keeps an old address.
+    """
+    from dns_api.operations import renumber  # Slow to import.
+
+    async def propose(reader: Reader) -> Proposal:
+        mapping = renumber.Renumbering.parse(old, new)
+        zones = [await get_zone(reader.client, each, reader.namespace, partial=True) for each in zone or ()]
+        if flags.namespace and not zones:
+            zones = [
+                each for each in await reader.list_zones() if not each.is_readable or flags.includes(each.manifest)
+            ]
+            if not zones:
+                raise CommandError(f"namespace {flags.namespace} has no zones; set --zone, or omit -n")
+        return await renumber.propose_renumbering(reader, mapping, zones, force=force or flags.prints_manifests_only)
+
+    plan = run_change(flags, propose, ask=ask_always)
+    if not flags.dry_run and not plan.is_empty:
+        flags.report(f"the new addresses are {'served' if flags.wait else 'saved'}")
+    if plan.proposal.skipped:
+        raise typer.Exit(EXIT_INCOMPLETE)

@@ -1,0 +1,109 @@
+"""`dns-api restore`: write a backup through the Kubernetes API.
+
+The command holds the manager's Lease while it writes, so that no controller decides ownership from partial state.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from dns_api.cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
+from dns_api.operations.backup.archive import SOURCES, load_backup
+from dns_api.operations.backup.restore import RestoreRequest, check_restore, preview_restore, restore_backup
+from dns_api.operations.backup.restore_scope import find_saved_zone
+from dns_api.operations.backup.tokens import describe_lost_tokens
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.name_servers import describe_locked_out
+from lib.kube.client import Client
+from lib.kube.objects import ObjectKey
+
+
+def restore_command(
+    file: Annotated[Path, typer.Argument(metavar="FILE", help="File written by `dns-api backup` or `zone delete`.")],
+    prune: Annotated[
+        bool, typer.Option("--prune", help="Delete RecordSets that were added to the restored zones after the backup.")
+    ] = False,
+    sources: Annotated[
+        bool | None,
+        typer.Option(
+            "--sources/--no-sources", help="Recreate missing sources, such as Services, or drop their records."
+        ),
+    ] = None,
+    zone: Annotated[
+        str | None,
+        typer.Option(
+            "--zone", metavar="ZONE", help="Restore only this zone. Sources and their records stay as they are."
+        ),
+    ] = None,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Check the restore and print what would change.")] = False,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+) -> None:
+    """Restore a backup.
+
+    The target is a cluster with dns-api installed, or a running `dns-api up`. Name servers keep answering.
+    The controllers are paused while it writes. If it is interrupted then, run it again, or see `dns-api doctor`.
+
+    Exit codes: 0 success; 1 the restore was refused or is incomplete; 2 usage error.
+    """
+    if zone and sources is not None:
+        raise typer.BadParameter("cannot be combined with --sources or --no-sources", param_hint="--zone")
+
+    async def run(client: Client) -> None:
+        backup = load_backup(file)
+        if backup.zone and sources is not None:
+            raise CommandError(f"{file} has only Zone {backup.zone}, and no sources", "omit --sources and --no-sources")
+        if sources is False:
+            backup = replace(backup, objects=backup.objects | {ref: {} for ref in SOURCES})
+        selected = find_saved_zone(backup.objects, zone, destructive=prune) if zone else backup.zone
+        request = RestoreRequest(backup, selected, prune, sources, _format_command(file, selected, prune, sources))
+        scope = await check_restore(client, request)
+        locked_out = await describe_locked_out(client, backup.joined_servers)
+        locked_out += await describe_lost_tokens(client, backup, scope.backup, is_whole=selected is None)
+        preview = await preview_restore(client, scope)
+        _print_warnings(scope.warnings)
+        if dry_run or selected:  # The plan for a whole installation is printed only on request.
+            typer.echo("\n".join(preview.lines))
+        if dry_run:
+            _print_warnings([*scope.failures, *locked_out])
+            typer.echo("nothing was changed because of --dry-run", err=True)
+            return
+        result = await restore_backup(client, request, scope, preview)
+        for key in result.pruned:
+            typer.echo(f"RecordSet {key} pruned")
+        if result.objects:
+            typer.echo(f"restored {result.objects:,} objects; the controllers publish their records in a few seconds")
+        elif not result.failures:
+            typer.echo("nothing to restore; the objects are already as in the backup")
+        _print_warnings(locked_out)
+        if result.failures:
+            raise CommandError(
+                "\n  ".join(["these objects are not restored; fix them and repeat the command:", *result.failures])
+            )
+
+    run_with_client(connect(kubeconfig, context), run)
+
+
+def _format_command(file: Path, zone: ObjectKey | None, prune: bool, sources: bool | None) -> str:
+    """Return the command that repeats a restore from any directory, or empty text if the backup came through a pipe."""
+    if not file.is_file():
+        return ""
+    words = ["dns-api", "restore", str(file.resolve())]
+    if zone:
+        words += ["--zone", str(zone)]
+    if prune:
+        words.append("--prune")
+    if sources is not None:
+        words.append("--sources" if sources else "--no-sources")
+    return shlex.join(words)
+
+
+def _print_warnings(warnings: Iterable[str]) -> None:
+    for warning in warnings:
+        typer.echo(f"warning: {warning}", err=True)

@@ -1,0 +1,235 @@
+"""`dns-api zone import --apply`: create the zone if necessary, make it equal to the source, and compare the answers."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+import typer
+
+from controllers.api.meta import NamespacedRef
+from controllers.providers.shared.source_zone import SourceZone
+from dns_api.cli.change import ask_if_exposed, format_plan, is_confirmed
+from dns_api.cli.connection import print_notice
+from dns_api.cli.progress import show_progress
+from dns_api.operations.change.proposal import WriteContext
+from dns_api.operations.change.review import Plan, apply, review
+from dns_api.operations.diagnose.comparison import Comparison
+from dns_api.operations.diagnose.verify import VerifyRequest
+from dns_api.operations.imports.apply import ImportOptions, ProposedImport, propose_import, verify_import
+from dns_api.operations.imports.importer import ZoneImport, format_problems, format_summary
+from dns_api.operations.imports.pruning import PruningRefusedError
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.output.escaping import escape_line
+from dns_api.operations.output.notices import Notice, listen, omit_repeats, warn
+from dns_api.operations.output.progress import ProgressCallback
+from dns_api.operations.read.apex import is_hosted
+from dns_api.operations.read.providers import record_style
+from dns_api.operations.read.reader import CachingReader, Reader
+from dns_api.operations.read.warning_headers import defer_warnings, report_warnings
+from dns_api.operations.zones.lifecycle import ZoneRequest
+from lib.kube.client import Client
+from lib.zonemodel.name import owner_fqdn
+
+EXIT_SKIPPED: Final = 3
+MAX_PLAN_LINES: Final = 50
+LARGE_IMPORT: Final = 1000
+"""The number of new record sets from which an import takes long enough to mention the alternative."""
+
+
+@dataclass(slots=True)
+class ImportReport:
+    """The lines that the command prints last, so that a long plan does not push them off the screen.
+
+    Attributes:
+        problems: The warnings, the skipped and changed records, and the errors.
+        position: How far the import has come, as the end of a sentence that starts with "interrupted".
+    """
+
+    problems: list[str] = field(default_factory=list)
+    position: str = "before anything was changed"
+
+    def receive(self, notice: Notice) -> None:
+        if notice.is_warning:
+            self.problems.append(f"warning: {notice.text}")
+        else:
+            print_notice(notice)
+
+    @contextmanager
+    def for_zone(self, label: str, *, is_one_of_several: bool) -> Iterator[None]:
+        """Collect the problems of one zone. If the source has several zones, the problems get a heading."""
+        start = len(self.problems)
+        try:
+            with listen(self.receive):
+                yield
+        finally:
+            # A zone with deferred aliases is planned twice, and both plans have the same warnings.
+            found = list(dict.fromkeys(self.problems[start:]))
+            heading = [f"Zone {label}:"] if found and is_one_of_several else []
+            self.problems[start:] = [*heading, *found]
+
+    @contextmanager
+    def track_progress(self, domain: str) -> Iterator[ProgressCallback]:
+        """Show the progress, and remember it in `position`."""
+        with show_progress() as show:
+
+            def on_progress(description: str, done: int, total: int) -> None:
+                self.position = f"in {domain}, with {done:,} of {total:,} {description}"
+                show(description, done, total)
+
+            yield on_progress
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ApplyOptions(ImportOptions):
+    """The flags of `zone import --apply`. `verify` is completed with the Zone's name once that is known."""
+
+    strict: bool
+    dry_run: bool
+    yes: bool
+    max_prune_percent: int | None
+    timeout_s: float
+    verify: VerifyRequest
+
+
+async def apply_import(
+    client: Client,
+    source: SourceZone,
+    request: ZoneRequest,
+    options: ApplyOptions,
+    report: ImportReport,
+    save: Callable[[ZoneImport, NamespacedRef], None] | None = None,
+) -> int:
+    """Import a zone and return the exit code. `save` receives the manifests before anything is written.
+
+    Raises CommandError, KubeError or ZoneImportError.
+    """
+    reader = CachingReader(client, request.namespace)
+    imported = await propose_exactly(reader, source, request, options, report)
+    if imported is None:
+        typer.echo("nothing was changed because of --strict", err=True)
+        return EXIT_SKIPPED
+    result = imported.result
+    report.problems += format_problems(result)
+    if save:
+        zone_manifests = tuple(imported.proposal.manifests) or result.zone_manifests
+        save(replace(result, zone_manifests=zone_manifests), imported.zone.spec.zone_class_ref)
+
+    exit_code = EXIT_SKIPPED if result.skipped else 0
+    with omit_repeats([*result.warnings, *result.relative_warnings]):
+        plan = await review(reader, imported.proposal, is_thorough=options.dry_run)
+        typer.echo(format_plan(plan, None if options.dry_run else MAX_PLAN_LINES))
+        for text in plan.exposures:  # The question about these comes before the report.
+            typer.echo(f"warning: {escape_line(text)}", err=True)
+        report.problems += (f"warning: {escape_line(each)}" for each in plan.warnings if each not in plan.exposures)
+        plan.require_acceptable()
+        _suggest_zone_dir(imported)
+        pruning_error = find_excessive_pruning(imported, options)
+        if pruning_error and (options.dry_run or options.yes):
+            raise pruning_error
+        if options.dry_run:
+            typer.echo("nothing was changed because of --dry-run", err=True)
+            return exit_code
+        confirmed = None
+        if pruning_error:
+            _confirm(f"This deletes {imported.pruned}. Continue?", pruning_error)
+        if question := "" if options.yes else ask_if_exposed(plan):
+            _confirm(
+                question, CommandError("nothing was changed in this zone", "use --yes to continue without a prompt")
+            )
+        if pruning_error or question:
+            confirmed = plan.token
+            with listen(lambda _: None):  # The first review has shown its notices.
+                reader = CachingReader(client, request.namespace)
+                imported = await propose_import(reader, source, request, options)
+                plan = await review(reader, imported.proposal, is_thorough=False)
+        report.position = f"in {result.domain}, before its first record set was saved"
+        with report.track_progress(result.domain) as on_progress:
+            await _apply_and_wait(WriteContext(client, options.timeout_s, on_progress), plan, confirmed)
+    if imported.deferred:
+        return await apply_import(client, source, request, options, report)
+
+    with report.track_progress(result.domain) as on_progress:
+        comparison = await verify_import(client, imported, options.verify, on_progress)
+    report.position = f"after {result.domain} was imported"
+    for line in format_summary(result, "imported", plan.proposal.removed_values):
+        typer.echo(line, err=True)
+    if comparison is None:
+        return exit_code
+    return _report_comparison(comparison, imported) or exit_code
+
+
+async def propose_exactly(
+    reader: Reader, source: SourceZone, request: ZoneRequest, options: ApplyOptions, report: ImportReport
+) -> ProposedImport | None:
+    """Propose an import. If --strict forbids it, report the reasons and return None."""
+    try:
+        imported = await propose_import(reader, source, request, options)
+    except PruningRefusedError as error:
+        report.problems += format_problems(error.result)
+        if options.strict and not error.result.is_exact:
+            return None
+        raise
+    if options.strict and not imported.result.is_exact:
+        report.problems += format_problems(imported.result)
+        return None
+    return imported
+
+
+def find_excessive_pruning(imported: ProposedImport, options: ApplyOptions) -> CommandError | None:
+    """Return the error for an import that deletes more than it may without a confirmation."""
+    share = imported.pruned
+    if not share.exceeds(options.max_prune_percent):
+        return None
+    problem = f"nothing was changed in {imported.result.domain}, because --prune would delete {share}"
+    return CommandError(problem, f"if the source is complete, repeat the command with --max-prune {share.percent}")
+
+
+def _confirm(question: str, refusal: CommandError) -> None:
+    """Raise `refusal` unless the user agrees. The import of the source's other zones then goes on."""
+    # The event loop's own handler would let the prompt continue after Ctrl-C.
+    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        if not is_confirmed(question):
+            raise refusal
+    finally:
+        signal.signal(signal.SIGINT, handler)
+
+
+def _suggest_zone_dir(imported: ProposedImport) -> None:
+    created = sum(each.old is None for each in imported.proposal.changes)
+    if created >= LARGE_IMPORT and is_hosted(imported.zone):
+        alternative = "`dns-api up --zone-dir DIR` serves a zone file at once, read-only"
+        typer.echo(f"importing {created:,} record sets takes a while; {alternative}", err=True)
+
+
+async def _apply_and_wait(context: WriteContext, plan: Plan, confirmed: str | None) -> None:
+    with defer_warnings() as headers:  # The writes are concurrent, so their warnings arrive in any order.
+        try:
+            outcome = await apply(context, plan, confirmed)
+            await outcome.wait(context.timeout_s)
+        finally:
+            report_warnings(headers)
+
+
+def _report_comparison(comparison: Comparison, imported: ProposedImport) -> int:
+    result, style = imported.result, record_style(imported.zone.spec.provider.name)
+    rewritten = {
+        (owner_fqdn(spec["name"], result.domain), spec["type"])
+        for spec in (each["spec"] for each in result.record_sets)
+        if style.rewrites_answers(spec)
+    }
+    notes = [f"{name} {kind} is not verified: the provider rewrites its answers" for name, kind in sorted(rewritten)]
+    for warning in (*comparison.warnings, *notes):
+        warn(warning)
+    rows = [row for row in comparison.rows if (row.desired.owner, row.desired.type) not in rewritten]
+    comparison = replace(comparison, rows=rows)
+    for line in comparison.format_lines(differences=True):
+        typer.echo(line)
+    if comparison.is_sample:
+        key = imported.zone.key
+        typer.echo(f"That is a sample of each type; `dns-api verify {key.name} -n {key.namespace}` compares all.")
+    return comparison.exit_code

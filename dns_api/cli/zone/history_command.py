@@ -1,0 +1,145 @@
+"""`dns-api zone history` and `dns-api zone rollback`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime, timedelta
+from typing import Annotated
+
+import typer
+
+from controllers.api.zone_history import RecordChange, Revision
+from dns_api.cli.change import ask_always, run_change
+from dns_api.cli.connection import fail
+from dns_api.cli.flags import OutputFormat, parse_duration, print_data
+from dns_api.cli.write_flags import CommonFlags, WriteFlags, print_table
+from dns_api.cli.zone.arguments import ZoneArgument
+from dns_api.operations.change.diff import Row
+from dns_api.operations.change.proposal import Proposal
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.store import get_zone, relative_name
+from dns_api.operations.zones.history import (
+    History,
+    RollBack,
+    format_content,
+    propose_rollback,
+    read_history,
+    select_revisions,
+)
+from lib.base.text import pluralize
+from lib.base.timestamp import format_micro_time, utc_now
+from lib.kube.client import Client
+from lib.zonemodel.name import OwnerName, owner_fqdn
+
+
+def history_command(
+    zone: ZoneArgument,
+    flags: CommonFlags,
+    name: Annotated[str | None, typer.Option(help="Show only the changes to this name.")] = None,
+    hide_automated: Annotated[
+        bool, typer.Option("--hide-automated", help="Hide the changes of sources, update keys and DNSSEC signing.")
+    ] = False,
+    limit: Annotated[int, typer.Option(min=0, help="Number of revisions to show. 0 shows all.")] = 20,
+) -> None:
+    """Show the recent changes to a zone's records, oldest first."""
+
+    async def show(client: Client, own_namespace: str) -> None:
+        manifest = await get_zone(client, zone, own_namespace)
+        history = await read_history(client, manifest.key)
+        owner = relative_name(name, manifest) if name else None
+        matches = select_revisions(history.revisions, owner, manual=hide_automated)
+        shown = matches[-limit:] if limit else matches
+        if flags.output is not OutputFormat.TABLE:
+            revisions = [each.dump() for each in shown]
+            print_data({"earliest": history.earliest, "latest": history.latest, "revisions": revisions}, flags.output)
+        else:
+            print_table(list(_history_rows(shown, manifest)), if_empty="No changes found.")
+        if len(shown) < len(matches):
+            typer.echo(f"showing {limit} of {len(matches)} revisions; see all with --limit 0", err=True)
+        for namespace, number in sorted(history.dropped.items()):
+            typer.echo(f"note: namespace {namespace}'s changes up to revision {number} are no longer stored", err=True)
+        if not history.is_current:
+            typer.echo("warning: the latest changes are not recorded yet; see `dns-api doctor`", err=True)
+
+    flags.run(show)
+
+
+def _history_rows(revisions: Sequence[Revision], zone: StoredZone) -> Iterator[tuple[str, ...]]:
+    yield "REVISION", "TIME", "BY", "CHANGE"
+    for revision in revisions:
+        number, time = str(revision.number), f"{revision.time[:19]}Z"
+        for change in revision.changes:
+            for line in _diff(change, zone):
+                yield number, time, change.changed_by, line
+        if revision.incomplete:
+            yield number, time, "unknown", "? some changes were not recorded"
+
+
+def rollback_command(
+    zone: ZoneArgument,
+    flags: WriteFlags,
+    to: Annotated[
+        str | None,
+        typer.Option(
+            metavar="REVISION|AGE|TIME",
+            help="State to restore, such as 12, 30m or 2026-05-01T08:00Z. Default: undo the latest revision.",
+        ),
+    ] = None,
+) -> None:
+    """Restore a zone's records to an earlier revision, after showing a plan.
+
+    Records that a source or an update key manages are skipped. The change guard applies. If the history lacks
+    changes of a namespace, only the other namespaces are rolled back.
+
+    Exit codes: 0 success; 1 the rollback failed, is incomplete, was not confirmed or is blocked; 2 usage error.
+    """
+    target = None if to is None else _parse_target(to)
+
+    async def propose(reader: Reader) -> Proposal:
+        found = await get_zone(reader.client, zone, reader.namespace, destructive=True)
+        flags.require_namespace(found.manifest, f"Zone {found.key}")
+        number = (
+            _revision_at(await read_history(reader.client, found.key), target) if isinstance(target, str) else target
+        )
+        return await propose_rollback(reader, found.key, number)
+
+    plan = run_change(flags, propose, ask=ask_always)
+    (step,) = plan.proposal.steps_of(RollBack)
+    is_applied = not flags.dry_run and not plan.is_empty
+    if step.shortfall:
+        if is_applied:
+            flags.report("The changes in the plan were saved.")
+        raise fail(str(step.shortfall))
+    if is_applied:
+        verb = "rolled" if flags.wait else "is rolling"
+        skipped = len(plan.proposal.skipped)
+        rest = f", except for {pluralize(skipped, 'skipped record set')}" if skipped else ""
+        flags.report(f"{step.edits[0].zone.domain} {verb} back to revision {step.revision}{rest}")
+
+
+def _parse_target(text: str) -> int | str:
+    """Return a revision number or a timestamp."""
+    try:
+        if text.isdecimal():
+            return int(text)
+        if "-" in text:  # Times are printed without fractions, so the whole second is included.
+            return format_micro_time(datetime.fromisoformat(text).replace(microsecond=999_999))
+        return format_micro_time(utc_now() - timedelta(seconds=parse_duration(text, "--to")))
+    except (ValueError, OverflowError, typer.BadParameter) as error:
+        message = f"must be a revision, an age such as 30m, or a time such as 2026-05-01T08:00Z, got {text!r}"
+        raise typer.BadParameter(message, param_hint="--to") from error
+
+
+def _revision_at(history: History, time: str) -> int:
+    numbers = [each.number for each in history.revisions if each.time <= time]
+    if not numbers:
+        raise CommandError(f"the history begins after {time[:19]}Z; the oldest state is --to {history.earliest}")
+    return numbers[-1]
+
+
+def _diff(change: RecordChange, zone: StoredZone) -> list[str]:
+    name = owner_fqdn(OwnerName(change.name), zone.domain)
+    row = Row(name, change.type, format_content(change.type, change.old), format_content(change.type, change.new))
+    return row.format_lines() or [f"= {name} {change.type} (same records)"]

@@ -1,0 +1,163 @@
+"""`dns-api zone convert` and `retransfer`, and the parts of `zone create` for secondary and catalog zones."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from dns_api.cli.change import run_change
+from dns_api.cli.connection import run_with_client
+from dns_api.cli.write_flags import ForceOption, WriteFlags
+from dns_api.cli.zone.arguments import ZoneArgument
+from dns_api.operations.change.proposal import Proposal
+from dns_api.operations.change.review import Plan
+from dns_api.operations.change.waiting import with_progress
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.published import secondary_status
+from dns_api.operations.read.reader import Reader, fetch_zone
+from dns_api.operations.read.store import find_owner, get_zone
+from dns_api.operations.zones.connection import change_connection, uses_own_server
+from dns_api.operations.zones.secondary import only_primary, request_retransfer, set_primaries, wait_for_transfer
+from dns_api.operations.zones.tsig import parse_primary_key
+from lib.base.text import pluralize
+from lib.kube.client import Client
+from lib.kube.objects import Manifest
+
+
+@dataclass(frozen=True, slots=True)
+class SecondaryFlags:
+    primary: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="ADDRESS[:PORT]",
+            help="Be a secondary of this server (repeatable) or, with rfc2136, update it.",
+        ),
+    ] = None
+    tsig_keys: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="File with the TSIG key that the primary requires.")
+    ] = None
+
+    def read_new_key(self, *, catalog: bool, dnssec: bool) -> str | None:
+        """Check the flags of `zone create` against each other, and return the key. Raises typer.BadParameter."""
+        if self.tsig_keys and not self.primary:
+            raise typer.BadParameter("requires --primary", param_hint="--tsig-keys")
+        if self.primary and catalog:
+            raise typer.BadParameter("cannot be combined with --primary", param_hint="--catalog")
+        if dnssec and (self.primary or catalog):
+            raise typer.BadParameter("only a primary zone can be signed here", param_hint="--dnssec")
+        return self.read_key()
+
+    def read_key(self) -> str | None:
+        return None if self.tsig_keys is None else self.tsig_keys.read_text(encoding="utf-8", errors="replace")
+
+
+async def report_transfer(client: Client, zone: StoredZone, flags: WriteFlags) -> None:
+    """Wait until a secondary zone is served, and say what is served. Raises CommandError if the transfer fails."""
+    await with_progress(wait_for_transfer(client, zone, flags.timeout_s))
+    flags.report(describe_transfer(await fetch_zone(client, zone.key)))
+
+
+def describe_transfer(zone: StoredZone) -> str:
+    status = secondary_status(zone)
+    content = pluralize(status["recordSets"], "record set")
+    return f"zone {zone.domain} is served as a secondary of {status['primary']}: serial {status['serial']}, {content}"
+
+
+def change_source(names: Sequence[str], source: SecondaryFlags, flags: WriteFlags, *, force: bool) -> None:
+    """Carry out `zone set --primary` and `--tsig-keys`. No answer changes until a transfer succeeds, so it does not ask."""
+    connection, key_text = flags.connect(), source.read_key()
+
+    async def set_source(client: Client, zone: StoredZone, *, dry_run: bool) -> Manifest:
+        return await set_primaries(client, zone, source.primary or (), key_text, dry_run=dry_run)
+
+    async def reconnect(client: Client, zone: StoredZone, *, dry_run: bool) -> str:
+        address = only_primary(source.primary) if source.primary else None
+        key = None if key_text is None else parse_primary_key(key_text)
+        return await change_connection(client, zone, address, key, dry_run=dry_run)
+
+    async def change(client: Client) -> None:
+        zones = [await get_zone(client, each, connection.namespace) for each in names]
+        for zone in zones:
+            flags.require_namespace(zone.manifest, f"zone {zone.domain}")
+            if owner := find_owner(zone.manifest):
+                owner.require_editable(f"zone {zone.domain}", force or flags.dry_run)
+            await (reconnect if uses_own_server(zone) else set_source)(client, zone, dry_run=True)
+        for zone in filter(uses_own_server, zones):
+            server = await reconnect(client, zone, dry_run=flags.dry_run)
+            flags.report(f"changes to {zone.domain} {'would be' if flags.dry_run else 'are'} sent to {server}")
+        changed = [await set_source(client, each, dry_run=flags.dry_run) for each in zones if not uses_own_server(each)]
+        for zone in map(StoredZone.parse, changed):
+            verb = "would be" if flags.dry_run else "is"
+            primaries = ", ".join(zone.primaries)
+            flags.report(f"zone {zone.domain} {verb} transferred from {primaries}")
+            if flags.wait and not flags.dry_run:
+                await report_transfer(client, zone, flags)
+        flags.print_manifests(changed)
+
+    run_with_client(connection, change)
+
+
+def retransfer_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
+    """Transfer a secondary zone again, even if the primary's serial is the same or lower.
+
+    The current copy is served until the transfer has succeeded.
+    """
+
+    async def retransfer(client: Client, namespace: str) -> None:
+        zone = await get_zone(client, name, namespace)
+        domain = zone.domain
+        flags.require_namespace(zone.manifest, f"zone {domain}")
+        changed = await request_retransfer(client, zone, dry_run=flags.dry_run)
+        flags.report(f"{'would request' if flags.dry_run else 'requested'} a full transfer of {domain}")
+        if flags.wait and not flags.dry_run:
+            await report_transfer(client, StoredZone.parse(changed), flags)
+        flags.print_manifests([changed])
+
+    flags.run(retransfer)
+
+
+def convert_command(
+    name: ZoneArgument,
+    accept_losses: Annotated[
+        bool, typer.Option("--accept-losses", help="Convert even if some records or the signatures cannot be kept.")
+    ] = False,
+    force: ForceOption = False,
+    *,
+    flags: WriteFlags,
+) -> None:
+    """Turn a secondary zone into a primary zone, without a gap.
+
+    It first transfers any newer zone, and the records then become RecordSets. If the primary cannot be asked, it says
+    how old the copy is, and asks.
+    """
+    from dns_api.operations.imports.conversion import may_be_outdated, propose_conversion  # Slow to import.
+
+    if not flags.wait:
+        raise typer.BadParameter("a conversion has steps that wait for each other", param_hint="--no-wait")
+
+    async def propose(reader: Reader) -> Proposal:
+        zone = await get_zone(reader.client, name, reader.namespace)
+        flags.require_namespace(zone.manifest, f"zone {zone.domain}")
+        timeout_s = None if flags.dry_run else flags.timeout_s
+        proposal = await propose_conversion(
+            reader.client, zone, force=force or flags.dry_run, refresh_timeout_s=timeout_s
+        )
+        if proposal.skipped and not accept_losses and not flags.dry_run:
+            summary = "nothing was changed; to convert the zone without these, add --accept-losses"
+            raise CommandError("\n  ".join([summary, *map(str, proposal.skipped)]))
+        return proposal
+
+    def ask(plan: Plan) -> str:
+        return "Convert this copy anyway?" if may_be_outdated(plan.proposal) else ""
+
+    proposal = run_change(flags, propose, ask=ask).proposal
+    zone = proposal.effects[0].zone
+    verb = "would convert" if flags.dry_run else "converted"
+    flags.report(f"{verb} {zone.domain} to a primary zone with {pluralize(len(proposal.manifests), 'record set')}")
+    if not flags.dry_run:
+        flags.report(f"to change its name servers, run `dns-api zone set {zone.key} --name-server NAME`")

@@ -1,0 +1,325 @@
+"""A change to one RecordSet, how such changes are written, and waiting until they are served.
+
+`dns_api.operations.records.editor` builds the changes. Suppose that they replace the A record of `www` with a CNAME.
+`apply_changes` creates the CNAME first. It deletes the A record only after the core controller has seen the CNAME, so
+that the provider can swap the two records without a gap.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Final
+
+from controllers.api.condition import Reason
+from controllers.api.group import (
+    DELETED_BY_ANNOTATION,
+    RECORD_SETS,
+    with_core_finalizer,
+)
+from controllers.api.include import COPY_PREFIX, overrides
+from controllers.api.reverse import PtrChoice
+from dns_api.operations.change.manifests import FIELD_MANAGER as APPLY_MANAGER
+from dns_api.operations.change.rejection import explain_rejection
+from dns_api.operations.input.values import InputError
+from dns_api.operations.output.errors import CommandError, StalePlanError
+from dns_api.operations.output.progress import ProgressCallback, counted, ignore_progress
+from dns_api.operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
+from dns_api.operations.read.objects import parse_conditions, parse_meta
+from dns_api.operations.read.store import ObjectStatus, Record, StoredRecordSet, summarize_status
+from dns_api.operations.read.waiting import wait_for
+from lib.base.ratelimit import map_concurrently
+from lib.kube.client import Client
+from lib.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound
+from lib.kube.objects import Manifest
+from lib.zonemodel.hostname import hostnames_of
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.rdata import canonical_rdata
+
+REPLACEMENT_TIMEOUT_S: Final = 60
+ALIAS_GRACE_S: Final = 15
+MAX_CONCURRENT_WRITES: Final = 16
+ADDRESSES: Final = (RecordType.A, RecordType.AAAA)
+
+
+@dataclass(frozen=True, slots=True)
+class Change:
+    """The creation (no `old`), update or deletion (no `new`) of one RecordSet.
+
+    If `new` has a different key than `old`, then `new` is a separate RecordSet that replaces `old`. That is needed to
+    change an immutable field.
+
+    `glue` has the records that the zone serves at this name and type while there is no RecordSet for them. These are
+    name server addresses from the ZoneClass, or derived records such as the copies from an included Zone.
+    """
+
+    old: Record | None
+    new: Record | None
+    glue: Record | None = None
+
+    @property
+    def record(self) -> Record:
+        return next(each for each in (self.new, self.old) if each)
+
+    @property
+    def served_before(self) -> Record | None:
+        return self.old or self.glue
+
+    @property
+    def removes_records(self) -> bool:
+        """Whether the change deletes or disables a RecordSet."""
+        return self.new is None or (self.new.disabled and self.old is not None and not self.old.disabled)
+
+    @property
+    def removed_values(self) -> int:
+        """The number of values that the record set loses. The target of an alias counts as one value."""
+        old, new = self.served_before, self.new
+        if old is None:
+            return 0
+        if old.alias:
+            keeps_target = new is not None and new.alias.removesuffix(".") == old.alias.removesuffix(".")
+            return 0 if keeps_target else 1
+        if new is None:
+            return len(old.rdatas)
+        kept = {canonical_rdata(new.type.code, each) for each in new.rdatas}
+        return sum(canonical_rdata(old.type.code, each) not in kept for each in old.rdatas)
+
+    def with_ptr_choice(self, choice: PtrChoice | None) -> Change:
+        """Return this change, with the new record's setting for automatic PTR records replaced by `choice`.
+
+        None keeps the current setting. Raises InputError if the record cannot have automatic PTR records.
+        """
+        if choice is None or self.new is None:
+            return self
+        if choice is not PtrChoice.AUTO and (self.new.type not in ADDRESSES or self.new.alias):
+            raise InputError("ptr", "only A and AAAA records with addresses get automatic PTR records")
+        return replace(self, new=self.new.with_ptr_choice(choice))
+
+    def with_comment(self, text: str | None) -> Change:
+        """Return this change with `text` as the new record's local comment. None keeps the comment."""
+        return self if text is None or self.new is None else replace(self, new=self.new.with_comment(text))
+
+
+def split_replacements(changes: Sequence[Change]) -> list[Change]:
+    """Split each change that replaces a RecordSet with a differently named one into a creation and a deletion."""
+    writes = []
+    for each in changes:
+        if each.old and each.new and each.old.key != each.new.key:
+            writes += [Change(None, each.new), Change(each.old, None)]
+        else:
+            writes.append(each)
+    return writes
+
+
+async def _write(client: Client, change: Change, manager: str | None = None, *, dry_run: bool = False) -> Change:
+    """Write one change, and return the change with the RecordSet as the API server has stored it.
+
+    If the write conflicts with a controller's update of the status, it is retried. If someone has edited the RecordSet
+    since `change.old` was read, raise StalePlanError.
+    """
+    record = change.record
+    while True:
+        try:
+            if change.new is None:
+                await _delete(client, record, manager, dry_run=dry_run)
+                return change
+            if change.old:
+                stored = await client.update(RECORD_SETS, record.manifest, dry_run=dry_run, field_manager=manager)
+            else:
+                stored = await _create(client, record.manifest, manager, dry_run=dry_run)
+            return replace(change, new=replace(record, manifest=stored))
+        except Invalid as error:
+            raise explain_rejection(error, record) from error
+        except (AlreadyExists, Conflict) as error:
+            rebased = await _rebase(client, record, change.old) if change.old else None
+            if rebased is None:
+                raise StalePlanError(f"{record} changed after the plan was made", "try again") from error
+            record = rebased
+
+
+async def _rebase(client: Client, record: Record, old: Record) -> Record | None:
+    """Prepare to retry a write that got a Conflict: return `record` with the RecordSet's current metadata.
+
+    Return None if a retry is not safe, because the RecordSet was recreated or its spec or labels were edited since
+    `old` was read, or because someone else has also edited the comment or the PTR choice that `record` changes.
+    """
+    stored = await client.get(RECORD_SETS, **record.key._asdict())
+    rebased = replace(record, manifest=record.manifest | {"metadata": stored["metadata"]})
+    read, live = record.meta, rebased.meta
+    is_edited = (read.uid, read.generation, read.labels) != (live.uid, live.generation, live.labels)
+    if is_edited or read.resource_version == live.resource_version:
+        return None
+    if record.comment != old.comment:
+        if rebased.comment not in (old.comment, record.comment):
+            return None
+        rebased = rebased.with_comment(record.comment)
+    if record.ptr_choice != old.ptr_choice:
+        if rebased.ptr_choice not in (old.ptr_choice, record.ptr_choice):
+            return None
+        rebased = rebased.with_ptr_choice(record.ptr_choice)
+    return rebased
+
+
+async def _delete(client: Client, record: Record, manager: str | None, *, dry_run: bool) -> None:
+    key, version = record.key._asdict(), record.meta.resource_version
+    if manager and not dry_run:
+        patch = {"metadata": {"resourceVersion": version, "annotations": {DELETED_BY_ANNOTATION: manager}}}
+        # The annotation only names the author in the zone's history. If it cannot be set, delete anyway.
+        with suppress(Forbidden, Invalid, NotFound):
+            version = parse_meta(await client.patch_merge(RECORD_SETS, patch, **key)).resource_version
+    with suppress(NotFound):
+        await client.delete(RECORD_SETS, **key, resource_version=version, dry_run=dry_run)
+
+
+async def _create(client: Client, manifest: Manifest, manager: str | None, *, dry_run: bool) -> Manifest:
+    # Use server-side apply, so that the field manager of `dns-api apply` owns the fields. A later `dns-api apply` would
+    # otherwise need --force to change them.
+    if manager == APPLY_MANAGER:
+        return await client.apply(RECORD_SETS, with_core_finalizer(manifest), manager=manager, dry_run=dry_run)
+    return await client.create(RECORD_SETS, manifest, dry_run=dry_run, field_manager=manager)
+
+
+def find_overridden_copies(record_sets: Sequence[Manifest], new: Sequence[Record]) -> list[Manifest]:
+    """Return the copies of included records that the manager deletes once the `new` records exist."""
+    types: dict[object, list[RecordType]] = {}
+    for each in (each for each in new if not each.disabled):
+        types.setdefault((each.zone_key, each.name), []).append(each.type)
+    copies = (each for each in map(StoredRecordSet, record_sets) if each.is_included)
+    return [
+        dict(copy.manifest)
+        for copy in copies
+        for own in types.get((copy.zone_key, copy.name), ())
+        if overrides(own, copy.type)
+    ]
+
+
+async def apply_changes(
+    client: Client,
+    changes: Sequence[Change],
+    manager: str | None = None,
+    *,
+    on_progress: ProgressCallback = ignore_progress,
+) -> list[Change]:
+    """Write changes and return them as stored. Raises StalePlanError after a concurrent edit.
+
+    Deletions come last. If a new CNAME replaces an A record, the CNAME then already exists when the A record is
+    deleted, and the provider can swap the two in one step.
+    """
+    changes = split_replacements(changes)
+    writes = [each for each in changes if each.new]
+    write = counted(partial(_write, client, manager=manager), "record sets saved", len(writes), on_progress)
+    written = await map_concurrently(write, writes, MAX_CONCURRENT_WRITES)
+    deletions = [each for each in changes if not each.new]
+    await _delete_predecessors(client, deletions, [each.record for each in written if not each.old], manager)
+    return written + deletions
+
+
+async def check_changes(client: Client, changes: Sequence[Change], manager: str | None = None) -> list[Change]:
+    """Send changes to the API server as a dry run, and return them as the API server would store them.
+
+    Raises CommandError or KubeError if the API server would reject a change.
+    """
+    check = partial(_write, client, manager=manager, dry_run=True)
+    return await map_concurrently(check, split_replacements(changes), MAX_CONCURRENT_WRITES)
+
+
+async def _delete_predecessors(
+    client: Client, deletions: Sequence[Change], created: Sequence[Record], manager: str | None
+) -> None:
+    """Make the `deletions`, after waiting until the `created` RecordSets at the same names are ready to replace them.
+
+    A new RecordSet is ready if it is accepted, or has RecordSetConflict, which the deletion is expected to end. After
+    any other rejection or a timeout, keep the old records and raise CommandError.
+    """
+    vacated = {each.record.fqdn for each in deletions}
+    waiting = [each for each in created if each.fqdn in vacated]
+    try:
+        manifests = [each.manifest for each in waiting]
+        if unmet := await wait_for(client, RECORD_SETS, manifests, _can_take_over, REPLACEMENT_TIMEOUT_S):
+            raise CommandError(f"the existing records are kept because of {unmet[0]}")
+        for deletion in deletions:
+            await _write(client, deletion, manager)
+            waiting = [each for each in waiting if each.fqdn != deletion.record.fqdn]
+    except (CommandError, KubeError):
+        # Delete the new RecordSets whose predecessors still exist. Otherwise, such a RecordSet would take over the name
+        # unexpectedly, whenever someone deletes the old records.
+        for record in waiting:
+            await _write(client, Change(record, None))
+        raise
+
+
+async def discard_rejected(client: Client, changes: Sequence[Change]) -> list[Record]:
+    """Delete and return the RecordSets that `changes` created and that have been rejected.
+
+    A rejected RecordSet that stays could take effect unexpectedly later, for example when a conflict ends.
+    """
+    created = [each.record for each in changes if not each.old]
+    rejected = []
+    for record in created:
+        stored = await client.get(RECORD_SETS, **record.key._asdict())
+        if parse_conditions(stored).is_rejected and summarize_status(stored) != ObjectStatus.FALLBACK:
+            rejected.append(record)
+    return [(await _write(client, Change(each, None))).record for each in rejected]
+
+
+def _can_take_over(obj: Manifest | None) -> WaitState:
+    ready = ConditionGoal("Accepted").evaluate(obj).reached
+    return WaitState(True) if ready or (obj and summarize_status(obj) == Reason.RECORD_SET_CONFLICT) else is_served(obj)
+
+
+def is_served(obj: Manifest | None) -> WaitState:
+    """Return the state of a wait for a Zone or RecordSet to be served. A rejection or deletion ends the wait."""
+    if obj is None:
+        return WaitState(False, "it was deleted", terminal=True)
+    status = summarize_status(obj)
+    if status in (ObjectStatus.DISABLED, ObjectStatus.FALLBACK):
+        return WaitState(True)
+    reason = next(iter(pending_reasons(obj, plain=True)), status)
+    if status == Reason.NOT_ALLOWED_BY_ZONE:  # A tenant cannot look up the grants in the Zone.
+        reason += " Ask the Zone's owner which names and types your namespace can use."
+    # A RecordSet that overrides an included record is in conflict until the manager has deleted the copy of that
+    # record. This conflict is temporary, so keep waiting.
+    is_overriding = status == Reason.RECORD_SET_CONFLICT and f"/{COPY_PREFIX}" in reason
+    return WaitState(status == ObjectStatus.LIVE, reason, parse_conditions(obj).is_rejected and not is_overriding)
+
+
+async def wait_for_changes(
+    client: Client, changes: Sequence[Change], timeout_s: float, on_progress: ProgressCallback = ignore_progress
+) -> list[str]:
+    """Wait until the result of `apply_changes` is served. Returns a message for each RecordSet that is not."""
+    deleted = [each.record.manifest for each in changes if not each.new]
+    vacated = {name for each in changes if each.removes_records for name in _name_and_hostnames(each.record.manifest)}
+
+    unresolved: list[Manifest] = []
+
+    def check(obj: Manifest | None) -> WaitState:
+        if obj and _is_unresolved_alias(obj):
+            unresolved.append(obj)
+            return WaitState(True)
+        # A new RecordSet is in conflict until the RecordSet that it replaces is gone. Keep waiting in that case.
+        waiting = (
+            obj
+            and not vacated.isdisjoint(_name_and_hostnames(obj))
+            and summarize_status(obj) == Reason.RECORD_SET_CONFLICT
+        )
+        return replace(is_served(obj), terminal=False) if waiting else is_served(obj)
+
+    unserved = await wait_for(
+        client, RECORD_SETS, [each.new.manifest for each in changes if each.new], check, timeout_s, on_progress
+    )
+    # Give the aliases whose target did not resolve a short extra wait, because the target may have been created by the
+    # same changes. If not, the target probably does not exist, and the full timeout would not help.
+    unserved += await wait_for(client, RECORD_SETS, unresolved, is_served, min(timeout_s, ALIAS_GRACE_S))
+    return unserved or await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
+
+
+def _is_unresolved_alias(obj: Manifest) -> bool:
+    is_alias = "alias" in obj["spec"].get("options", {})
+    return is_alias and summarize_status(obj) == Reason.PROVIDER_UNAVAILABLE
+
+
+def _name_and_hostnames(obj: Manifest) -> tuple[str, ...]:
+    spec = obj["spec"]
+    return spec["name"], *hostnames_of(spec["name"], spec["type"])

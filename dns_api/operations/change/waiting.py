@@ -1,0 +1,150 @@
+"""Waiting until a change to records takes effect."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from typing import Final, TypeVar
+
+from controllers.api.group import ZONES
+from controllers.api.zone import BlockCause
+from dns_api.operations.change.proposal import Wait
+from dns_api.operations.change.records import MAX_CONCURRENT_WRITES, Change, discard_rejected, wait_for_changes
+from dns_api.operations.output.errors import CommandError, NotInEffectError
+from dns_api.operations.output.notices import inform
+from dns_api.operations.output.progress import ProgressCallback, ignore_progress
+from dns_api.operations.read.conditions import WaitState
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.reader import fetch_zone
+from dns_api.operations.read.store import blocks_record_changes, guard_message
+from dns_api.operations.read.waiting import wait_for
+from lib.base.ratelimit import map_concurrently
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, NotFound
+from lib.kube.objects import Manifest
+
+PROGRESS_DELAY_S: Final = 3
+_SETTLE_S: Final = 5
+_T = TypeVar("_T")
+
+
+async def with_progress(waiting: Awaitable[_T]) -> _T:
+    notice = "waiting for the provider; Ctrl-C stops waiting but keeps the change"
+    timer = asyncio.get_running_loop().call_later(PROGRESS_DELAY_S, inform, notice)
+    try:
+        return await waiting
+    finally:
+        timer.cancel()
+
+
+def wait_error(problems: Sequence[str], *, discarded: bool = False) -> CommandError:
+    if discarded:
+        return CommandError("\n  ".join(["the change was rejected", *problems]))
+    summary = "the change is saved but has not taken effect; see `dns-api doctor`"
+    return NotInEffectError("\n  ".join([summary, *problems]))
+
+
+def as_wait(find_problems: Callable[[float], Awaitable[list[str]]]) -> Wait:
+    """Turn a function that waits and returns a list of problems into a Wait, which raises if there are problems.
+
+    `find_problems` takes a timeout in seconds, and returns a message for each thing that is not in effect.
+    """
+
+    async def wait(timeout_s: float) -> None:
+        if problems := await find_problems(timeout_s):
+            raise wait_error(problems)
+
+    return wait
+
+
+async def wait_for_all(waits: Sequence[Callable[[], Awaitable[None]]]) -> None:
+    """Run several waits concurrently, and raise their errors as one error after all have finished.
+
+    A failed wait does not cancel the rest, because each wait may still have to delete objects that were rejected.
+    """
+
+    async def attempt(wait: Callable[[], Awaitable[None]]) -> CommandError | None:
+        try:
+            await wait()
+        except CommandError as error:
+            return error
+        return None
+
+    errors = [each for each in await map_concurrently(attempt, waits, MAX_CONCURRENT_WRITES) if each]
+    if errors:
+        is_pending = all(isinstance(each, NotInEffectError) for each in errors)
+        raise (NotInEffectError if is_pending else CommandError)("\n".join(map(str, errors)))
+
+
+async def wait_unless_blocked(
+    client: Client,
+    zone: StoredZone,
+    written: Sequence[Change],
+    timeout_s: float,
+    *,
+    discard: bool = False,
+    on_progress: ProgressCallback = ignore_progress,
+) -> None:
+    """Wait until the `written` changes are served.
+
+    Raises CommandError on a timeout or rejection, or as soon as the change guard blocks the changes. With `discard`,
+    new RecordSets that the core controller has rejected are deleted again.
+    """
+    if problems := await unless_blocked(
+        client, zone, wait_for_changes(client, written, timeout_s, on_progress), timeout_s
+    ):
+        discarded = await discard_rejected(client, written) if discard else []
+        if discarded and len(written) > len(discarded):
+            raise CommandError("\n  ".join(["the change is saved, except for these records:", *problems]))
+        raise wait_error(problems, discarded=bool(discarded))
+
+
+async def unless_blocked(client: Client, zone: StoredZone, waiting: Awaitable[_T], timeout_s: float) -> _T:
+    """Return the result of `waiting`, but stop early if the Zone reports a change that a user must confirm.
+
+    Raises NotInEffectError in that case, with the command that confirms the change.
+    """
+    served = asyncio.ensure_future(waiting)
+    blocked = asyncio.create_task(_find_block(client, zone, timeout_s))
+    try:
+        await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)
+        if not served.done() and (message := blocked.result()):
+            command = f"dns-api zone confirm {zone.key}"
+            raise NotInEffectError(f"the change is saved but needs confirmation; run `{command}`\n  {message}")
+        return await served
+    finally:
+        served.cancel()
+        blocked.cancel()
+        await asyncio.gather(served, blocked, return_exceptions=True)
+
+
+async def _find_block(client: Client, zone: StoredZone, timeout_s: float) -> str:
+    """Wait until a Zone's status reports a new blocked change, and return the message about that change.
+
+    Return an empty string if nothing is blocked at the end of the wait, or if the user cannot watch the Zone.
+    """
+
+    def is_blocked(obj: Manifest | None) -> WaitState:
+        if obj is None or not blocks_record_changes(obj):
+            return WaitState(False)
+        return WaitState(guard_message(obj) != guard_message(zone.manifest))
+
+    if not zone.is_readable:
+        return ""
+    with suppress(Forbidden, NotFound):
+        await wait_for(client, ZONES, [zone.manifest], is_blocked, timeout_s)
+        seen, current = None, await fetch_zone(client, zone.key)
+        # A new child zone is blocked while it lacks names that its parent has. That ends by itself if the RecordSets
+        # for these names are still being admitted. So report the block only once the status stops changing.
+        while lacks_names(current) and current.status.blocked_change != seen:
+            seen = current.status.blocked_change
+            await asyncio.sleep(_SETTLE_S)
+            current = await fetch_zone(client, zone.key)
+        return guard_message(current.manifest) if blocks_record_changes(current.manifest) else ""
+    return ""
+
+
+def lacks_names(zone: StoredZone) -> bool:
+    """Return whether a child zone is blocked because it lacks names that its parent has, and would hide them."""
+    return zone.status.blocked_change is not None and zone.status.blocked_change.cause is BlockCause.HIDDEN_NAMES

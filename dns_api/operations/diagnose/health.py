@@ -1,0 +1,267 @@
+"""Which published records do not work. Lists call a record or zone Live only if nothing is found here.
+
+This sends no DNS query, so it knows only what follows from the records that the user can read.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from controllers.api.condition import AdvisoryType, Reason
+from controllers.api.pause import LastingPause
+from controllers.api.traits import traits_of
+from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding, format_command
+from controllers.audit.findings import Directory as AuditIndex
+from controllers.audit.records import read_manifest
+from dns_api.operations.diagnose.audit import read_audited_record, read_empty_zones
+from dns_api.operations.diagnose.directory import Directory
+from dns_api.operations.diagnose.finding import Finding, Status
+from dns_api.operations.diagnose.hidden import HIDDEN, Barrier, explain_barrier, find_barriers
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.pause import read_pause
+from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.selection import with_domain
+from dns_api.operations.read.store import ObjectStatus, Record, list_records, summarize_status
+from dns_api.operations.read.switches import find_disabled_providers
+from lib.kube.errors import Forbidden
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import ancestors, with_ancestors
+
+BROKEN: Final = "Broken"
+DEGRADED: Final = "Degraded"
+PROVIDER_OFF: Final = "ProviderOff"
+PAUSED: Final = "Paused"
+MAX_ZONE_HOPS: Final = 3
+"""How often a chain is followed into zones that are not listed. What lies beyond is unknown."""
+
+
+@dataclass(frozen=True, slots=True)
+class HealthInputs:
+    """What a check has read, so that a caller can tell whether its result still holds.
+
+    Attributes:
+        versions: The resource versions of the Zones at `domains` and below `parents`.
+        read: The Zones whose records, `record_count` in all, were read.
+    """
+
+    domains: Collection[str] = ()
+    parents: Collection[str] = ()
+    versions: Mapping[ObjectKey, str] = field(default_factory=dict)
+    read: Sequence[ObjectKey] = ()
+    record_count: int = 0
+
+    async def read_versions(self, reader: Reader) -> Mapping[ObjectKey, str]:
+        """Return the current value of `versions`. Raises KubeError."""
+        return _versions_of(await _list_zones(reader, self.domains, self.parents))
+
+
+def _versions_of(zones: Iterable[StoredZone]) -> dict[ObjectKey, str]:
+    return {each.key: each.meta.resource_version for each in zones}
+
+
+async def _list_zones(reader: Reader, domains: Collection[str], parents: Collection[str] = ()) -> list[StoredZone]:
+    with suppress(Forbidden):
+        return [*await reader.list_zones(with_domain(domains)), *await reader.list_zones_below(parents)]
+    return []
+
+
+@dataclass(frozen=True, slots=True)
+class Health:
+    """The first fault of each RecordSet that is published but does not work, by the keys of its Zone and itself."""
+
+    faults: Mapping[ObjectKey, Mapping[ObjectKey, Finding]] = field(default_factory=dict)
+    inputs: HealthInputs = field(default_factory=HealthInputs)
+    disabled_providers: Mapping[str, str] = field(default_factory=dict)
+    """The explanation for each provider that is off. No controller updates the conditions of such a provider's Zones."""
+    pause: LastingPause | None = None
+
+    def fault_of(self, record: Record) -> Finding | None:
+        return self.faults.get(record.zone_key, {}).get(record.key)
+
+    def record_status(self, record: Record) -> str:
+        """Return Hidden, Broken, Live for an equal request, or else what the RecordSet's conditions say."""
+        if (fault := self.fault_of(record)) is None:
+            return ObjectStatus.LIVE.value if record.is_equal_request else record.status_text
+        return HIDDEN if fault.cause == HIDDEN else BROKEN
+
+    def zone_status(self, zone: StoredZone) -> str:
+        """Return Paused, ProviderOff, Degraded for a live Zone with a problem, or what the conditions say."""
+        if self.pause:
+            return PAUSED
+        if zone.spec.provider.name in self.disabled_providers:
+            return PROVIDER_OFF
+        status, ownership = summarize_status(zone.manifest), zone.status.ownership
+        has_tracking_problem = ownership is not None and ownership.problem is not None
+        return DEGRADED if status == ObjectStatus.LIVE and (zone.key in self.faults or has_tracking_problem) else status
+
+
+async def read_health(reader: Reader, listed: Sequence[StoredZone], records: Sequence[Record]) -> Health:
+    """Check `records`, which are all that the user can read in the `listed` Zones. Raises KubeError.
+
+    The records of another Zone are read only if one of these leads there.
+    """
+    survey = _Survey(reader, listed, records)
+    await survey.add_relatives()
+    result = await survey.check()
+    for _ in range(MAX_ZONE_HOPS):
+        if not await survey.read_records_in(result.domains):
+            break
+        result = await survey.check()
+    disabled = await find_disabled_providers(reader.client, listed)
+    faults = _explain(records, result, survey.zones, survey.known)
+    return Health(faults, survey.inputs, disabled, await read_pause(reader.client))
+
+
+class _Survey:
+    """The Zones and records that the check of `records` has met so far."""
+
+    def __init__(self, reader: Reader, listed: Sequence[StoredZone], records: Sequence[Record]) -> None:
+        self.zones = {each.key: each for each in listed}
+        self.known = list(records)
+        self._reader, self._records = reader, records
+        self._read = set(self.zones)
+        self._listed_domains: set[str] = {each.domain for each in listed}
+        self._searched: set[str] = set()
+        self._empty: dict[ObjectKey, AuditedZone] = {}
+
+    @property
+    def inputs(self) -> HealthInputs:
+        versions = _versions_of(self.zones.values())
+        return HealthInputs(self._searched, self._listed_domains, versions, sorted(self._read), len(self.known))
+
+    async def add_relatives(self) -> None:
+        """Add the Zones at, above and below the listed ones."""
+        self._searched = with_ancestors(self._listed_domains)
+        found = await _list_zones(self._reader, self._searched, self._listed_domains)
+        self.zones = {each.key: each for each in found} | self.zones
+        self._empty = await read_empty_zones(self._reader, list(self.zones.values()))
+
+    async def check(self) -> _Result:
+        """Check the records, and again if the names that they lead to have further Zones."""
+        while True:
+            result = _check(self._records, _fill(self._empty, self._read, self.known))
+            if not await self._add_zones_above(result.names):
+                return result
+
+    async def _add_zones_above(self, names: Iterable[str]) -> bool:
+        outside = (each for each in names if self._listed_domains.isdisjoint(ancestors(each)))
+        domains = with_ancestors(outside) - self._searched
+        self._searched |= domains
+        found = await _list_zones(self._reader, domains)
+        if found:
+            self.zones |= {each.key: each for each in found}
+            self._empty |= await read_empty_zones(self._reader, found)
+        return bool(found)
+
+    async def read_records_in(self, domains: frozenset[str]) -> bool:
+        """Read the records of the Zones for `domains`, and return whether any of those was still unread."""
+        reader = self._reader
+        reached = [each for each in self.zones.values() if each.domain in domains and each.key not in self._read]
+        keys = [each.key for each in reached]
+        self.known += await list_records(reader.client, reached, reader.namespace, await reader.list_record_sets(keys))
+        self._read.update(keys)
+        return bool(reached)
+
+
+@dataclass(frozen=True, slots=True)
+class _Result:
+    """The faults by RecordSet, and the domains of the zones that can change or explain them."""
+
+    broken: Mapping[ObjectKey, AuditFinding]
+    hidden: Mapping[ObjectKey, Barrier]
+    domains: frozenset[str]
+    names: frozenset[str]
+    """The names that the checks have looked up."""
+
+
+def _fill(empty: Mapping[ObjectKey, AuditedZone], read: set[ObjectKey], records: Iterable[Record]) -> list[AuditedZone]:
+    members: dict[ObjectKey, list[AuditedRecord]] = {key: [] for key in read}
+    for record in records:
+        if audited := read_audited_record(record, empty):
+            members[record.zone_key].append(audited)
+    return [
+        replace(zone, records=members[key]) if key in read else replace(zone, is_complete=False)
+        for key, zone in empty.items()
+    ]
+
+
+def _check(records: Sequence[Record], zones: Sequence[AuditedZone]) -> _Result:
+    index, hidden = AuditIndex(zones), find_barriers(zones)
+    broken, names = {}, {each.name for each in hidden.values()}
+    for record in records:
+        checked = index.check(record.key)
+        names |= checked.names
+        if found := next((each for each in checked.findings if not each.is_dismissed), None):
+            broken[record.key] = found
+    closest = (next(filter(index.zones_at, (name, *ancestors(name))), "") for name in names)
+    return _Result(broken, hidden, frozenset(closest), frozenset(names))
+
+
+def _explain(
+    records: Sequence[Record], result: _Result, zones: Mapping[ObjectKey, StoredZone], known: Sequence[Record]
+) -> dict[ObjectKey, dict[ObjectKey, Finding]]:
+    directory = Directory(list(zones.values()), known if result.hidden else ())
+    faults: dict[ObjectKey, dict[ObjectKey, Finding]] = {}
+    for record in records:
+        if barrier := result.hidden.get(record.key):
+            fault = explain_barrier(record, barrier, zones[record.zone_key], directory)
+        elif hidden := _report_hidden_by_status(record):
+            fault = hidden
+        elif found := result.broken.get(record.key):
+            fault = report_broken(found)
+        elif unproxied := _report_unproxied_tunnel(record, zones):
+            fault = unproxied
+        else:
+            continue
+        if record.status is ObjectStatus.LIVE:  # Any other status already says that the record does not work, and why.
+            faults.setdefault(record.zone_key, {})[record.key] = fault
+    return faults
+
+
+def _report_hidden_by_status(record: Record) -> Finding | None:
+    """Report a record that the core controller knows to be below a delegation that the listed records do not show.
+
+    The NS RecordSet can be in a namespace that the user cannot read. That RecordSet can also be rejected, for example
+    after its grant was revoked, while the zone still publishes the earlier NS records.
+    """
+    warning = record.conditions.find_current(AdvisoryType.WARNING)
+    if warning is None or warning.reason != Reason.HIDDEN_BY_DELEGATION:
+        return None
+    message = f"{record} is below a delegation, so queries get a referral"
+    command = f"dns-api describe recordset {record.key.name} -n {record.key.namespace}"
+    fix = f"create it in the child zone, which `{command}` names"
+    owner = f"RecordSet {record.key}"
+    return Finding(Status.PROBLEM, message, owner, fix, check="audit", subject=str(record), cause=HIDDEN)
+
+
+def _report_unproxied_tunnel(record: Record, zones: Mapping[ObjectKey, StoredZone]) -> Finding | None:
+    warning = record.conditions.find(AdvisoryType.WARNING)
+    if warning is None or warning.reason != Reason.TUNNEL_NOT_PROXIED:
+        return None
+    message = "the target is a Cloudflare Tunnel, which works only if Cloudflare proxies the record"
+    zone = zones.get(record.zone_key)
+    if traits_of(zone.spec.provider.name if zone else record.provider_name).has_proxy:
+        command = format_command("set", record.zone_key, read_manifest(record.manifest, record.domain), "--proxied")
+        fix = f"turn the proxy on: `{command}`"
+    else:
+        fix = "use the application's address in this zone"
+    owner, subject = f"RecordSet {record.key}", str(record)
+    return Finding(Status.PROBLEM, message, owner, fix, subject=subject, cause=Reason.TUNNEL_NOT_PROXIED)
+
+
+def report_broken(found: AuditFinding) -> Finding:
+    """Convert a finding of the audit, which the manager runs too."""
+    record, problem = found.record, found.problem
+    subject = f"{record.name} {record.type}"
+    return Finding(
+        Status.PROBLEM,
+        problem.message,
+        f"RecordSet {record.owner}",
+        problem.fix,
+        check="audit",
+        subject=subject,
+        cause=problem.cause,
+    )

@@ -1,0 +1,572 @@
+"""Proposing and verifying an import: create the zone if necessary, and make it equal to the source."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Final
+
+from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
+from controllers.api.server_group import is_private
+from controllers.api.zone_class import ZoneClass
+from controllers.probe.address import parse_server
+from controllers.providers.shared.source_zone import SkipReason, SourceZone
+from dns_api.operations.change.builder import Apex, ImportTarget, ZoneImportError, read_apex, source_header
+from dns_api.operations.change.diff import Row, Section, compare_lines, compare_remarks
+from dns_api.operations.change.manifests import FIELD_MANAGER
+from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
+from dns_api.operations.change.records import Change, apply_changes, check_changes, find_overridden_copies, is_served
+from dns_api.operations.change.waiting import wait_error, wait_unless_blocked
+from dns_api.operations.diagnose.comparison import Comparison
+from dns_api.operations.diagnose.verify import VerifyRequest, relies_on_delegation, verify_zone
+from dns_api.operations.diagnose.zone_servers import list_ready_servers
+from dns_api.operations.imports.convergence import Convergence, format_glue, format_header, plan_records
+from dns_api.operations.imports.fragment import merge_fragment
+from dns_api.operations.imports.importer import ZoneImport, import_zone
+from dns_api.operations.imports.proxy import merge_proxy_settings
+from dns_api.operations.imports.pruning import PrunedShare
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.output.notices import inform, warn
+from dns_api.operations.output.progress import ProgressCallback
+from dns_api.operations.read.apex import is_hosted
+from dns_api.operations.read.connection import RFC2136
+from dns_api.operations.read.glue import Glue, build_glue, glue_of, header_of, read_zone_class
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.providers import find_registration
+from dns_api.operations.read.reader import Reader, fetch_zone
+from dns_api.operations.read.store import Record, find_owner, list_records, require_writable, short_name
+from dns_api.operations.read.tracking import read_owner_id
+from dns_api.operations.read.views import server_group_of
+from dns_api.operations.read.waiting import wait_for
+from dns_api.operations.read.zone_access import find_cloud_access
+from dns_api.operations.records.editor import ZoneEditor
+from dns_api.operations.zones.cloud import with_cloud_account
+from dns_api.operations.zones.connection import ServerConnection, uses_own_server
+from dns_api.operations.zones.creation import CreateZone
+from dns_api.operations.zones.lifecycle import (
+    NoZoneClassError,
+    ZoneRequest,
+    find_zone,
+    is_dedicated,
+    parse_name_server,
+    zones_of_class,
+)
+from dns_api.operations.zones.unmanaged import read_listing
+from lib.base.text import pluralize
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, NotFound
+from lib.kube.objects import Manifest, ObjectKey
+from lib.zonemodel.protocol.record import is_newer
+from lib.zonemodel.rrset import ZoneData
+
+_SLOW_VALIDATION: Final = 1000
+
+
+@dataclass(frozen=True, slots=True)
+class ImportOptions:
+    """How a source is imported.
+
+    Attributes:
+        limit: The most record sets to import.
+        prune: Delete the RecordSets that the source does not have.
+        adopted_id: The provider's ID of the zone whose records are adopted.
+        source_server: The server that the zone was transferred from. A new RFC 2136 zone is connected to that server
+            if no class fits.
+        zone: The Zone to import into, which may be shared from another namespace. By default, the request's Zone is
+            found or created.
+    """
+
+    limit: int | None = None
+    prune: bool = False
+    adopted_id: str | None = None
+    source_server: ServerConnection | None = None
+    zone: StoredZone | None = None
+    field_manager: str = FIELD_MANAGER
+
+
+@dataclass(frozen=True, slots=True)
+class PatchHeader(Step):
+    """Give a zone's class the SOA and NS records of a source. `parameters` is a merge patch, which can be empty."""
+
+    zone: StoredZone
+    parameters: Manifest
+
+    @property
+    def is_empty(self) -> bool:
+        return not self.parameters
+
+    def effects(self) -> Sequence[Effect]:
+        return ()
+
+    def sections(self) -> Sequence[Section]:
+        return ()  # What is served also depends on the RecordSets, so their step shows it.
+
+    async def preview_objects(self, client: Client) -> Sequence[Manifest]:
+        return await self._patch(client, dry_run=True)
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        await self._patch(client, dry_run=True)
+        return ()
+
+    async def write(self, context: WriteContext) -> None:
+        await self._patch(context.client, dry_run=False)
+
+    async def _patch(self, client: Client, *, dry_run: bool) -> list[Manifest]:
+        if not self.parameters:
+            return []
+        patch = {"spec": {"parameters": self.parameters}}
+        return [await client.patch_merge(ZONE_CLASSES, patch, **self.zone.class_key._asdict(), dry_run=dry_run)]
+
+
+@dataclass(frozen=True, slots=True)
+class ImportRecords(Step):
+    """Write the RecordSets of a source, which can be very many. `rows` has what stops and starts being served."""
+
+    zone: StoredZone
+    records: Convergence
+    rows: Sequence[Row]
+    field_manager: str = FIELD_MANAGER
+    is_chosen: bool = True
+
+    @property
+    def is_empty(self) -> bool:
+        return not self.records.changes
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone, self.records.changes, is_chosen=self.is_chosen)]
+
+    def sections(self) -> Sequence[Section]:
+        return [Section(self.rows)]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        changes = self.records.changes
+        knows_rules = find_registration(self.zone.spec.provider.name) is not None
+        if knows_rules and not is_thorough:
+            changes = _sample_creations(changes)
+        if len(changes) > _SLOW_VALIDATION:
+            inform(f"checking {len(changes):,} record sets on the API server")
+        validated = await check_changes(client, changes, self.field_manager)
+        is_new_zone = self.zone.is_readable and not self.zone.meta.uid
+        return () if is_new_zone else validated
+
+    async def write(self, context: WriteContext) -> Wait | None:
+        client, on_progress = context.client, context.on_progress
+        zone = self.zone
+        if zone.is_readable:
+            zone = await fetch_zone(client, zone.key)  # An earlier step may have created it.
+        written = await apply_changes(client, self.records.changes, self.field_manager, on_progress=on_progress)
+        # An earlier import may have been interrupted before its records were served.
+        written += (Change(each, each) for each in self.records.unchanged)
+
+        async def wait(timeout_s: float) -> None:
+            await wait_unless_blocked(client, zone, written, timeout_s, on_progress=on_progress)
+            if not zone.is_readable:
+                return
+            if problems := await wait_for(client, ZONES, [zone.manifest], is_served, timeout_s):
+                raise wait_error(problems)
+
+        return wait
+
+
+@dataclass(frozen=True, slots=True)
+class ProposedImport:
+    """A proposal, and what has become of the source's records.
+
+    Attributes:
+        zone: The existing or the new Zone.
+        deferred: The number of aliases that can be proposed only after the provider has created the zone.
+    """
+
+    proposal: Proposal
+    zone: StoredZone
+    result: ZoneImport
+    deferred: int
+    pruned: PrunedShare
+
+
+async def propose_import(
+    reader: Reader, source: SourceZone, request: ZoneRequest, options: ImportOptions
+) -> ProposedImport:
+    """Propose the writes that make a zone equal to `source`.
+
+    Raises:
+        CommandError: The Zone exists, and the request contradicts its settings.
+        PruningRefusedError: The source is not known to be the whole zone.
+        ZoneImportError: The source cannot be expressed as a zone.
+        KubeError: A request failed.
+    """
+    client = reader.client
+    request = replace(
+        request, apex=_requested_apex(source, request), adopted_id=_cloud_zone_id(source, request, options)
+    )
+    if source.is_fragment and options.zone is None:
+        await _require_existing(client, request)
+    destination = await _find_destination(client, request, options)
+    zone, zone_class = destination.zone, destination.zone_class
+
+    listed = await reader.list_record_sets([zone.key])
+    records = await list_records(client, [zone], request.namespace, listed)
+    target = replace(import_target(zone), adopted_id=options.adopted_id, zone=zone, records=records)
+    if not is_hosted(zone):
+        target = replace(target, owner_id=await read_owner_id(client, zone, zone_class))
+    # A file or another provider does not show who writes the records that the import would adopt.
+    is_own_listing = source.zone_id is not None and source.provider == zone.spec.provider.name
+    if (uses_own_server(zone) or options.adopted_id) and not is_own_listing and not source.is_fragment:
+        target = replace(target, listing=await read_listing(reader, zone, may_transfer=not reader.is_remote))
+    result = import_zone(source, target, options.limit)
+    adoption = result.zone_manifests[-1]["spec"].get("adoption")
+    if adoption:
+        destination = _adopt(destination, adoption)
+        zone = destination.zone
+
+    if request.with_class:
+        request = replace(request, apex=_complete_apex(request.apex, zone_class))
+    if destination.is_new:
+        # In a new Zone, the name servers' addresses become RecordSets too, as they do in printed manifests.
+        header = _HeaderPlan({}, [], [], None)
+        old_glue: Glue = {}
+    else:
+        header = await _plan_header(client, zone, zone_class, request)
+        old_glue = glue_of(zone_class, request.domain)
+
+    new_glue = old_glue if header.glue is None else header.glue
+    editor = ZoneEditor(zone, records, request.namespace, glue=new_glue)
+    if source.is_fragment:
+        result = merge_fragment(result, source.default_ttl_sets, editor)
+    result = merge_proxy_settings(result, source, editor)
+    planned = plan_records(result, editor, prune=options.prune, is_own_listing=is_own_listing)
+    overridden = _find_overridden(records, planned.changes)
+    rows = _compare_served(editor.records, planned.changes, old_glue, header, overridden)
+
+    # An alias within the zone needs the zone's ID, which the provider has yet to assign.
+    deferred = [each for each in result.skipped if each.reason is SkipReason.ZONE_ID] if destination.is_new else []
+    warnings = _header_warnings(zone_class, request, is_new=destination.creates_class)
+    result = replace(
+        result,
+        record_sets=_select_stored(result, planned),
+        left_alone={**result.left_alone, **planned.left_alone},
+        skipped=(*(each for each in result.skipped if each not in deferred), *planned.skipped),
+        warnings=(*result.warnings, *warnings, *header.warnings),
+    )
+    steps: list[Step] = [
+        PatchHeader(zone, header.parameters),
+        ImportRecords(zone, planned, rows, options.field_manager, is_chosen=bool(request.name or options.zone)),
+    ]
+    title = f"Import into Zone {short_name(zone.key)}"
+    if destination.creation:
+        steps.insert(0, destination.creation)
+        title = f"Import into the new {destination.creation}"
+    notes = list(_explain(destination, header, kept=len(planned.extra), deferred=len(deferred)))
+    for record in planned.fallbacks:
+        held = editor.find_source_record(record.name, record.type)
+        holder = held.owner.name if held and held.owner else "a source"
+        notes.append(f"Fallback: {record} is served once {holder} no longer publishes that name")
+    return ProposedImport(Proposal(steps, title, notes, is_linted=True), zone, result, len(deferred), planned.pruned)
+
+
+def _cloud_zone_id(source: SourceZone, request: ZoneRequest, options: ImportOptions) -> str | None:
+    """Return the ID of the existing zone that an import adopts at the requested cloud provider."""
+    if request.provider is None or find_cloud_access(request.provider.name) is None:
+        return None
+    stays_at_provider = request.provider.name == source.provider
+    return options.adopted_id or (source.zone_id if stays_at_provider else None)
+
+
+def _explain(destination: _Destination, header: _HeaderPlan, *, kept: int, deferred: int) -> Iterator[str]:
+    if destination.creation:
+        yield from destination.creation.account_notes
+    if destination.creation and isinstance(connection := destination.creation.request.connection, ServerConnection):
+        yield f"Server: changes are sent to {connection.address}, with the key {connection.key.name}"
+    if serial := header.parameters.get("soa", {}).get("minSerial"):
+        zone_class = short_name(destination.zone.class_key)
+        yield f"SOA: the serial is at least {serial} (soa.minSerial of ZoneClass {zone_class})"
+    if deferred:
+        yield f"Then: {pluralize(deferred, 'alias record set')} to create, once the provider has created the zone"
+    if kept:
+        yield f"Kept: {pluralize(kept, 'record set')} not in the source; `zone import --prune` deletes them"
+
+
+@dataclass(frozen=True, slots=True)
+class _Destination:
+    """The Zone that receives an import. `zone_class` is None if the user cannot read it."""
+
+    zone: StoredZone
+    zone_class: ZoneClass | None
+    creation: CreateZone | None = None
+
+    @property
+    def is_new(self) -> bool:
+        return self.creation is not None
+
+    @property
+    def creates_class(self) -> bool:
+        return self.creation is not None and self.creation.creates_class
+
+
+async def _require_existing(client: Client, request: ZoneRequest) -> None:
+    """Refuse to create or configure a zone from a source that has only some of its records."""
+    if request.with_class:
+        raise CommandError(
+            "the source has no SOA record, so it cannot change the zone's settings; use `dns-api zone set`"
+        )
+    if not await find_zone(client, request.domain, request.namespace, request.name, request.server_group):
+        problem = f"the source has no SOA record, and the zone {request.domain} does not exist in {request.namespace}"
+        create = f"dns-api zone create {request.domain} {request.placement_flags}"
+        if request.zone_class:
+            create += f" --zone-class {request.zone_class}"
+        if request.provider:
+            create += f" --provider {request.provider.name}"
+        raise CommandError(f"{problem}; choose another namespace with -n, or run `{create}` first")
+
+
+async def _find_destination(client: Client, request: ZoneRequest, options: ImportOptions) -> _Destination:
+    source = options.source_server
+    existing = options.zone or await find_zone(
+        client, request.domain, request.namespace, request.name, request.server_group, destructive=options.prune
+    )
+    if existing:
+        _require_same_settings(existing, request)
+        return _Destination(existing, await read_zone_class(client, existing))
+    request = await with_cloud_account(client, request)
+    try:
+        creation = await CreateZone.build(client, request, delegate=False)
+    except NoZoneClassError:
+        if request.provider != RFC2136:
+            raise
+        if source is None:
+            create = f"dns-api zone create {request.domain} {request.placement_flags}"
+            connect = f"{create} --provider rfc2136 --primary ADDRESS --tsig-keys FILE"
+            fix = f"import with --axfr and --tsig-keys, or first run `{connect}`"
+            raise CommandError(f"no server is connected for {request.domain}; {fix}") from None
+        request = replace(request, connection=source)
+        creation = await CreateZone.build(client, request, delegate=False)
+    return _Destination(creation.zone, creation.zone_class, replace(creation, precedes_records=True))
+
+
+def _requested_apex(source: SourceZone, request: ZoneRequest) -> Apex:
+    """Return the source's SOA and NS records, with the name servers that the user asked for instead."""
+    servers = [parse_name_server(each, request.domain) for each in request.name_servers]
+    return read_apex(ZoneData(source.origin, tuple(source.rrsets))).with_name_servers(servers)
+
+
+def _select_stored(result: ZoneImport, planned: Convergence) -> tuple[Manifest, ...]:
+    """Return the source's record sets that count as imported, because the zone keeps them whatever others do."""
+    skipped = {(each.name, each.type) for each in planned.skipped}
+    records = (Record(each, result.domain) for each in result.record_sets)
+    return tuple(
+        each.manifest
+        for each in records
+        if (each.name, each.type) not in skipped and (each.fqdn, each.type) not in planned.left_alone
+    )
+
+
+def _complete_apex(apex: Apex, zone_class: ZoneClass | None) -> Apex:
+    """Take from the class what a source without an SOA record or apex NS records does not define."""
+    current = dict(zone_class.spec.parameters or {}) if zone_class else {}
+    parameters = dict(apex.parameters)
+    parameters["nameServers"] = parameters["nameServers"] or current.get("nameServers", [])
+    if apex.serial is None:
+        parameters["soa"] = {**current.get("soa", {}), **parameters["soa"]}
+        parameters |= {"negativeTTL": current["negativeTTL"]} if "negativeTTL" in current else {}
+    return Apex(apex.serial, parameters)
+
+
+def _require_same_settings(zone: StoredZone, request: ZoneRequest) -> None:
+    """Refuse flags that only a new Zone could follow."""
+    key, provider = zone.key, zone.spec.provider.name
+    if zone.deleting:
+        raise CommandError(f"Zone {key} is being deleted; import again when it is gone")
+    require_writable(zone)
+    # Read the class only if the request names one, because a tenant cannot read the class of a shared Zone.
+    if request.zone_class is not None and request.zone_class not in (zone.class_key.name, str(zone.class_key)):
+        raise CommandError(
+            f"Zone {key} exists with ZoneClass {zone.class_key}; omit --zone-class, or choose another --name"
+        )
+    if request.server_group and request.server_group != server_group_of(zone):
+        raise CommandError(f"Zone {key} exists in another server group; omit --server-group, or choose another --name")
+    if request.provider and request.provider.name != provider:
+        fix = f"set --provider {provider}/{zone.spec.provider.version}, or choose another --name"
+        raise CommandError(f"Zone {key} exists with the provider {provider}; {fix}")
+
+
+def _adopt(destination: _Destination, adoption: Manifest) -> _Destination:
+    """Make a Zone refer to the cloud zone that the records come from."""
+    if destination.creation:
+        *classes, zone = destination.creation.objects
+        adopting = zone | {"spec": zone["spec"] | {"adoption": adoption}}
+        creation = replace(destination.creation, objects=[*classes, adopting])
+        return replace(destination, zone=creation.zone, creation=creation)
+    if adoption not in (destination.zone.spec.adoption, _managed_zone(destination.zone)):
+        problem = "exists and does not adopt the source"
+        raise CommandError(f"Zone {destination.zone.key} {problem}; set its spec.adoption, or choose another --name")
+    return destination
+
+
+def _managed_zone(zone: StoredZone) -> Manifest | None:
+    """Return the cloud zone in a Zone's status as an adoption. A Zone that has created its cloud zone adopts none."""
+    registration = find_registration(zone.spec.provider.name)
+    return registration.adoption_of(zone.provider_data) if registration else None
+
+
+def import_target(zone: StoredZone) -> ImportTarget:
+    key, spec = zone.key, zone.spec
+    return ImportTarget(key.name, key.namespace, spec.zone_class_ref, spec.provider)
+
+
+@dataclass(frozen=True, slots=True)
+class _HeaderPlan:
+    """A change to the ZoneClass, with its SOA and NS lines. `glue` is None if the name servers stay as they are."""
+
+    parameters: Manifest
+    old_lines: list[str]
+    new_lines: list[str]
+    glue: Glue | None
+    warnings: Sequence[str] = ()
+
+
+async def _plan_header(
+    client: Client, zone: StoredZone, zone_class: ZoneClass | None, request: ZoneRequest
+) -> _HeaderPlan:
+    """Plan the changes to the class of an existing Zone. Transfer rules and DNSSEC settings are never touched."""
+    serial = request.apex.serial
+    is_source_ahead = is_hosted(zone) and await _is_source_ahead(client, zone, serial)
+
+    def keep_class(reason: str) -> _HeaderPlan:
+        problem = f"the serial is not raised above the source's {serial}, because {reason}"
+        fix = "if the zone has secondaries, they may ignore changes until soa.minSerial of the ZoneClass is higher"
+        return _HeaderPlan({}, [], [], None, [f"{problem}; {fix}"] if is_source_ahead else [])
+
+    old = header_of(zone_class, request.domain)
+    if zone_class is None or old is None:
+        if request.with_class:
+            raise CommandError(f"--with-zone-class needs ZoneClass {zone.class_key} to be a readable hosted class")
+        return keep_class("you cannot read the zone's ZoneClass")
+    if not request.with_class and not is_dedicated(zone_class, request.domain):
+        return keep_class(f"ZoneClass {zone.class_key} was not created for this zone")
+
+    plan = _HeaderPlan({}, [], [], None)
+    new = source_header(request.apex, request.domain) if request.with_class else old
+    if format_header(new) != format_header(old):
+        # None removes a setting that the source does not have. The serial is handled below.
+        soa = {
+            "mname": None,
+            "nsTTL": None,
+            "minimum": None,
+            **request.apex.parameters["soa"],
+            "minSerial": old.soa.min_serial,
+        }
+        parameters = {**request.apex.parameters, "soa": soa}
+        plan = _HeaderPlan(parameters, format_header(old), format_header(new), build_glue(new, zone_class.key))
+
+    if is_source_ahead:
+        plan.parameters.setdefault("soa", {})["minSerial"] = request.apex.parameters["soa"]["minSerial"]
+    if plan.parameters and (obstacle := await _find_class_obstacle(client, PatchHeader(zone, plan.parameters))):
+        if request.with_class:
+            raise CommandError(f"{obstacle}; omit --with-zone-class to import only the records")
+        return keep_class(obstacle)
+    return plan
+
+
+async def _is_source_ahead(client: Client, zone: StoredZone, source_serial: int | None) -> bool:
+    """Return whether the source's secondaries would ignore the serial that we publish (RFC 1982)."""
+    if source_serial is None:
+        return False
+    with suppress(Forbidden, NotFound):
+        published = await client.get(HOSTED_ZONES, **zone.place_key._asdict())
+        return is_newer(source_serial, published["spec"].get("serial", 0))
+    return True
+
+
+async def _find_class_obstacle(client: Client, patch: PatchHeader) -> str | None:
+    """Return the reason why an import must not change a Zone's class."""
+    key = patch.zone.class_key
+    zone_class = await client.get(ZONE_CLASSES, **key._asdict())
+    if owner := find_owner(zone_class):
+        return f"ZoneClass {key} is managed by {owner.name}"
+    try:
+        for other in await zones_of_class(client, zone_class):
+            if other.key != patch.zone.key:
+                return f"ZoneClass {key} is also used by Zone {other.key}"
+        await patch.validate(client, is_thorough=True)
+    except Forbidden:
+        return f"you may not change ZoneClass {key}"
+    return None
+
+
+def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest, *, is_new: bool) -> Iterator[str]:
+    """Say so if the zone will not have the source's SOA and NS records, or probably should not."""
+    if request.with_class or zone_class is None or not request.apex.parameters["nameServers"]:
+        return
+    if zone_class.spec.provider == RFC2136 or request.adopted_id:
+        return  # The existing zone keeps its own SOA and NS records.
+    servers = request.apex.parameters["nameServers"]
+    header = header_of(zone_class, request.domain)
+    if is_new and header and not any("addresses" in each for each in servers):
+        names = ", ".join(each["name"] for each in servers)
+        yield f"the NS records still name {names}; if those belong to your previous provider, set --name-server"
+    with suppress(ZoneImportError):
+        if header and format_header(header) == format_header(source_header(request.apex, request.domain)):
+            return
+    fix = "; to import them, use `zone import --with-zone-class`" if header else ""
+    yield f"the SOA and apex NS records come from ZoneClass {zone_class.key}, not from the source{fix}"
+
+
+def _find_overridden(records: Sequence[Record], changes: Sequence[Change]) -> list[Record]:
+    """Return the included records that are no longer served after `changes`."""
+    copies = find_overridden_copies([each.manifest for each in records], [each.new for each in changes if each.new])
+    keys = set(map(ObjectKey.parse, copies))
+    return [each for each in records if each.key in keys]
+
+
+def _compare_served(
+    records: Sequence[Record], changes: Sequence[Change], glue: Glue, header: _HeaderPlan, overridden: Sequence[Record]
+) -> list[Row]:
+    deleted = {each.record.key for each in changes if not each.new}
+    remaining = [each for each in records if each.key not in deleted] + [each.new for each in changes if each.new]
+    before = [*header.old_lines, *format_glue(glue, records)]
+    before += (line for each in overridden for line in each.format_lines())
+    after = [*header.new_lines, *format_glue(glue if header.glue is None else header.glue, remaining)]
+    for change in changes:
+        before += change.old.format_lines() if change.old else ()
+        after += change.new.format_lines() if change.new else ()
+    return compare_lines(before, after) + compare_remarks(changes)
+
+
+def _sample_creations(changes: Sequence[Change]) -> list[Change]:
+    """Return every update and deletion, and one creation of each type.
+
+    The importer has validated new RecordSets with the admission rules. A sample still finds a missing permission.
+    """
+    samples = {each.record.type: each for each in changes if not each.old}
+    return [*samples.values(), *(each for each in changes if each.old)]
+
+
+async def verify_import(
+    client: Client, imported: ProposedImport, request: VerifyRequest, on_progress: ProgressCallback
+) -> Comparison | None:
+    """Compare a sample of an imported zone's answers with its records. Returns None if its servers cannot be found."""
+    key = imported.zone.key
+    zone = await fetch_zone(client, key)
+    request = replace(request, zone=key.name)
+    if not request.servers and is_private(zone.provider_data):
+        warn("the records are live, but their answers were not compared, because a private zone has no name servers")
+        return None
+    if not request.servers and is_hosted(zone):
+        try:
+            await list_ready_servers(client, request.system_namespace)
+        except Forbidden:  # The delegation may still point to the previous provider.
+            warn("the records are live, but their answers were not compared, because you cannot list the name servers")
+            return None
+    uses_cloud_servers = not request.servers and find_cloud_access(zone.spec.provider.name) is not None
+    if not request.servers and not uses_own_server(zone) and relies_on_delegation(zone.spec.provider.name):
+        # During a migration, the delegation still points to the previous provider.
+        request = replace(request, servers=tuple(map(parse_server, zone.status.name_servers)))
+    written = frozenset(each.record.key for each in imported.proposal.changes)
+    request = replace(request, is_import=True, written=written)
+    comparison = await verify_zone(Reader(client, request.namespace), request, on_progress)
+    if not uses_cloud_servers or any(each.addresses for each in comparison.round.servers):
+        return comparison
+    # The provider's API has confirmed the records. A machine behind an HTTP proxy often cannot resolve outside names.
+    warn("the records are live, but their answers were not compared, because the name servers' addresses are unknown")
+    return None

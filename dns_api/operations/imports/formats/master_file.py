@@ -1,0 +1,140 @@
+"""Master files (RFC 1035 section 5), including ALIAS lines and the dialects of dig, Cloudflare and GoDaddy."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from controllers.api.ttl import DEFAULT_TTL_S
+from controllers.providers.cloudflare import importer as cloudflare
+from controllers.providers.shared.source_zone import SkippedRecordSet, SkipReason, SourceZone, type_name
+from dns_api.operations.imports.formats import dig
+from dns_api.operations.imports.formats.unquoted import find_unquoted_policies
+from dns_api.operations.output.notices import warn
+from lib.base.text import pluralize
+from lib.zonemodel import rdtype
+from lib.zonemodel.records.model import name_text
+from lib.zonemodel.rrset import ZoneData
+from lib.zonemodel.zonefile.codec import UNSTATED_TTL_S, parse_fragment, parse_zone_text
+from lib.zonemodel.zonefile.reader import Location, UnparsedRecord
+from lib.zonemodel.zonefile.scope import NO_FILES, ReadScope
+
+_SOA_OR_INCLUDE: Final = re.compile(r'^[^;"\n]*[ \t]SOA(\(|[ \t]+[^\s;])|^\$INCLUDE\s', re.IGNORECASE | re.MULTILINE)
+_NOT_EXPORTED: Final = re.compile(r"^; routing not exported: (\S+) (\S+)", re.MULTILINE)
+"""The line that `dns-api zone export` writes for a record set that consists only of a routing policy."""
+_BELOW_AT_SIGN: Final = re.compile(r"^([\w*.-]+)\.@(?=[ \t])", re.MULTILINE)
+"""An owner such as `_sip._tls.@`, which GoDaddy writes for a relative name."""
+_ORIGIN: Final = re.compile(r"^\$ORIGIN[ \t]+([^\s;]+)", re.IGNORECASE | re.MULTILINE)
+
+
+def is_fragment(text: str) -> bool:
+    """Return whether master file text has no SOA record, and cannot include one."""
+    return not _SOA_OR_INCLUDE.search(text)
+
+
+def read_pasted_text(text: str, origin: str | None, name: str, default_ttl_s: int | None = None) -> SourceZone:
+    """Read a whole master file, or a few records for the existing zone `origin`. Raises ZoneFileError."""
+    if error := next(find_unquoted_policies(text, name), None):
+        raise error
+    if not is_fragment(text):
+        return read_master_text(text, origin, name)
+    if origin is None and (directive := _ORIGIN.search(text)):
+        origin = directive[1]
+    if origin is None:
+        raise Location(name, 1).error("there is no SOA record; to add records to an existing zone, set --origin")
+    unparsed: list[UnparsedRecord] = []
+    source = _read_records(text, name, lambda standard: parse_fragment(standard, origin, name, unparsed), unparsed)
+    source.gap = "a source without an SOA record is not a whole zone"
+    has_routing = any(each.reason is SkipReason.ROUTING for each in source.skipped)
+    if not source.rrsets and not source.aliases and not has_routing:
+        raise unparsed[0].error if unparsed else Location(name, 1).error(f"there are no records in {origin}")
+    records = [each for each in source.rrsets if (each.owner, each.rdtype) != (source.origin, rdtype.NS)]
+    if len(records) < len(source.rrsets):
+        source.warnings.append("the zone's own NS records are not imported, because they are one of its settings")
+    return _with_default_ttl(replace(source, rrsets=records, is_fragment=True), default_ttl_s or DEFAULT_TTL_S)
+
+
+def _with_default_ttl(source: SourceZone, ttl_s: int) -> SourceZone:
+    """Give `ttl_s` to the record sets and aliases of a fragment that have no TTL, and remember which they are."""
+    defaulted: set[tuple[str, str]] = set()
+    rrsets, aliases = list(source.rrsets), list(source.aliases)
+    for index, rrset in enumerate(rrsets):
+        if rrset.ttl_s == UNSTATED_TTL_S:
+            rrsets[index] = replace(rrset, ttl_s=ttl_s)
+            defaulted.add((source.relative(rrset.owner), type_name(rrset.rdtype)))
+    for index, alias in enumerate(aliases):
+        if alias.ttl_s == UNSTATED_TTL_S:
+            aliases[index] = replace(alias, ttl_s=ttl_s)
+            # A provider that flattens CNAMEs stores the alias as a CNAME.
+            defaulted.update((source.relative(alias.owner), kind) for kind in (alias.type, "CNAME"))
+    return replace(source, rrsets=rrsets, aliases=aliases, default_ttl_sets=frozenset(defaulted))
+
+
+def read_master_text(
+    text: str, origin: str | None, name: str, directory: Path | None = None, scope: ReadScope = NO_FILES
+) -> SourceZone:
+    """Read a master file called `name`. `directory` is the base for $INCLUDE. Raises ZoneFileError."""
+    # The file's name server has cut these values too, so they must not prevent a migration. The warnings of a
+    # SourceZone are printed after the import, which is too late for this one.
+    for error in find_unquoted_policies(text, name):
+        warn(str(error))
+    unparsed: list[UnparsedRecord] = []
+    source = _read_records(
+        text, name, lambda standard: parse_zone_text(standard, origin, name, unparsed, directory, scope), unparsed
+    )
+    if all(each.rdtype != rdtype.SOA for each in source.rrsets):
+        source.warnings.append(f"{name}: the serial is unknown; if the zone has secondaries, set soa.minSerial")
+    return source
+
+
+def _read_records(text: str, name: str, parse: Callable[[str], ZoneData], unparsed: list[UnparsedRecord]) -> SourceZone:
+    """Read a whole zone or a fragment in any dialect. `parse` reads standard text, and appends to `unparsed`."""
+    gap = dig.find_transfer_gap(text, name)
+    text = _BELOW_AT_SIGN.sub(r"\1", dig.without_signatures(text))
+    if cloudflare.is_export(text):
+        zone = parse(cloudflare.repair_export(text))
+        source = SourceZone.from_zone(replace(zone, rrsets=(), warnings=(), comments={}), unparsed)
+        cloudflare.add_exported_records(source, zone)
+    else:
+        zone = parse(text)
+        source = _without_cli53_extensions(zone, unparsed)
+    if zone.skipped:  # A stray dot, as in `www.`, or a mistake in $ORIGIN moves a record out of the zone.
+        gap = f"{name} has {pluralize(len(zone.skipped), 'record set')} outside the zone"
+        source.skipped += _find_stray_values(zone, source)
+    source.gap = gap
+    if gap:
+        source.assumptions.append(gap)
+    # An import reports skipped record sets, and never prunes them.
+    for owner, kind in _NOT_EXPORTED.findall(text):
+        detail = "the export could not express it, so an existing record set is kept"
+        source.skipped.append(SkippedRecordSet(owner, kind, SkipReason.ROUTING, detail))
+    return source
+
+
+def _find_stray_values(zone: ZoneData, source: SourceZone) -> Iterator[SkippedRecordSet]:
+    """Yield the record sets that lack a value because of a stray dot, as `www` does beside a record of `www.`."""
+    inside = {(source.relative(each.owner), each.rdtype) for each in zone.rrsets}
+    for owner, code in zone.skipped:
+        if (name := name_text(owner), code) in inside:
+            detail = f'one of its values has the name "{name}.", which is outside the zone; remove the dot'
+            yield SkippedRecordSet(name, type_name(code), SkipReason.UNREADABLE, detail)
+
+
+def _without_cli53_extensions(zone: ZoneData, unparsed: list[UnparsedRecord]) -> SourceZone:
+    """Skip cli53's aliases, and the record sets whose routing is in its comments. We would serve a standby otherwise."""
+    comments = [(owner, type_name(code), each) for (owner, code), texts in zone.comments.items() for each in texts]
+    keys = {(owner, kind) for owner, kind, comment in comments if comment.startswith('AWS routing="')}
+    # An alias has the form `NAME TTL AWS ALIAS TYPE TARGET ...`, so the parser takes its class for the type.
+    lines = [(each, each.fields[1] if each.type == "AWS" and each.fields[1:] else each.type) for each in unparsed]
+    keys |= {(each.owner, kind) for each, kind in lines if each.owner and kind != each.type}
+    plain = tuple(each for each in zone.rrsets if (each.owner, type_name(each.rdtype)) not in keys)
+    # The parser has rejected every CNAME of such a policy but the first, which is not a mistake in the file.
+    invalid = [each for each, kind in lines if (each.owner, kind) not in keys]
+    source = SourceZone.from_zone(replace(zone, rrsets=plain), invalid)
+    for owner, kind in sorted(keys):
+        detail = "cli53's routing and aliases are not read; use `dns-api zone import --route53`"
+        source.skipped.append(SkippedRecordSet(source.relative(owner), kind, SkipReason.ROUTING, detail))
+    return source

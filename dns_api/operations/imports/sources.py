@@ -1,0 +1,287 @@
+"""Reading the zones in a file or directory, whose format is recognized from its content."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Final
+
+from controllers.providers.shared.source_zone import SourceZone
+from dns_api.operations.change.builder import ZoneImportError
+from dns_api.operations.imports.formats import clouds, dnscontrol, octodns
+from dns_api.operations.imports.formats.documents import load_json, load_yaml, parse_yaml
+from dns_api.operations.imports.formats.master_file import is_fragment, read_master_text, read_pasted_text
+from dns_api.operations.imports.formats.octodns_config import Configuration, is_configuration
+from dns_api.operations.input.values import parse_name
+from dns_api.operations.output.errors import CommandError
+from lib.zonemodel.name import validate_domain_name
+from lib.zonemodel.records.model import name_text
+from lib.zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError, decode_file, read_bytes, read_file
+from lib.zonemodel.zonefile.scope import ReadScope, resolve_links
+
+STANDARD_INPUT: Final = "standard input"
+_YAML_SUFFIXES: Final = (".yaml", ".yml")
+_YAML_START: Final = re.compile(r"^(---|kind: dns#resourceRecordSet|ResourceRecordSets:)\s*$", re.MULTILINE)
+_YAML_FIRST_LINE: Final = re.compile(r"(?:\s*#.*\n)*\s*(?:[-?]\s|[^\s;]*:(?:\s|$))")
+"""A list item or a key, after any comments. No record of a zone file starts like that."""
+_JSON_START: Final = re.compile(r"^(\[\s*\{|\{)", re.MULTILINE)
+_INCLUDE: Final = re.compile(r'^\$INCLUDE\s+"?([^\s";]+)', re.MULTILINE | re.IGNORECASE)
+_NOT_A_ZONE: Final = re.compile(
+    r"\.(jnl|jbk|key|keys|private|state|conf|md|sh|py|bak|orig)$|~$|^(dsset-|named\.conf|README|LICENSE|Makefile)"
+)
+_ZONE_FILE_NAME: Final = re.compile(r"(?:db\.)?(.*?)(?:\.(?:zone|db|txt|hosts|dns))?(?:\.signed)?\.?")
+_MALFORMED: Final = (KeyError, TypeError, ValueError, AttributeError, re.error)
+"""What a reader raises if a document has an unexpected shape."""
+
+
+@dataclass(slots=True)
+class FoundZones:
+    """The result of reading. Each of `errors` stands for a zone or file that is lost, and `notes` for no data."""
+
+    zones: list[SourceZone] = field(default_factory=list)
+    errors: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+
+
+def read_zones(
+    path: Path, origin: str | None = None, default_ttl_s: int | None = None, allowed: Sequence[Path] = ()
+) -> FoundZones:
+    """Read every zone in a file or directory. An unreadable zone does not affect the others.
+
+    `origin` names the zone of a file that does not name it, and otherwise selects one zone.
+    `default_ttl_s` is for fragments, and for octoDNS zones that are read without their configuration.
+    Only the directory tree of `path` and those in `allowed` are read.
+    """
+    reader = _Reader(default_ttl_s, origin, ReadScope.around(path, allowed))
+    with reader.report_errors(str(path)):
+        if path.is_dir():
+            reader.read_directory(path)
+        else:
+            reader.read_file(path, origin, allows_fragment=True)
+    return _finish(reader.found, origin, str(path))
+
+
+def read_piped_zones(
+    data: bytes, origin: str | None = None, default_ttl_s: int | None = None, allowed: Sequence[Path] = ()
+) -> FoundZones:
+    """Read the content of standard input like `read_zones`. It can name only the files that `allowed` has."""
+    reader = _Reader(default_ttl_s, origin, ReadScope(tuple(map(resolve_links, allowed))))
+    with reader.report_errors(STANDARD_INPUT):
+        reader.read_piped(data, origin)
+    return _finish(reader.found, origin, STANDARD_INPUT)
+
+
+def _finish(found: FoundZones, origin: str | None, name: str) -> FoundZones:
+    if origin:
+        _select(found, origin, name)
+    _drop_ambiguous(found)
+    if not found.zones and not found.errors:
+        found.errors.append(f"{name} contains no zones")
+    return found
+
+
+def _select(found: FoundZones, origin: str, name: str) -> None:
+    domain, has_view, view = origin.partition("!")
+    selected = [each for each in found.zones if name_text(each.origin) == parse_name(domain)]
+    if has_view:
+        selected = [each for each in selected if each.view == view]
+    if selected:
+        found.errors = []  # They concern other zones.
+    elif found.zones:
+        found.errors.append(f"{name} has no zone {origin}; it has {', '.join(each.label for each in found.zones)}")
+    found.zones = selected
+
+
+def _drop_ambiguous(found: FoundZones) -> None:
+    for origin, count in Counter(each.origin for each in found.zones).items():
+        if count == 1:
+            continue
+        views = [f"{name_text(origin)}!{each.view}" for each in found.zones if each.origin == origin]
+        fix = f"choose one of {', '.join(views)} with --origin" if len(set(views)) > 1 else "import one file at a time"
+        found.errors.append(f"the zone {name_text(origin)} is defined {count} times; {fix}")
+        found.zones = [each for each in found.zones if each.origin != origin]
+
+
+class _Reader:
+    def __init__(self, default_ttl_s: int | None, selected: str | None, scope: ReadScope) -> None:
+        self._scope = scope
+        self.found = FoundZones()
+        self._octodns = octodns.YamlSettings(default_ttl_s)
+        self._selected = selected
+
+    @contextmanager
+    def report_errors(self, subject: str) -> Iterator[None]:
+        try:
+            yield
+        except ZoneFileError as error:
+            self.found.errors.append(str(error))
+        except (ZoneImportError, CommandError, OSError) as error:
+            self.found.errors.append(str(error) if subject in str(error) else f"{subject}: {error}")
+        except _MALFORMED as error:
+            self.found.errors.append(f"{subject}: the file has an unexpected structure: {error!r}")
+
+    def read_file(self, path: Path, origin: str | None, *, allows_fragment: bool = False) -> None:
+        """Read one file. Only one that the user names can be a fragment: in a directory, it is more likely damaged."""
+        data = read_bytes(path, str(path), self._scope)  # A pipe can be read only once.
+        text = _decode(data, str(path))
+        if self._read_as_documents(path, data, text, origin):
+            return
+        if allows_fragment and is_fragment(text):
+            self.found.zones.append(read_pasted_text(text, origin, str(path), self._octodns.default_ttl_s))
+        else:
+            self.found.zones.append(read_master_text(text, origin, str(path), path.parent, self._scope))
+
+    def read_piped(self, data: bytes, origin: str | None) -> None:
+        text = _decode(data, STANDARD_INPUT)
+        # As a path, this name makes the working directory the base for the files that the documents name.
+        if not self._read_as_documents(Path(STANDARD_INPUT), data, text, origin):
+            self.found.zones.append(read_pasted_text(text, origin, STANDARD_INPUT, self._octodns.default_ttl_s))
+
+    def _read_as_documents(self, path: Path, data: bytes, text: str, origin: str | None) -> bool:
+        """Read YAML or JSON, and return False for any other text."""
+        is_yaml = path.suffix in _YAML_SUFFIXES or _YAML_START.search(text)
+        if not is_yaml and (start := _JSON_START.search(text)):  # DNSControl prints its warnings first.
+            self._read_documents(path, load_json(text[start.start() :], str(path)), origin, is_yaml=False)
+        elif is_yaml or (_YAML_FIRST_LINE.match(text) and is_fragment(text)):
+            self._read_documents(path, parse_yaml(data, str(path), path.parent, self._scope), origin, is_yaml=True)
+        else:
+            return False
+        return True
+
+    def _read_documents(self, path: Path, documents: Sequence[Any], origin: str | None, *, is_yaml: bool) -> None:
+        first = documents[0] if documents else {}
+        items = [item for each in documents for item in (each if isinstance(each, list) else [each])]
+        if _has_field(items[:1], "ResourceRecordSets"):
+            self.found.zones.append(clouds.read_route53(items, origin))
+        elif _has_field(items, "ResourceRecords"):  # The result of `--query ResourceRecordSets`.
+            self.found.zones.append(clouds.read_route53([{"ResourceRecordSets": items}], origin))
+        elif _is_google_list(items):
+            self.found.zones.append(clouds.read_google(items, origin))
+        elif is_configuration(first):
+            self._read_configuration(Configuration(path, first, self._scope))
+        elif is_yaml:
+            self._read_octodns_file(path, documents, origin)
+        elif isinstance(first, dict) and "domains" in first:
+            for domain in (domain for each in documents for domain in each["domains"] or ()):
+                with self.report_errors(f"{path}: {domain['name']}"):
+                    self.found.zones.append(dnscontrol.read_domain(domain))
+        else:
+            raise ZoneImportError(
+                "the format is unknown; expected the JSON output of the AWS CLI, gcloud or `dnscontrol print-ir`"
+            )
+
+    def _read_octodns_file(self, path: Path, documents: Sequence[Any], origin: str | None) -> None:
+        """Read a file of an octoDNS zone. Without an `origin`, the file name determines the domain."""
+        entries = list(octodns.list_entries(documents, str(path), self._octodns))
+        is_part = str(path) != STANDARD_INPUT and _is_split_zone(path.absolute().parent)
+        if is_part and origin is None:
+            raise ZoneImportError("the file is one part of a split octoDNS zone; import its directory")
+        if entries and not any("type" in each.data for each in entries):
+            self.found.notes.append(f"{path} is not read, because it has no DNS records")
+            return
+        if origin is None and "." not in path.stem:
+            raise ZoneImportError("the file is not named after a domain; import its directory, or set --origin")
+        zone = octodns.build_zone(origin or path.stem, entries)
+        if is_part:
+            zone.gap = f"{path} is only one part of a split octoDNS zone"
+        self.found.zones.append(zone)
+
+    def _read_configuration(self, configuration: Configuration) -> None:
+        if self._octodns.default_ttl_s is not None:
+            raise ZoneImportError("the configuration determines the default TTL; omit --default-ttl")
+        for domain in configuration.domains:
+            with self.report_errors(f"zone {domain}"):
+                self.found.zones.append(configuration.read_zone(domain))
+
+    def read_directory(self, directory: Path) -> None:
+        if _is_split_zone(directory):
+            self._read_split_zone(directory, self._selected or directory.name)
+            return
+        paths = sorted(each for each in directory.iterdir() if not each.name.startswith("."))
+        configurations = [each for each in paths if _is_configuration_file(each, self._scope)]
+        if len(configurations) > 1:
+            raise ZoneImportError(f"there are several octoDNS configurations; name one, such as {configurations[0]}")
+        if configurations:
+            self.read_file(configurations[0], None)
+            return
+
+        included = {each for path in paths for each in _included_files(path, self._scope)}
+        for path in paths:
+            with self.report_errors(str(path)):
+                if path.resolve() not in included:
+                    self._read_entry(path)
+
+    def _read_entry(self, path: Path) -> None:
+        if _is_split_zone(path):
+            self._read_split_zone(path, path.name)
+        elif not path.is_file() or _NOT_A_ZONE.search(path.name):
+            self.found.notes.append(f"{path} is not read, because it does not look like a zone file")
+        else:
+            self._read_file_named_after_zone(path)
+
+    def _read_file_named_after_zone(self, path: Path) -> None:
+        """Read a file that may rely on a name server's configuration for its origin."""
+        try:
+            self.read_file(path, None)
+        except ZoneFileError as error:
+            origin = origin_from_file_name(path.name)
+            if NO_ORIGIN not in error.message or origin is None:
+                raise
+            self.read_file(path, origin)
+            self.found.zones[-1].warnings.append(f"the origin {origin} is taken from the name of {path}")
+
+    def _read_split_zone(self, directory: Path, domain: str) -> None:
+        paths = sorted(directory.glob("*.yaml"))
+        entries = [each for path in paths for each in octodns.read_entries(path, self._octodns, self._scope)]
+        self.found.zones.append(octodns.build_zone(domain, entries))
+
+
+def origin_from_file_name(name: str) -> str | None:
+    """Return the domain in a name such as db.example.org or example.org.zone, if there is one."""
+    match = _ZONE_FILE_NAME.fullmatch(name.lower())
+    domain = match[1] if match else ""
+    # A name such as db.192.0.2 abbreviates a reverse zone, and the order of its numbers is only a convention.
+    is_domain = "." in domain and not domain.rpartition(".")[2].isdigit()
+    return domain if is_domain and not validate_domain_name(domain) else None
+
+
+def _decode(data: bytes, name: str) -> str:
+    text = decode_file(data, name)
+    # If lines end with a carriage return alone, the first comment would hide all records after it.
+    return text if "\n" in text else text.replace("\r", "\n")
+
+
+def _has_field(items: Sequence[Any], name: str) -> bool:
+    return any(isinstance(each, dict) and name in each for each in items)
+
+
+def _is_google_list(items: Sequence[Any]) -> bool:
+    # In an octoDNS zone, a key named `type` would hold records instead of text. Other hosts' lists have a type too.
+    typed = [each for each in items if isinstance(each, dict) and isinstance(each.get("type"), str)]
+    return _has_field(typed, "rrdatas") or _has_field(typed, "routingPolicy")
+
+
+def _is_split_zone(path: Path) -> bool:
+    """Return whether a directory holds one octoDNS zone, by the convention of naming it `DOMAIN.`."""
+    return path.name.endswith(".") and any(path.glob("*.yaml"))
+
+
+def _is_configuration_file(path: Path, scope: ReadScope) -> bool:
+    if path.suffix not in _YAML_SUFFIXES or not path.is_file():
+        return False
+    try:
+        return any(map(is_configuration, load_yaml(path, scope)))
+    except ZoneImportError:  # It is reported when the file is read as a zone.
+        return False
+
+
+def _included_files(path: Path, scope: ReadScope) -> list[Path]:
+    try:
+        names = _INCLUDE.findall(read_file(path, str(path), scope)) if path.is_file() else []
+    except ZoneFileError:  # It is reported when the file is read as a zone.
+        return []
+    return [(path.parent / each).resolve() for each in names]

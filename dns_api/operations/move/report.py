@@ -1,0 +1,77 @@
+"""The progress of a move, and what its owner must do next."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from controllers.api.move import MovePhase, MoveStep
+from controllers.api.traits import traits_of
+from controllers.api.zone import pending_move
+from dns_api.operations.move.outside import Outside, describe_stale, describe_unimported
+from dns_api.operations.move.places import read_active, read_standby
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.moves import current_status, describe_move
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.registrar import Delegation
+from dns_api.operations.zones.connection import uses_own_server
+from dns_api.operations.zones.parent import has_automatic_delegation
+from dns_api.operations.zones.unmanaged import Unmanaged
+
+
+@dataclass(frozen=True, slots=True)
+class MoveReport:
+    """The state of a Zone's latest move.
+
+    Attributes:
+        is_open: The owner has yet to finish or cancel it.
+        is_ready: It can be finished, once a manual delegation has been changed.
+        delegation: What to enter at the registrar. None while that is not safe, or if nothing must be entered.
+    """
+
+    summary: str
+    problems: Sequence[str]
+    is_open: bool
+    is_ready: bool = False
+    warnings: Sequence[str] = ()
+    delegation: Delegation | None = None
+
+
+def require_move(zone: StoredZone) -> None:
+    if not describe_move(zone):
+        raise CommandError(
+            f"zone {zone.domain} is not being moved", cli_fix="start with --provider, --zone-class or --server-group"
+        )
+
+
+async def report_move(reader: Reader, zone: StoredZone) -> MoveReport:
+    """Combine the Zone's status with what only a client can find out. Raises CommandError if it has no move."""
+    require_move(zone)
+    status, pending = current_status(zone), pending_move(zone)
+    is_open = pending is not None and pending.step is MoveStep.PREPARE
+    report = MoveReport(describe_move(zone), status.problems if status else (), is_open)
+    if not is_open or status is None or status.phase is not MovePhase.READY or status.problems:
+        return report
+    new = await read_standby(reader.client, zone)
+    if new is None:
+        note = "The same servers keep answering. If their names change, update a manual delegation after you finish."
+        return replace(report, summary=f"{report.summary} {note}", is_ready=True)
+
+    old, outside = await read_active(reader.client, zone), await Outside.open(reader, zone)
+    at_new = await outside.find_undeclared(new) or Unmanaged()
+    warnings = [describe_stale(new, at_new.hand_made)] if at_new.hand_made else []
+    is_declared = traits_of(old.zone.spec.provider.name).has_only_declared_records
+    at_old = Unmanaged() if is_declared else await outside.find_undeclared(old)
+    if at_old is None:
+        warnings += await describe_unimported(reader.client, old, None)
+    # Records that were left behind by an earlier move, or copied by hand, do not go offline.
+    elif (lost := at_old.without(set(at_new.names))).names:
+        summary = f"{zone.domain} is published at {new.location}, but some records would stay behind."
+        report, texts = replace(report, summary=summary), await describe_unimported(reader.client, old, lost)
+        # A cloud can have records that cannot be imported or deleted, so only the owner can decide about those.
+        if uses_own_server(old.zone):
+            return replace(report, warnings=warnings, problems=texts)
+        warnings += texts
+    delegation = None if has_automatic_delegation(zone) else await outside.read_delegation(new)
+    return replace(report, is_ready=True, warnings=warnings, delegation=delegation)

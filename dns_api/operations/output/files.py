@@ -1,0 +1,14 @@
+"""Writing the files that a user asks for, such as a backup or an export."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+
+from dns_api.operations.output.errors import CommandError
+
+
+def require_other_file(output: Path | None, inputs: Iterable[Path]) -> None:
+    """Raise CommandError if a conversion would replace a file that it reads."""
+    if output and output.is_file() and any(each.is_file() and each.samefile(output) for each in inputs):
+        raise CommandError(f"the output would replace the input {output}", "give --output-file another path")

@@ -1,0 +1,122 @@
+"""Resolution of kubectl-style TYPE and TYPE/NAME arguments."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from dns_api.operations.output.errors import CommandError
+from lib.kube.client import Client
+from lib.kube.discovery import ApiResource, Discovery
+
+API_GROUP: Final = "dns.appthrust.io"
+COMPLETION_TYPES: Final = (
+    "zones",
+    "recordsets",
+    "zoneclasses",
+    "zoneunits",
+    "providers",
+    "hostedzones",
+    "recordwithdrawals",
+    "recordwithdrawalwaivers",
+    "updatekeys",
+    "endpointrecordsets",
+)
+"""Resource types offered by shell completion, in addition to the providers' identities."""
+
+
+class ResourceMapper:
+    """A mapping from type names to API resources. The dns-api groups take precedence when a name is ambiguous."""
+
+    def __init__(self, kinds: Iterable[ApiResource]) -> None:
+        self._kinds = sorted(kinds, key=lambda kind: not _is_dns_api(kind))
+
+    @classmethod
+    async def discover(cls, client: Client) -> ResourceMapper:
+        return cls(await Discovery(client).list_preferred_resources())
+
+    def resolve(self, arg: str) -> list[ApiResource]:
+        """Resolve a plural, singular, kind, short name or category. Raises CommandError if nothing matches."""
+        name = arg.lower()
+        for kind in self._kinds:
+            if kind.matches_name(name, (kind.ref.plural, kind.singular, kind.ref.kind.lower())):
+                return [kind]
+        for kind in self._kinds:
+            if kind.matches_name(name, kind.short_names):
+                return [kind]
+        if found := [kind for kind in self._kinds if name in kind.categories]:
+            return found
+        raise CommandError(self._unknown_type_message(arg))
+
+    def for_kind(self, api_version: str, kind: str) -> ApiResource:
+        """Return the preferred version of a kind. Raises CommandError if the kind is not served."""
+        group = api_version.rpartition("/")[0]
+        for each in self._kinds:
+            if (each.ref.group, each.ref.kind) == (group, kind):
+                return each
+        raise CommandError(f"the API does not serve kind {kind!r} in {api_version!r}")
+
+    def _unknown_type_message(self, arg: str) -> str:
+        listed = [kind for kind in self._kinds if "list" in kind.verbs]
+        names = sorted({name for kind in listed for name in (kind.ref.plural, kind.singular, *kind.short_names)})
+        close = difflib.get_close_matches(arg.lower(), names, 1)
+        hint = f"; did you mean {close[0]}?" if close else ""
+        lines = [f"unknown resource type {arg!r}{hint}", "available types:"]
+        lines += [f"  {_format_resource(kind)}" for kind in listed if _is_dns_api(kind)]
+        lines += [f"  {', '.join(_format_resource(kind) for kind in listed if not _is_dns_api(kind))}"]
+        return "\n".join(lines)
+
+
+@dataclass(frozen=True, slots=True)
+class ResourceArg:
+    """A resource type and an optional object name."""
+
+    kind: ApiResource
+    name: str = ""
+
+
+def parse_resource_args(kinds: ResourceMapper, args: Sequence[str]) -> list[ResourceArg]:
+    """Parse `TYPE[,TYPE…] [NAME…]` or `TYPE/NAME…`, dropping duplicates. Raises CommandError."""
+    if not args:
+        raise CommandError("specify a resource as TYPE, TYPE NAME or TYPE/NAME, such as zones or zone/example")
+    if slashed := [arg for arg in args if "/" in arg]:
+        if len(slashed) < len(args):
+            raise CommandError(f"cannot mix {slashed[0]!r} with bare names: use TYPE NAME… or TYPE/NAME…, not both")
+        parsed = [each for arg in args for each in _parse_type_and_name(kinds, arg)]
+    else:
+        parsed = list(_parse_types_then_names(kinds, args))
+    return list(dict.fromkeys(parsed))
+
+
+def _parse_types_then_names(kinds: ResourceMapper, args: Sequence[str]) -> Iterator[ResourceArg]:
+    if "" in args:
+        raise CommandError("resource types and names must not be empty")
+    types, *names = args
+    for text in filter(None, types.split(",")):
+        for kind in kinds.resolve(text):
+            yield from (ResourceArg(kind, name) for name in names or [""])
+
+
+def _parse_type_and_name(kinds: ResourceMapper, arg: str) -> Iterator[ResourceArg]:
+    kind, _, name = arg.partition("/")
+    if not kind or not name or "/" in name:
+        raise CommandError(f"resource must be TYPE/NAME, such as zone/example, got {arg!r}")
+    yield from (ResourceArg(each, name) for each in kinds.resolve(kind))
+
+
+def _is_dns_api(kind: ApiResource) -> bool:
+    return f".{kind.ref.group}".endswith(f".{API_GROUP}")
+
+
+def _format_resource(kind: ApiResource) -> str:
+    return f"{kind.ref.plural} ({', '.join(kind.short_names)})" if kind.short_names else kind.ref.plural
+
+
+def complete_resource_type(incomplete: str) -> list[str]:
+    """Complete a resource type from a static list, which avoids an API request."""
+    from controllers.api.identities import IDENTITY_SECRET_REFS  # Only completion pays for this import.
+
+    types = (*COMPLETION_TYPES, *(ref.plural for ref in IDENTITY_SECRET_REFS))
+    return [each for each in types if each.startswith(incomplete)]

@@ -1,0 +1,72 @@
+"""Watching objects until they reach a goal."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import aclosing, suppress
+from dataclasses import replace
+
+from controllers.api.group import RECORD_SETS
+from dns_api.operations.output.progress import ProgressCallback, ignore_progress
+from dns_api.operations.read.conditions import WaitState
+from dns_api.operations.read.manifests import zone_ref_key
+from dns_api.operations.read.selection import in_zones
+from dns_api.operations.read.store import short_name
+from lib.kube.client import Client
+from lib.kube.errors import BadRequest
+from lib.kube.objects import Manifest, ObjectKey, ResourceRef
+from lib.kube.watch import WatchScope, list_and_watch
+
+
+async def wait_for(
+    client: Client,
+    ref: ResourceRef,
+    objects: Sequence[Manifest],
+    check: Callable[[Manifest | None], WaitState],
+    timeout_s: float,
+    on_progress: ProgressCallback = ignore_progress,
+) -> list[str]:
+    """Wait for stored objects to pass `check`, and return a message for each one that does not."""
+    uids = {ObjectKey.parse(each): each["metadata"]["uid"] for each in objects}
+    states = dict.fromkeys(uids, WaitState(False, "not seen yet"))
+
+    pending = set(uids)
+
+    async def watch(namespace: str) -> None:
+        keys = {key for key in uids if key.namespace == namespace}
+        scope = WatchScope(ref, namespace, next(iter(keys)).name if len(keys) == 1 else "")
+        try:
+            await follow(replace(scope, field_selector=_select_zone(ref, objects)), keys)
+        except BadRequest:  # See `Reader.list_objects`.
+            await follow(scope, keys)
+
+    async def follow(scope: WatchScope, keys: set[ObjectKey]) -> None:
+        # An object that the first list lacks is already gone. After that, only what has changed is checked again.
+        changed: dict[ObjectKey, Manifest | None] = dict.fromkeys(keys)
+        async with aclosing(list_and_watch(client, scope)) as batches:
+            async for batch in batches:
+                changed.update(batch)
+                for key in keys.intersection(changed):
+                    obj = changed[key]
+                    states[key] = check(obj if obj and obj["metadata"]["uid"] == uids[key] else None)
+                    if states[key].reached or states[key].terminal:
+                        keys.remove(key)
+                        pending.remove(key)
+                changed.clear()
+                on_progress("record sets served", len(uids) - len(pending), len(uids))
+                if not keys:
+                    return
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout(timeout_s):
+            await asyncio.gather(*map(watch, {key.namespace for key in uids}))
+    return [f"{ref.kind} {short_name(key)}: {state.message}" for key, state in states.items() if not state.reached]
+
+
+def _select_zone(ref: ResourceRef, objects: Sequence[Manifest]) -> str | None:
+    """Return the field selector for RecordSets that all belong to one Zone."""
+    if ref != RECORD_SETS:
+        return None
+    requests = in_zones(ObjectKey(*zone_ref_key(each)) for each in objects).requests(ref, "")
+    return requests[0].field_selector if len(requests) == 1 else None

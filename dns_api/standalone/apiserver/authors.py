@@ -1,0 +1,55 @@
+"""Recording who has made a change, in the log and for a zone's history."""
+
+from __future__ import annotations
+
+import logging
+
+import structlog
+
+from controllers.api.group import CHANGED_BY_ANNOTATION, RECORD_SETS
+from dns_api.standalone.apiserver.request import RequestTarget, UserInfo
+from dns_api.standalone.resource import JsonObject
+
+log = structlog.get_logger()
+_unfiltered_log = structlog.wrap_logger(None, wrapper_class=structlog.make_filtering_bound_logger(logging.INFO))
+
+
+def log_change(verb: str, target: RequestTarget, user: UserInfo) -> None:
+    """Log a stored write, unless dns-api has made it itself.
+
+    The log level does not apply to a user with a role, because nothing else says who has changed or deleted a Zone.
+    """
+    if user.is_client:
+        kind, namespace, name = target.resource.kind, target.namespace, target.name
+        logger = _unfiltered_log if user.is_limited else log
+        logger.info("Object changed", user=user.name, verb=verb, kind=kind, namespace=namespace, name=name)
+
+
+def record_author(target: RequestTarget, new: JsonObject, old: JsonObject | None, user: UserInfo) -> None:
+    """Make a RecordSet's annotation name the user behind its generation, whatever the request has set it to.
+
+    It is absent if that was the owner or a controller. `new` must have its own `metadata`, which is changed in place.
+    """
+    if target.resource.storage_key != (RECORD_SETS.group, RECORD_SETS.plural):
+        return
+    metadata = new["metadata"]
+    if old is not None and old["metadata"].get("generation") == metadata.get("generation"):
+        author = old["metadata"].get("annotations", {}).get(CHANGED_BY_ANNOTATION)
+    else:
+        author = user.name if user.is_limited else None
+    annotations = dict(metadata.pop("annotations", {}))
+    annotations.pop(CHANGED_BY_ANNOTATION, None)
+    if author is not None:
+        annotations[CHANGED_BY_ANNOTATION] = author
+    if annotations:
+        metadata["annotations"] = annotations
+
+
+def keep_finalizers(new: JsonObject, old: JsonObject, user: UserInfo) -> None:
+    """Restore the finalizers that a user with a role has left out, as a manifest does that replaces an object.
+
+    Without them, the object would vanish at its deletion, and nothing would say who has deleted it.
+    """
+    held = old["metadata"].get("finalizers")
+    if user.is_limited and held and "deletionTimestamp" not in old["metadata"]:
+        new["metadata"]["finalizers"] = list(dict.fromkeys((*held, *new["metadata"].get("finalizers", ()))))

@@ -1,0 +1,113 @@
+"""In-place pruning and defaulting of objects against a structural schema."""
+
+from __future__ import annotations
+
+import copy
+from typing import Any, Final
+
+from dns_api.standalone.schema.node import ABSENT, SchemaNode
+
+TYPE_AND_OBJECT_META: Final = frozenset({"apiVersion", "kind", "metadata"})
+_EMPTY_SCHEMA: Final = SchemaNode()
+
+
+def prune_object(root: SchemaNode, obj: dict[str, Any], old: Any = ABSENT) -> list[str]:
+    """Remove unknown fields from `obj` and return their sorted paths.
+
+    Subtrees that equal those of `old`, which must already be pruned, are skipped.
+    """
+    dropped: list[str] = []
+    previous = old if isinstance(old, dict) else {}
+    _prune_members(root, obj, previous, "", dropped, is_resource=True)
+    return sorted(dropped)
+
+
+def has_unknown_fields(node: SchemaNode, value: Any) -> bool:
+    """Return whether pruning would change a nested value."""
+    dropped: list[str] = []
+    _prune(node, copy.deepcopy(value), ABSENT, "", dropped)
+    return bool(dropped)
+
+
+def _prune(node: SchemaNode, value: Any, old: Any, path: str, dropped: list[str]) -> None:
+    if value == old:  # `==` takes 1 for true, which makes no difference to the fields that are known.
+        return
+    if isinstance(value, dict):
+        previous = old if isinstance(old, dict) else {}
+        _prune_members(node, value, previous, path, dropped, is_resource=False)
+    elif isinstance(value, list):
+        _prune_items(node, value, old if isinstance(old, list) else [], path, dropped)
+
+
+def _prune_members(
+    node: SchemaNode, value: dict[str, Any], old: dict[str, Any], path: str, dropped: list[str], *, is_resource: bool
+) -> None:
+    unknown: list[str] = []
+    for name, member in value.items():
+        if is_resource and name in TYPE_AND_OBJECT_META:
+            continue
+        child = node.properties.get(name, node.additional)
+        if child is None:
+            if not node.preserve_unknown:
+                unknown.append(name)
+        elif type(member) is dict or type(member) is list:
+            _prune(child, member, old.get(name, ABSENT), _join_path(path, name), dropped)
+    for name in unknown:
+        del value[name]
+        dropped.append(_join_path(path, name))
+
+
+def _prune_items(node: SchemaNode, value: list[Any], old: list[Any], path: str, dropped: list[str]) -> None:
+    if node.items is None and node.preserve_unknown:
+        return
+    child_node = node.items or _EMPTY_SCHEMA
+    for index, item in enumerate(value):
+        if type(item) is dict or type(item) is list:
+            _prune(child_node, item, old[index] if index < len(old) else ABSENT, f"{path}[{index}]", dropped)
+
+
+def _join_path(path: str, name: str) -> str:
+    return f"{path}.{name}" if path else name
+
+
+def apply_defaults(node: SchemaNode, value: Any, old: Any = ABSENT) -> None:
+    """Set defaults and drop nulls from non-nullable fields, in place.
+
+    Subtrees that equal those of `old`, which must already be defaulted, are skipped.
+    """
+    if value == old:
+        return
+    if isinstance(value, dict):
+        _default_members(node, value, old if isinstance(old, dict) else {})
+    elif isinstance(value, list):
+        _default_items(node, value, old if isinstance(old, list) else [])
+
+
+def _default_members(node: SchemaNode, value: dict[str, Any], old: dict[str, Any]) -> None:
+    if node.has_nested_defaults:
+        for name, child in node.properties.items():
+            if child.default is not ABSENT and _needs_default(child, value.get(name, ABSENT)):
+                value[name] = copy.deepcopy(child.default)
+    for name, member in list(value.items()):
+        child_node = node.properties.get(name, node.additional)
+        if child_node is None:
+            continue
+        if member is None:
+            if not child_node.nullable:
+                del value[name]
+        elif type(member) is dict or type(member) is list:
+            apply_defaults(child_node, member, old.get(name, ABSENT))
+
+
+def _needs_default(child: SchemaNode, member: Any) -> bool:
+    return member is ABSENT or (member is None and not child.nullable)
+
+
+def _default_items(node: SchemaNode, value: list[Any], old: list[Any]) -> None:
+    if node.items is None:
+        return
+    for index, item in enumerate(value):
+        if item is None and not node.items.nullable and node.items.default is not ABSENT:
+            value[index] = copy.deepcopy(node.items.default)
+        else:
+            apply_defaults(node.items, item, old[index] if index < len(old) else ABSENT)

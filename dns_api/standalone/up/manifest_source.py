@@ -1,0 +1,179 @@
+"""Loading, applying and watching the manifests passed to `dns-api up -f`.
+
+An invalid manifest does not block other files, but it suspends pruning.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from dns_api.standalone.store.errors import DataDirError
+from dns_api.standalone.up.config import FIELD_MANAGER
+from dns_api.standalone.up.prune import Pruner
+from lib.kube.client import Client
+from lib.kube.discovery import Discovery
+from lib.kube.documents import SUFFIXES, Document, DocumentError, parse_file, prepare_for_apply
+from lib.kube.errors import KubeError
+from lib.kube.objects import ObjectMeta
+
+POLL_INTERVAL_S: Final = 1.0
+DEFAULT_NAMESPACE: Final = "default"
+
+
+@dataclass(frozen=True, slots=True)
+class ManifestDocument(Document):
+    """A manifest and the file that contains it."""
+
+    path: Path
+
+
+FileVersion = tuple[int, int]
+ResultCallback = Callable[[int, Sequence[DocumentError]], None]
+
+
+class ManifestSource:
+    """A set of manifest files and directories to apply and watch."""
+
+    def __init__(self, client: Client, paths: Sequence[Path], pruner: Pruner) -> None:
+        self._client = client
+        self._discovery = Discovery(client)
+        self._paths = paths
+        self._pruner = pruner
+        self._seen: dict[Path, FileVersion | None] = {}
+        self._uids: dict[Path, set[str]] = {}
+        self._failed: set[Path] = set()
+        self._terminating: list[ManifestDocument] = []
+
+    async def apply_all(self) -> tuple[list[ManifestDocument], list[DocumentError]]:
+        """Apply all manifests and return the applied documents and the failures."""
+        self._seen = self._stat_files()
+        return await self._apply_files(list(self._seen))
+
+    async def watch(self, report: ResultCallback, report_pruning: Callable[[Sequence[str]], None]) -> None:
+        """Poll until cancelled. Apply changed files, and prune once no file has changed for one interval."""
+        prune_due, reported = True, set[str]()
+        while True:
+            await asyncio.sleep(POLL_INTERVAL_S)
+            previous, self._seen = self._seen, await asyncio.to_thread(self._stat_files)
+            if previous != self._seen:
+                changed = [
+                    path
+                    for path, version in self._seen.items()
+                    if (path, version) not in previous.items() or path in self._failed
+                ]
+                applied, problems = await self._apply_files(changed)
+                if changed:
+                    report(len(applied), problems)
+                prune_due = True
+                continue
+            # An object whose manifest came back during its deletion must be created again afterwards.
+            terminating, self._terminating = self._terminating, []
+            if problems := (await self._apply_documents(terminating))[1]:
+                report(0, problems)
+            if prune_due:
+                messages = await self._prune()
+                report_pruning([message for message in messages if message not in reported])
+                prune_due, reported = self._pruner.pending, set(messages)
+
+    async def _prune(self) -> list[str]:
+        if failed := self._failed & self._seen.keys():
+            return [f"not pruned  fix {min(failed)} to resume pruning"] if self._pruner.enabled else []
+        declared = {uid for uids in self._uids.values() for uid in uids}
+        files = [path for path, uids in self._uids.items() if uids]
+        # An empty directory may be a volume that is not mounted.
+        empty = [root for root in self._paths if not any(path.is_relative_to(root) for path in files)]
+        return await self._pruner.prune(self._paths, declared, f"{empty[0]} contains no manifests" if empty else "")
+
+    def _stat_files(self) -> dict[Path, FileVersion | None]:
+        versions: dict[Path, FileVersion | None] = {}
+        for path in list_manifest_files(self._paths, exclude=self._pruner.path.parent):
+            try:
+                found = path.stat()
+                versions[path] = (found.st_ctime_ns, found.st_size)
+            except OSError:
+                versions[path] = None
+        return versions
+
+    async def _apply_files(self, paths: Sequence[Path]) -> tuple[list[ManifestDocument], list[DocumentError]]:
+        documents: list[ManifestDocument] = []
+        problems: list[DocumentError] = []
+        unchanged = self._seen.keys() - paths
+        self._uids = {path: self._uids[path] if path in unchanged else set() for path in self._seen}
+        self._terminating = [document for document in self._terminating if document.path in unchanged]
+        self._failed.clear()
+        for path in paths:
+            found, errors = await asyncio.to_thread(read_manifests, path)
+            documents += found
+            problems += errors
+            if errors:
+                self._failed.add(path)
+        applied, rejected = await self._apply_documents(documents)
+        try:
+            await self._pruner.save()
+        except (OSError, DataDirError) as error:
+            problems.append(DocumentError(str(self._pruner.path), (str(error),)))
+        return applied, problems + rejected
+
+    async def _apply_documents(
+        self, documents: Iterable[ManifestDocument]
+    ) -> tuple[list[ManifestDocument], list[DocumentError]]:
+        """Apply documents in dependency order and return the applied documents and the failures."""
+        applied: list[ManifestDocument] = []
+        problems: list[DocumentError] = []
+        for document in sorted(documents, key=lambda each: each.stage):
+            problem = await self._apply_document(document)
+            if problem is None:
+                applied.append(document)
+            else:
+                problems.append(problem)
+        return applied, problems
+
+    async def _apply_document(self, document: ManifestDocument) -> DocumentError | None:
+        content = document.content
+        try:
+            ref = await self._discovery.resolve_kind(content["apiVersion"], content["kind"])
+            if ref.namespaced:
+                content["metadata"].setdefault("namespace", DEFAULT_NAMESPACE)
+            obj = await self._client.apply(ref, content, manager=FIELD_MANAGER, force=True, field_validation="Strict")
+        except KubeError as error:
+            self._failed.add(document.path)
+            return DocumentError(document.location, (error.message,))
+        if document.path in self._uids:
+            meta = ObjectMeta.parse(obj)
+            self._uids[document.path].add(meta.uid)
+            self._pruner.record(ref, meta, document.path)
+            if meta.deleting:
+                self._terminating.append(document)
+        return None
+
+
+def list_manifest_files(paths: Sequence[Path], exclude: Path) -> list[Path]:
+    """Expand directories recursively to their sorted YAML and JSON files, skipping hidden entries and `exclude`.
+
+    A directory or link that cannot be read is returned as is, so that it causes an error instead of appearing empty.
+    """
+    excluded = exclude.resolve()
+
+    def expand(path: Path, parents: tuple[Path, ...]) -> Iterator[Path]:
+        try:
+            if not path.is_dir():
+                if not parents or not path.exists() or (path.suffix in SUFFIXES and path.is_file()):
+                    yield path
+            elif (real := path.resolve()) not in parents and not (parents and excluded in (real, parents[0])):
+                for child in sorted(path.iterdir()):
+                    if not child.name.startswith("."):
+                        yield from expand(child, (*parents, real))
+        except OSError:
+            yield path
+
+    return [file for path in paths for file in expand(path, ())]
+
+
+def read_manifests(path: Path) -> tuple[list[ManifestDocument], list[DocumentError]]:
+    """Return a file's manifests, or only its errors if any of them is malformed."""
+    documents, errors = prepare_for_apply(parse_file(path, allow_empty=True))
+    return [] if errors else [ManifestDocument(each.location, each.content, path) for each in documents], errors

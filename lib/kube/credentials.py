@@ -1,0 +1,90 @@
+"""Service account tokens and client certificates, loaded with `kubernetes.aio`.
+
+The library is slow to import, so this module is imported only when it is needed.
+"""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
+
+from kubernetes.aio.client import Configuration
+from kubernetes.aio.client.rest import RESTClientObject
+from kubernetes.aio.config import ConfigException, incluster_config, kube_config
+
+from lib.base.tls import set_verify_flags
+from lib.kube.errors import ConfigError
+from lib.kube.transport import ClientConfig
+
+# Both modules are untyped.
+_in_cluster: Any = incluster_config
+_kubeconfig: Any = kube_config
+
+
+async def load_in_cluster(environ: Mapping[str, str]) -> ClientConfig:
+    """Load the service account of the pod. Raises ConfigError."""
+
+    async def load() -> Any:
+        configuration: Any = Configuration()
+        try:
+            _in_cluster.InClusterConfigLoader(
+                _in_cluster.SERVICE_TOKEN_FILENAME, _in_cluster.SERVICE_CERT_FILENAME, environ=environ
+            ).load_and_set(configuration)
+        except (ConfigException, OSError) as error:
+            raise ConfigError(f"cannot load the pod's service account: {error}") from error
+        return configuration
+
+    credentials = _Credentials(await load(), load)
+    try:
+        return _build_client_config(credentials)
+    except OSError as error:  # includes ssl.SSLError
+        raise ConfigError(f"cannot load the pod's service account: {error}") from error
+
+
+def load_key_pair(context: ssl.SSLContext, fields: Mapping[str, str]) -> None:
+    """Load the `client-certificate` and `client-key` fields, or their `-data` forms. Raises ConfigError."""
+    try:
+        certificate = _kubeconfig.FileOrData(fields, "client-certificate").as_file()
+        key = _kubeconfig.FileOrData(fields, "client-key").as_file()
+        context.load_cert_chain(certificate, key, password="")  # OpenSSL would prompt for an encrypted key.
+    except (ConfigException, OSError, ValueError) as error:  # OSError includes ssl.SSLError.
+        raise ConfigError(f"{' and '.join(fields)}: cannot be loaded: {error}") from error
+    finally:
+        # The library writes inline keys to temporary files, which would outlive a process that is killed.
+        _kubeconfig._cleanup_temp_files()
+
+
+class _Credentials:
+    """A renewable source of the Authorization header.
+
+    `renew` always reloads the token. The library's own expiry check uses the wall clock,
+    which can move backwards.
+    """
+
+    def __init__(self, configuration: Any, reload: Callable[[], Awaitable[Any]]) -> None:
+        self.configuration = configuration
+        self._reload = reload
+
+    async def authorization(self) -> str | None:
+        try:
+            settings = await self.configuration.auth_settings()
+        except (ConfigException, OSError) as error:
+            raise ConfigError(f"service account token: {error}") from error
+        value = settings.get("BearerToken", {}).get("value")
+        return value.strip() if value else None
+
+    async def renew(self) -> bool:
+        rejected = await self.authorization()
+        self.configuration = await self._reload()
+        return await self.authorization() != rejected
+
+
+def _build_client_config(credentials: _Credentials) -> ClientConfig:
+    configuration = credentials.configuration
+    return ClientConfig(
+        url=configuration.host,
+        ssl_context=set_verify_flags(RESTClientObject(configuration).ssl_context),
+        authorization=credentials.authorization,
+        renew=credentials.renew,
+    )

@@ -1,0 +1,265 @@
+"""Reading and writing complete zones as master files (RFC 1035 section 5)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+import dns.exception
+import dns.name
+import dns.rdata
+import dns.rdataclass
+import dns.rdatatype
+
+from lib.zonemodel.name import WireName, is_within, wire_labels
+from lib.zonemodel.presentation import format_name
+from lib.zonemodel.rdtype import CNAME, DNAME, NS, RRSIG, SOA
+from lib.zonemodel.records import MAX_TTL_S
+from lib.zonemodel.rrset import RRset, ZoneData
+from lib.zonemodel.zonefile.legacy_types import format_rdata
+from lib.zonemodel.zonefile.reader import (
+    Location,
+    ParsedRecord,
+    UnparsedRecord,
+    ZoneFileError,
+    ZoneReader,
+    fallback_ttl,
+    parse_origin,
+    read_file,
+)
+from lib.zonemodel.zonefile.scope import NO_FILES, ReadScope
+
+UNSTATED_TTL_S: Final = MAX_TTL_S + 1
+"""Marks a record of a fragment that has no TTL. No text can state this TTL, and any stated TTL in the set is lower."""
+
+_SINGLETON_TYPES: Final = {SOA: "SOA", CNAME: "CNAME", DNAME: "DNAME"}
+
+
+def read_zone_file(path: Path, origin: str | None, scope: ReadScope | None = None) -> ZoneData:
+    """Parse a master file. Raises ZoneFileError.
+
+    `origin` defaults to the SOA record's owner. $INCLUDE paths are relative to the including file.
+    They must be within `scope`, which defaults to the file's directory tree.
+    """
+    scope = scope or ReadScope.around(path)
+    return parse_zone_text(read_file(path, str(path), scope), origin, str(path), directory=path.parent, scope=scope)
+
+
+@dataclass(slots=True)
+class _MutableRRset:
+    """An RRset under construction. `rdatas` maps canonical RDATA to its first occurrence in the file."""
+
+    ttl_s: int
+    location: Location
+    rdatas: dict[bytes, bytes] = field(default_factory=dict)
+    comments: list[str] = field(default_factory=list)
+
+
+def parse_zone_text(
+    text: str,
+    origin: str | None,
+    name: str,
+    unparsed: list[UnparsedRecord] | None = None,
+    directory: Path | None = None,
+    scope: ReadScope = NO_FILES,
+) -> ZoneData:
+    """Parse master file text like `read_zone_file`. `name` is for error messages, and $INCLUDE needs a `directory`.
+
+    If `unparsed` is given, invalid entries that are safe to skip are appended to it. That can include the SOA record.
+    """
+    apex = None if origin is None else parse_origin(origin, Location(name, 1))
+    warnings: list[str] = []
+    sets = _read_sets(ZoneReader(text, name, apex, directory, scope=scope, unparsed=unparsed), unparsed, warnings)
+    explicit_origin = None if apex is None else WireName(apex.to_digestable())
+    wire_apex = None if unparsed is None else _recover_apex(sets, explicit_origin, unparsed)
+    wire_apex = wire_apex or _find_apex(sets, explicit_origin, Location(name, text.count("\n") + 1))
+    return _build_zone(sets, wire_apex, warnings)
+
+
+def parse_fragment(text: str, origin: str, name: str, unparsed: list[UnparsedRecord]) -> ZoneData:
+    """Parse some records of the zone `origin` like `parse_zone_text`, but require neither an SOA record nor TTLs.
+
+    If neither a record set's lines nor a $TTL directive give it a TTL, the record set gets UNSTATED_TTL_S.
+    """
+    apex = parse_origin(origin, Location(name, 1))
+    warnings: list[str] = []
+    reader = ZoneReader(text, name, apex, None, ttl=fallback_ttl(UNSTATED_TTL_S), unparsed=unparsed)
+    return _build_zone(_read_sets(reader, unparsed, warnings), WireName(apex.to_digestable()), warnings)
+
+
+def _read_sets(
+    reader: ZoneReader, unparsed: list[UnparsedRecord] | None, warnings: list[str]
+) -> dict[tuple[WireName, int], _MutableRRset]:
+    sets: dict[tuple[WireName, int], _MutableRRset] = {}
+    for record in reader.records():
+        try:
+            _add_record(sets, record, warnings)
+        except ZoneFileError as error:
+            if unparsed is None:
+                raise
+            unparsed.append(UnparsedRecord(record.owner, _SINGLETON_TYPES[record.rdtype], error))
+    return sets
+
+
+def _build_zone(sets: dict[tuple[WireName, int], _MutableRRset], wire_apex: WireName, warnings: list[str]) -> ZoneData:
+    skipped = _drop_out_of_zone(sets, wire_apex, warnings)
+    rrsets = (
+        RRset(owner, rdtype, each.ttl_s, tuple(each.rdatas[key] for key in sorted(each.rdatas)))
+        for (owner, rdtype), each in sets.items()
+    )
+    comments = {key: tuple(each.comments) for key, each in sets.items() if each.comments}
+    return ZoneData(wire_apex, tuple(rrsets), tuple(warnings), skipped, comments)
+
+
+def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedRecord, warnings: list[str]) -> None:
+    rrset = sets.get((record.owner, record.rdtype))
+    if rrset is None:
+        rrset = sets[record.owner, record.rdtype] = _MutableRRset(record.ttl_s, record.location)
+    elif record.canonical not in rrset.rdatas and (kind := _SINGLETON_TYPES.get(record.rdtype)) is not None:
+        first = f"the first is at {rrset.location}"
+        raise record.location.error(f"a second {kind} record at {format_name(record.owner)} is not allowed; {first}")
+    rrset.rdatas.setdefault(record.canonical, record.rdata)
+    if record.comment:
+        rrset.comments.append(record.comment)
+    if record.ttl_s == rrset.ttl_s:
+        return
+    min_ttl_s = min(record.ttl_s, rrset.ttl_s)
+    are_both_stated = UNSTATED_TTL_S not in (record.ttl_s, rrset.ttl_s)
+    # Each signature has the TTL of the set that it covers (RFC 4034 section 3).
+    if are_both_stated and record.rdtype != RRSIG:
+        kind = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(record.rdtype))
+        detail = f"{format_name(record.owner)} {kind}"
+        warnings.append(
+            f"{record.location}: {detail} has the TTLs {rrset.ttl_s} and {record.ttl_s}; using {min_ttl_s} (RFC 2181 section 5.2)"
+        )
+    rrset.ttl_s = min_ttl_s
+
+
+def _recover_apex(
+    sets: dict[tuple[WireName, int], _MutableRRset], explicit_origin: WireName | None, unparsed: list[UnparsedRecord]
+) -> WireName | None:
+    """Find the apex despite invalid SOA records, and move the SOA records at other names from `sets` to `unparsed`.
+
+    Returns None if the apex is ambiguous, which `_find_apex` then reports.
+
+    Raises:
+        ZoneFileError: An invalid record is the likely reason why there is no usable SOA record.
+    """
+    valid_owners = [owner for owner, rdtype in sets if rdtype == SOA]
+    invalid_soas = [each for each in unparsed if each.type == "SOA"]
+    owners = valid_owners + _presumed_owners(invalid_soas, explicit_origin)
+
+    apex = explicit_origin or _topmost(owners)
+    if apex is not None and apex in owners:
+        misplaced = [owner for owner in valid_owners if owner != apex]
+        for owner in misplaced:
+            error = sets.pop((owner, SOA)).location.error(f"an SOA record must be at the origin {format_name(apex)}")
+            unparsed.append(UnparsedRecord(owner, "SOA", error))
+        return apex
+
+    # "The zone has no SOA record" would hide the real mistake. If nothing was parsed, any error can be the cause.
+    causes = invalid_soas if sets else unparsed
+    if causes and not valid_owners:
+        raise causes[0].error
+    return None
+
+
+def _presumed_owners(records: list[UnparsedRecord], origin: WireName | None) -> list[WireName]:
+    """Return the owners of invalid records. If even the owner is unreadable, assume that it is the origin."""
+    owners = (record.owner or origin for record in records)
+    return [owner for owner in owners if owner is not None]
+
+
+def _topmost(names: list[WireName]) -> WireName | None:
+    """Return the name that all the others are at or below, if there is one."""
+    for top in names:
+        if all(is_within(each, top) for each in names):
+            return top
+    return None
+
+
+def _find_apex(
+    sets: dict[tuple[WireName, int], _MutableRRset], explicit_origin: WireName | None, end: Location
+) -> WireName:
+    """Return the owner of the SOA record, which must be unique and match `explicit_origin` if given."""
+    owners = [(owner, rrset.location) for (owner, rdtype), rrset in sets.items() if rdtype == SOA]
+    if not owners:
+        raise end.error("the zone has no SOA record; exactly one is required (RFC 1035 section 5.2)")
+    (owner, first), *others = owners
+    if others:
+        detail = f"the first is at {first}"
+        raise others[0][1].error(f"a second SOA record at {format_name(others[0][0])} is not allowed; {detail}")
+    if explicit_origin is not None and owner != explicit_origin:
+        raise first.error(
+            f"the SOA record must be at the origin {format_name(explicit_origin)}, got {format_name(owner)}"
+        )
+    return owner
+
+
+def _drop_out_of_zone(
+    sets: dict[tuple[WireName, int], _MutableRRset], apex: WireName, warnings: list[str]
+) -> tuple[tuple[WireName, int], ...]:
+    """Remove out-of-zone RRsets with a warning, and return their owners and types."""
+    outside = [key for key in sets if not is_within(key[0], apex)]
+    if outside:
+        others = f" and {len(outside) - 1} more record sets" if len(outside) > 1 else ""
+        description = f"skipped {format_name(outside[0][0])}{others}, outside the zone {format_name(apex)}"
+        warnings.append(f"{sets[outside[0]].location}: {description} (RFC 1035 section 5.2)")
+    for key in outside:
+        del sets[key]
+    return tuple(outside)
+
+
+def format_zone_file(zone: ZoneData, *, repeats_comments: bool = False) -> str:
+    """Format a zone as a master file. Raises ValueError for malformed RDATA.
+
+    Names are in canonical order (RFC 4034 section 6.1). Within a name, SOA and NS precede the other types.
+    The comment of a record set follows its first record or, with `repeats_comments`, each of its records.
+    """
+    lines = [f"$ORIGIN {format_name(zone.origin)}"]
+    apex = dns.name.from_wire(zone.origin, 0)[0]
+    for rrset in sorted(zone.rrsets, key=_sort_key):
+        owner = dns.name.from_wire(rrset.owner, 0)[0].relativize(apex).to_text()
+        rdtype = dns.rdatatype.RdataType.make(rrset.rdtype)
+        kind = dns.rdatatype.to_text(rdtype)
+        records = [f"{owner} {rrset.ttl_s} IN {kind} {_format_rdata(rdtype, rdata)}" for rdata in sorted(rrset.rdatas)]
+        comment = "; ".join(zone.comments.get((rrset.owner, rrset.rdtype), ()))
+        lines += [
+            with_comment(line, "" if index and not repeats_comments else comment) for index, line in enumerate(records)
+        ]
+    return "\n".join(lines) + "\n"
+
+
+def with_comment(line: str, comment: str) -> str:
+    """Append a comment to the line of a record. The comment is untrusted, and must not start another line."""
+    return f"{line} ; {text}" if (text := single_line(comment)) else line
+
+
+def single_line(text: str) -> str:
+    """Replace each run of white space and control characters with one space."""
+    return " ".join("".join(each if each.isprintable() else " " for each in text).split())
+
+
+def _sort_key(rrset: RRset) -> tuple[list[bytes], int, int]:
+    rank = {SOA: 0, NS: 1}.get(rrset.rdtype, 2)
+    return wire_labels(rrset.owner)[::-1], rank, rrset.rdtype
+
+
+def _format_rdata(rdtype: dns.rdatatype.RdataType, wire: bytes) -> str:
+    """Format RDATA, using the generic syntax (RFC 3597) if the type's own syntax does not round-trip."""
+    try:
+        if (legacy := format_rdata(rdtype, wire)) is not None:
+            return legacy
+        text = dns.rdata.from_wire(dns.rdataclass.IN, rdtype, wire, 0, len(wire)).to_text()
+        if dns.rdata.from_text(dns.rdataclass.IN, rdtype, text, relativize=False).to_wire() == wire:
+            return text
+    except dns.exception.DNSException:
+        pass
+    generic = f"\\# {len(wire)} {wire.hex()}".rstrip()
+    try:
+        dns.rdata.from_text(dns.rdataclass.IN, rdtype, generic)
+    except dns.exception.DNSException as error:
+        kind = dns.rdatatype.to_text(rdtype)
+        raise ValueError(f"invalid {kind} record data {wire.hex()}: {error}") from error
+    return generic

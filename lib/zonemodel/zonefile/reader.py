@@ -1,0 +1,518 @@
+"""The master file parser (RFC 1035 section 5, RFC 2308 section 4, RFC 3597)."""
+
+from __future__ import annotations
+
+import copy
+import io
+import json
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import astuple, dataclass, replace
+from difflib import get_close_matches
+from functools import cached_property
+from itertools import accumulate
+from pathlib import Path
+from typing import Final, cast
+
+import dns.exception
+import dns.name
+import dns.rdata
+import dns.rdataclass
+import dns.rdatatype
+import dns.tokenizer
+import dns.ttl
+from dns.rdtypes.ANY.SOA import SOA
+
+from lib.zonemodel.name import WireName
+from lib.zonemodel.records import MAX_TTL_S
+from lib.zonemodel.zonefile.duration import BoundedTokenizer, parse_duration
+from lib.zonemodel.zonefile.generate import GENERATE_SYNTAX, GenerateError, expand, parse_range
+from lib.zonemodel.zonefile.legacy_types import parse_rdata, type_number
+from lib.zonemodel.zonefile.scope import NO_FILES, ReadScope
+
+NO_ORIGIN: Final = "is relative and no origin is known; specify the origin or add $ORIGIN"
+_MAX_QUOTED_LENGTH: Final = 100
+_TRAILING_TOKEN: Final = re.compile(r'expected EOL or EOF, got \d+ (".*")')
+_LINE_END: Final = re.compile(r"\r\n|\r|\n")
+_RAW_OCTET: Final = re.compile(r"\\\\|\\?([\udc80-\udcff])")
+# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
+_BALANCED_QUOTES: Final = re.compile(r'(?:\\.?|[^";]|"(?:\\.|[^"]|(?!))*+"|(?!))*+(?:;.*)?')
+_RDATA_SYNTAX: Final = {
+    "A": "one IPv4 address such as 192.0.2.1",
+    "AAAA": "one IPv6 address such as 2001:db8::1",
+    "CAA": 'flags from 0 to 255, a tag and a value, such as 0 issue "ca.example.net"',
+    "CNAME": "one domain name",
+    "DNAME": "one domain name",
+    "MX": "a preference from 0 to 65535 and a domain name",
+    "NS": "one domain name",
+    "PTR": "one domain name",
+    "SOA": "two domain names, then serial, refresh, retry, expire and minimum",
+    "SRV": "priority, weight and port from 0 to 65535 and a domain name",
+    "TXT": "strings of at most 255 octets each",
+}
+
+
+class ZoneFileError(ValueError):
+    """A master file is unreadable or invalid. The error includes the file name and line number."""
+
+    def __init__(self, file: str, line: int, message: str) -> None:
+        super().__init__(f"{file}:{line}: {message}")
+        self.file = file
+        self.line = line
+        self.message = message
+
+
+@dataclass(frozen=True, slots=True)
+class Location:
+    """A file name and 1-based line number."""
+
+    file: str
+    line: int
+
+    def __str__(self) -> str:
+        return f"{self.file}:{self.line}"
+
+    def error(self, message: str) -> ZoneFileError:
+        return ZoneFileError(self.file, self.line, message)
+
+
+def rdata_syntax(rdtype: dns.rdatatype.RdataType) -> str:
+    """Describe a type's RDATA syntax for error messages."""
+    kind = dns.rdatatype.to_text(rdtype)
+    return _RDATA_SYNTAX.get(kind, f"{kind} record data, or \\# with a length and hexadecimal digits (RFC 3597)")
+
+
+def describe_error(error: Exception) -> str:
+    """Format a dnspython error as one readable line."""
+    if isinstance(error, dns.name.NeedAbsoluteNameOrOrigin):
+        return f"a name {NO_ORIGIN}"
+    text = " ".join((str(error) or error.__doc__ or type(error).__name__).split()).rstrip(".")
+    if trailing := _TRAILING_TOKEN.fullmatch(text):
+        return f"unexpected trailing token {trailing[1]}"
+    return text[0].lower() + text[1:] if text[1:2].islower() else text
+
+
+class _Lines:
+    """The lines of a file, numbered from 1. They are split only once, however many of them have errors."""
+
+    def __init__(self, text: str) -> None:
+        self._lines = _LINE_END.split(text)
+        self._ends = list(accumulate(len(line) + 1 for line in self._lines))
+        self._file = io.StringIO("\n".join(self._lines))
+
+    def get(self, number: int) -> str:
+        return self._lines[number - 1] if number <= len(self._lines) else ""
+
+    def quote(self, number: int) -> str:
+        """Quote and truncate a line for an error message."""
+        stripped = self.get(number).strip()
+        return repr(stripped if len(stripped) <= _MAX_QUOTED_LENGTH else f"{stripped[:_MAX_QUOTED_LENGTH]}...")
+
+    def find_quoted_after(self, number: int) -> str:
+        """Return the next line that has a quotation mark, or an empty one."""
+        later = (self._lines[index] for index in range(number, len(self._lines)))
+        return next((line for line in later if '"' in line), "")
+
+    def seek_after(self, number: int) -> io.StringIO:
+        self._file.seek(self._ends[number - 1])
+        return self._file
+
+
+MAX_INCLUDE_DEPTH: Final = 8
+MAX_RDATA_OCTETS: Final = 65535
+
+_DIRECTIVES: Final = "$ORIGIN NAME, $TTL SECONDS, $INCLUDE FILE [ORIGIN] and $GENERATE RANGE RECORD"
+
+
+@dataclass(frozen=True, slots=True)
+class ParsedRecord:
+    """A parsed record with a lowercase owner. `canonical` is its RDATA in canonical form (RFC 4034 section 6.2)."""
+
+    owner: WireName
+    rdtype: int
+    ttl_s: int
+    rdata: bytes
+    canonical: bytes
+    location: Location
+    comment: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class UnparsedRecord:
+    """A skipped entry. `owner` is None if it has no valid one. `origin` completes relative names in `fields`."""
+
+    owner: WireName | None
+    type: str
+    error: ZoneFileError
+    ttl_s: int | None = None
+    fields: tuple[str, ...] = ()
+    origin: dns.name.Name | None = None
+    comment: str = ""
+
+
+class _Tokenizer(BoundedTokenizer):
+    """A tokenizer that remembers the comment at the end of the last entry."""
+
+    comment = ""
+
+    def get_eol_as_token(self) -> dns.tokenizer.Token:
+        token = super().get_eol_as_token()
+        self.comment = (token.comment or "").strip()
+        return token
+
+
+class _AsciiOnly(dns.name.IDNACodec):
+    """A codec that rejects Unicode labels, because their encoding depends on the IDNA version."""
+
+    def encode(self, label: str) -> bytes:
+        if not label.isascii():
+            message = f"the label {label!r} is not ASCII, write it in its xn-- form (RFC 5890)"
+            raise dns.exception.SyntaxError(message)  # type: ignore[no-untyped-call]  # dnspython leaves it untyped
+        return label.encode("ascii")
+
+
+_ASCII_ONLY: Final = _AsciiOnly()  # type: ignore[no-untyped-call]  # dnspython leaves it untyped
+
+
+@dataclass(slots=True)
+class _TtlState:
+    """The sources of a default TTL, in order of precedence. Shared with included files."""
+
+    default_s: int | None = None
+    last_s: int | None = None
+    soa_minimum_s: int | None = None
+
+    @property
+    def implied_s(self) -> int | None:
+        return next((each for each in (self.default_s, self.last_s, self.soa_minimum_s) if each is not None), None)
+
+
+def fallback_ttl(ttl_s: int) -> _TtlState:
+    """Return the TTL state of a reader in which a record without a TTL gets `ttl_s`, unless the text has a $TTL."""
+    return _TtlState(default_s=ttl_s)
+
+
+def read_file(path: Path, name: str, scope: ReadScope, location: Location | None = None) -> str:
+    """Read a file, replacing octets that are not UTF-8 with decimal escapes.
+
+    Raises ZoneFileError, attributed to the $INCLUDE at `location`, if the file cannot be opened or is outside `scope`.
+    """
+    return decode_file(read_bytes(path, name, scope, location), name)
+
+
+def read_bytes(path: Path, name: str, scope: ReadScope, location: Location | None = None) -> bytes:
+    """Read a file like `read_file`, but do not decode it."""
+    where = location or Location(name, 1)
+    try:
+        return scope.read_bytes(path)
+    except OSError as error:
+        raise where.error(f"cannot read {name}: {error.strerror or error}") from error
+
+
+def decode_file(data: bytes, name: str) -> str:
+    """Decode UTF-8, or the UTF-16 that Windows PowerShell writes when it redirects output. Raises ZoneFileError."""
+    encoding = json.detect_encoding(data)  # This works for any text that starts with a byte order mark or with ASCII.
+    try:
+        return _decode(data) if encoding.startswith("utf-8") else data.decode(encoding)
+    except UnicodeDecodeError as error:
+        raise Location(name, 1).error(f"the text is not valid {encoding.upper()}; save it as UTF-8") from error
+
+
+def _decode(data: bytes) -> str:
+    text = data.decode("utf-8-sig", "surrogateescape")
+    return _RAW_OCTET.sub(lambda match: f"\\{ord(match[1]) & 0xFF}" if match[1] else match[0], text)
+
+
+def parse_origin(text: str, location: Location) -> dns.name.Name:
+    """Parse a zone origin with an optional trailing dot. Raises ZoneFileError."""
+    try:
+        return dns.name.from_text(text, dns.name.root, _ASCII_ONLY).canonicalize()
+    except dns.exception.DNSException as error:
+        raise location.error(f"invalid origin {text!r} ({describe_error(error)}); expected a domain name") from error
+
+
+class ZoneReader:
+    """A single-pass parser for a master file and its includes.
+
+    `origin` is the initial origin, defaulting to the SOA owner. `directory` is the base for $INCLUDE, or None to
+    forbid it, and `scope` has the files that it may name.
+    An included file's $TTL persists afterwards (RFC 2308 section 4), but its origin and current owner
+    do not (RFC 1035 section 5.1).
+    """
+
+    def __init__(
+        self,
+        text: str,
+        name: str,
+        origin: dns.name.Name | None,
+        directory: Path | None,
+        *,
+        scope: ReadScope = NO_FILES,
+        depth: int = 0,
+        ttl: _TtlState | None = None,
+        unparsed: list[UnparsedRecord] | None = None,
+    ) -> None:
+        self._unparsed = unparsed
+        self._text = text
+        self._name = name
+        self._origin = origin
+        self._directory = directory
+        self._scope = scope
+        self._depth = depth
+        self._ttl = ttl or _TtlState()
+        self._tokens = _Tokenizer(text, name, _ASCII_ONLY)
+        self._owner: dns.name.Name | None = None
+
+    @cached_property
+    def _lines(self) -> _Lines:
+        return _Lines(self._text)
+
+    def records(self) -> Iterator[ParsedRecord]:
+        """Yield every record in file order; raises ZoneFileError."""
+        while True:
+            location = Location(self._name, self._tokens.line_number)
+            start = None if self._unparsed is None else (copy.copy(self._tokens), self._tokens.file.tell())
+            try:
+                token = self._tokens.get(want_leading=True)
+                if token.is_eof():
+                    return
+                if token.is_eol():
+                    continue
+                if token.is_identifier() and token.value.startswith("$"):
+                    yield from self._parse_directive(token.value.upper(), location)
+                elif (record := self._parse_record(token, location)) is not None:
+                    yield record
+            except ZoneFileError as error:
+                self._skip_entry(start, error)
+            except Exception as error:  # noqa: BLE001 - dnspython also raises struct.error and others for bad input
+                allowed = f"NAME [TTL] [IN] TYPE DATA, {_DIRECTIVES}"
+                found = f"{self._lines.quote(location.line)} ({describe_error(error)})"
+                self._skip_entry(start, location.error(f"cannot parse {found}; expected one of {allowed}"))
+
+    def _skip_entry(self, start: tuple[_Tokenizer, int] | None, error: ZoneFileError) -> None:
+        """Report the entry at `start` as unparsed. Raise `error` if later entries could then be misread."""
+        if start is None or self._unparsed is None:
+            raise error
+        # Rewind, because the failed parser may have read past the end of the entry.
+        self._tokens, offset = start
+        self._tokens.file.seek(offset)
+        number = self._tokens.line_number
+        line = self._lines.get(number)
+        first = "".join(line.upper().split()[:1])
+        if first.startswith("$") and get_close_matches(first[:8], ("$ORIGIN", "$TTL", "$INCLUDE")):
+            raise error
+        try:
+            words, is_usable = [token.value for token in self._tokens.get_remaining()], True
+            self._tokens.get_eol_as_token()
+        except dns.exception.DNSException:
+            self._skip_line(number, error)
+            words, is_usable = line.partition(";")[0].split(), False
+        if line.startswith("$"):
+            self._unparsed.append(UnparsedRecord(None, first, error))
+            return
+        has_owner = line[0] not in " \t"
+        if has_owner:
+            words = words[1:]
+        ttl_s, is_ttl_valid = self._pop_ttl_and_class(words, Location(self._name, number))
+        kind = words[0].upper() if words else "record"
+        fields = tuple(words[1:]) if is_usable and is_ttl_valid else ()
+        owner = None if self._owner is None else WireName(self._owner.to_digestable())
+        self._unparsed.append(UnparsedRecord(owner, kind, error, ttl_s, fields, self._origin, self._tokens.comment))
+
+    def _pop_ttl_and_class(self, words: list[str], location: Location) -> tuple[int | None, bool]:
+        """Remove the words before a skipped record's type. Return its TTL and whether every stated TTL was valid."""
+        ttl_s, is_valid = self._ttl.implied_s, True
+        while words and (words[0].upper() == "IN" or words[0][:1].isdigit()):
+            word = words.pop(0)
+            if word.upper() == "IN":
+                continue
+            ttl_s = None
+            precedes_class_or_type = bool(words) and words[0][:1].isalpha()
+            if precedes_class_or_type:
+                with suppress(ZoneFileError):
+                    ttl_s = _parse_ttl(word, location)
+            if ttl_s is None:
+                is_valid = False
+            # Without $TTL, later records inherit this TTL. If it is invalid, they must not get an older one.
+            self._ttl.last_s = ttl_s
+            self._ttl.soa_minimum_s = None
+        return ttl_s, is_valid
+
+    def _skip_line(self, number: int, error: ZoneFileError) -> None:
+        """Resume after a line that cannot be tokenized. Raise `error` if its entry could continue on later lines."""
+        line = self._lines.get(number)
+        continues = line.endswith("\\") or line.count("(") > line.count(")") or self._tokens.line_number > number + 1
+        if continues or not (
+            _BALANCED_QUOTES.fullmatch(line) or _BALANCED_QUOTES.fullmatch(self._lines.find_quoted_after(number))
+        ):
+            raise error
+        if line[0] in '")':
+            self._owner = None
+        self._tokens = _Tokenizer(self._lines.seek_after(number), self._name, _ASCII_ONLY)
+        self._tokens.line_number = number + 1
+
+    def _parse_directive(self, name: str, location: Location) -> Iterator[ParsedRecord]:
+        if name == "$ORIGIN":
+            self._origin = self._tokens.get_name(self._origin)
+            self._tokens.get_eol_as_token()
+        elif name == "$TTL":
+            self._ttl.default_s = _parse_ttl(self._tokens.get().value, location)
+            self._tokens.get_eol_as_token()
+        elif name == "$INCLUDE":
+            yield from self._include(location)
+        elif name == "$GENERATE":
+            yield from self._generate(location)
+        else:
+            self._owner = None  # The word may have been meant as an owner.
+            raise location.error(f"unknown directive {name}; expected one of {_DIRECTIVES}")
+
+    def _include(self, location: Location) -> Iterator[ParsedRecord]:
+        file = self._tokens.get_string()
+        rest = self._tokens.get_remaining(1)
+        origin = self._tokens.as_name(rest[0], self._origin) if rest else self._origin
+        self._tokens.get_eol_as_token()
+        if self._directory is None:
+            raise location.error(f"$INCLUDE {file} is allowed only in a master file on disk")
+        if self._depth >= MAX_INCLUDE_DEPTH:
+            raise location.error(f"$INCLUDE is nested more than {MAX_INCLUDE_DEPTH} levels deep")
+        path = self._directory / file
+        text = read_file(path, str(path), self._scope, location)
+        nested = ZoneReader(
+            text,
+            str(path),
+            origin,
+            path.parent,
+            scope=self._scope,
+            depth=self._depth + 1,
+            ttl=self._ttl,
+            unparsed=self._unparsed,
+        )
+        nested._owner = self._owner
+        yield from nested.records()
+
+    def _generate(self, location: Location) -> Iterator[ParsedRecord]:
+        self._tokens.get_remaining()
+        self._tokens.get_eol_as_token()
+        _, *parts = self._lines.get(location.line).split(None, 2)
+        try:
+            if len(parts) < 2:
+                raise GenerateError(f"incomplete $GENERATE directive; expected {GENERATE_SYNTAX}")
+            text = "\n".join(expand(parts[1], number) for number in parse_range(parts[0]))
+            nested = ZoneReader(text, self._name, self._origin, None, depth=self._depth + 1, ttl=self._ttl)
+            yield from [replace(record, location=location) for record in nested.records()]
+        except GenerateError as error:
+            raise location.error(str(error)) from error
+        except ZoneFileError as error:
+            raise location.error(error.message) from error
+
+    def _parse_record(self, first: dns.tokenizer.Token, location: Location) -> ParsedRecord | None:
+        if first.is_whitespace():
+            token = self._tokens.get()
+            if token.is_eol_or_eof():
+                return None
+            self._tokens.unget(token)
+            if self._owner is None:
+                subject = "the record" if self._unparsed else "the first record"
+                raise location.error(f"{subject} has no owner; start the line with a name or @")
+        else:
+            self._owner = None  # If the name is invalid, indented lines must not inherit the previous one.
+            self._owner = self._absolute_owner(first, location)
+        return self._parse_fields(self._owner, location)
+
+    def _parse_fields(self, name: dns.name.Name, location: Location) -> ParsedRecord:
+        ttl_s, rdtype = self._parse_ttl_class_type(location)
+        if rdtype == dns.rdatatype.SOA and self._origin is None:
+            self._origin = name
+        rdata = self._parse_rdata(rdtype, location)
+        if ttl_s is None:
+            ttl_s = self._ttl.implied_s
+        if ttl_s is None:
+            found = self._lines.quote(location.line)
+            raise location.error(f"no TTL in {found} and no default; add a TTL or a $TTL directive")
+        wire = cast(bytes, rdata.to_wire())  # None only when a file to write to is given
+        if len(wire) > MAX_RDATA_OCTETS:
+            raise location.error(f"record data must be at most {MAX_RDATA_OCTETS} octets, got {len(wire)}")
+        owner = WireName(name.to_digestable())
+        return ParsedRecord(owner, int(rdtype), ttl_s, wire, rdata.to_digestable(), location, self._tokens.comment)
+
+    def _absolute_owner(self, token: dns.tokenizer.Token, location: Location) -> dns.name.Name:
+        name = self._tokens.as_name(token, self._origin)
+        if not name.is_absolute():
+            raise location.error(f"the name {token.value!r} {NO_ORIGIN}")
+        return name
+
+    def _parse_ttl_class_type(self, location: Location) -> tuple[int | None, dns.rdatatype.RdataType]:
+        """Read `[TTL] [class] type` or `[class] [TTL] type` (RFC 1035 section 5.1)."""
+        ttl_s: int | None = None
+        class_seen = False
+        while True:
+            token = self._tokens.get()
+            if not token.is_identifier():
+                found = self._lines.quote(location.line)
+                raise location.error(f"no record type in {found}; expected [TTL] [IN] TYPE DATA")
+            text = token.value
+            if ttl_s is None and text[0].isdigit():
+                ttl_s = self._ttl.last_s = _parse_ttl(text, location)
+            elif not class_seen and (rdclass := _parse_class(text)) is not None:
+                class_seen = True
+                if rdclass != dns.rdataclass.IN:
+                    raise location.error(f"class must be IN, got {text}")
+            else:
+                return ttl_s, _parse_type(text, location)
+
+    def _parse_rdata(self, rdtype: dns.rdatatype.RdataType, location: Location) -> dns.rdata.Rdata:
+        try:
+            legacy = parse_rdata(rdtype, self._tokens, self._origin)
+            if legacy is not None:
+                return dns.rdata.GenericRdata(dns.rdataclass.IN, rdtype, legacy)
+            rdata = dns.rdata.from_text(
+                dns.rdataclass.IN, rdtype, self._tokens, self._origin, relativize=False, idna_codec=_ASCII_ONLY
+            )
+        except dns.exception.DNSException as error:
+            found = f"{self._lines.quote(location.line)} ({describe_error(error)})"
+            raise location.error(f"cannot parse {found}; expected {rdata_syntax(rdtype)}") from error
+        if isinstance(rdata, SOA):
+            self._ttl.soa_minimum_s = min(rdata.minimum, MAX_TTL_S)
+        return rdata
+
+
+def parse_entry(
+    entry: bytes, origin: bytes | None, ttls: tuple[int | None, ...]
+) -> tuple[list[tuple[WireName, int, int, bytes]], tuple[int | None, ...]]:
+    """Parse one entry for the native parser. Return its records and the new default TTLs, or raise ZoneFileError."""
+    state = _TtlState(*ttls)
+    reader = ZoneReader(_decode(entry), "", dns.name.from_wire(origin, 0)[0] if origin else None, None, ttl=state)
+    return [(each.owner, each.rdtype, each.ttl_s, each.rdata) for each in reader.records()], astuple(state)
+
+
+def _parse_ttl(text: str, location: Location) -> int:
+    try:
+        ttl_s = parse_duration(text)
+    except dns.ttl.BadTTL as error:
+        raise location.error(
+            f"invalid TTL {text!r}; expected 0 to {MAX_TTL_S} seconds, or a duration such as 1h30m"
+        ) from error
+    if ttl_s > MAX_TTL_S:
+        raise location.error(f"invalid TTL {text}; expected 0 to {MAX_TTL_S} seconds (RFC 2181 section 8)")
+    return ttl_s
+
+
+def _parse_class(text: str) -> dns.rdataclass.RdataClass | None:
+    try:
+        return dns.rdataclass.from_text(text)
+    except (dns.rdataclass.UnknownRdataclass, ValueError):
+        return None
+
+
+def _parse_type(text: str, location: Location) -> dns.rdatatype.RdataType:
+    if (number := type_number(text)) is not None:
+        return dns.rdatatype.RdataType.make(number)
+    try:
+        rdtype = dns.rdatatype.from_text(text)
+    except (dns.rdatatype.UnknownRdatatype, ValueError) as error:
+        allowed = "a type mnemonic such as A or TXT, or TYPE0 to TYPE65535 (RFC 3597)"
+        raise location.error(f"unknown record type {text!r}; expected {allowed}") from error
+    if rdtype == 0 or dns.rdatatype.is_metatype(rdtype):
+        raise location.error(f"{text} is a reserved or meta type and cannot appear in a zone")
+    return rdtype

@@ -1,1 +1,0 @@
-"""Readers for the files of other DNS tools. `operations.imports.sources` chooses between them."""

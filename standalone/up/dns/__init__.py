@@ -1,3 +1,0 @@
-"""The name server process of `dns-api up`. `standalone.up.name_servers` supervises it."""
-
-MAIN_MODULE = f"{__name__}.__main__"

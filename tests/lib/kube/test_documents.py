@@ -1,0 +1,53 @@
+"""Manifests that are empty, ambiguous or not representable in JSON."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from lib.kube.documents import Document, parse_sources, read_documents
+
+HEAD = "apiVersion: v1\nkind: ConfigMap\n"
+VALID = HEAD + "metadata: {name: a}\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("", "contains no manifests"),
+        ("null\n", "must be a mapping"),
+        (VALID.replace("v1", "a/b/c"), "apiVersion: "),
+        (HEAD + "metadata: {name: ''}\n", "metadata.name: must be a non-empty string"),
+        (VALID + "data: {a: .nan}\n", "): data.a: nan cannot be represented"),
+        (VALID + "data: {a: '1', a: '2'}\n", "duplicate key 'a'"),
+        ('{"kind": "A", "kind": "B"}', "duplicate key 'kind'"),
+        (VALID + "data:\n\ta: b\n", "line 5, column 1: indent with spaces"),
+    ],
+)
+def test_invalid_manifest_is_explained(tmp_path: Path, text: str, error: str) -> None:
+    (tmp_path / "a.yaml").write_text(text)
+    documents, (found,) = read_documents([str(tmp_path)])
+    assert (documents, error in str(found)) == ([], True), found
+
+
+@pytest.mark.parametrize("extra", ["items: [1]\n", "data: {<<: {a: '1'}, <<: {b: '2'}}\n"])
+def test_items_of_an_object_and_repeated_merges_are_data(tmp_path: Path, extra: str) -> None:
+    (tmp_path / "a.yaml").write_text(VALID + extra)
+    (document,) = parse_sources([str(tmp_path)], allow_empty=False)
+    assert isinstance(document, Document)
+
+
+def test_json_is_not_read_as_yaml(tmp_path: Path) -> None:
+    (tmp_path / "a.json").write_text('{"size": 1e3}')
+    (document,) = parse_sources([str(tmp_path)], allow_empty=False)
+    assert isinstance(document, Document)
+    assert document.content == {"size": 1000}
+
+
+def test_empty_sources_are_errors_unless_allowed(tmp_path: Path) -> None:
+    assert "no file ends in" in str(read_documents([str(tmp_path)])[1][0])
+    assert list(parse_sources([str(tmp_path)], allow_empty=True)) == []
+    (tmp_path / "a.yaml").touch()
+    (tmp_path / "b.yaml").write_text("null\n")
+    assert list(parse_sources([str(tmp_path)], allow_empty=True)) == []
