@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 import re
+import sys
+from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
 import yaml
 
-from lib.base.untrusted import USER_LIMITS, DocumentError, DocumentLimits, check_shape, to_json_value
+from lib.base.untrusted import OWNER_LIMITS, USER_LIMITS, DocumentError, DocumentLimits, check_shape, to_json_value
 
 MAX_ALIASED_NODES: Final = 4096
 MAX_ALIASED_CHARS: Final = 256 * 1024
 """What aliases can add to a document, so that a short one is always cheap."""
+MAX_FILE_ALIASED_NODES: Final = 2_000_000
+MAX_FILE_ALIASED_CHARS: Final = 64 * 2**20
+"""What aliases can add to all the files that one command reads."""
+MAX_FILE_DEPTH: Final = OWNER_LIMITS.depth
 
+_FILE_LIMITS: Final = DocumentLimits(values=sys.maxsize, depth=MAX_FILE_DEPTH)
 _MAX_INTEGER_CHARS: Final = 256
 _TAG_DIRECTIVE: Final = re.compile(r"(?:\A|[\r\n\x85\u2028\u2029\ufeff])%TAG")
 _YAML_TAG_PREFIX: Final = "tag:yaml.org,2002:"
@@ -50,8 +57,25 @@ class _Size(NamedTuple):
     nodes: int = 0
     chars: int = 0
 
-    def plus(self, other: _Size) -> _Size:
-        return _Size(self.nodes + other.nodes, self.chars + other.chars)
+
+class YamlBudget:
+    """What YAML aliases can add to the files of one read, and how deeply those files can be nested.
+
+    Ten levels of aliases fit in 600 bytes and stand for billions of values, and libyaml's loader overflows the C stack
+    on a deeply nested document. So make one budget for a read, and `check` each text before loading it.
+    """
+
+    def __init__(self) -> None:
+        self._left = _Size(MAX_FILE_ALIASED_NODES, MAX_FILE_ALIASED_CHARS)
+
+    def check(self, text: str | bytes) -> None:
+        """Count the documents in `text` against the budget. Raises DocumentError, and then counts nothing.
+
+        A syntax error is left for the loader to report.
+        """
+        limit = _Size(MAX_FILE_ALIASED_NODES, MAX_FILE_ALIASED_CHARS)
+        added = _measure_aliases(text, _FILE_LIMITS, self._left, limit)
+        self._left = _Size(self._left.nodes - added.nodes, self._left.chars - added.chars)
 
 
 def decode_yaml(content: bytes, limits: DocumentLimits = USER_LIMITS) -> Any:
@@ -60,7 +84,8 @@ def decode_yaml(content: bytes, limits: DocumentLimits = USER_LIMITS) -> Any:
         text = content.decode()
         if _TAG_DIRECTIVE.search(text):  # libyaml compares each with all others, and copies its prefix for each use.
             raise DocumentError("has a %TAG directive; remove it")
-        _check_events(text, limits)
+        aliased = _Size(MAX_ALIASED_NODES, MAX_ALIASED_CHARS)
+        _measure_aliases(text, limits, aliased, aliased)
         decoded = to_json_value(yaml.load(text, Loader=_Loader))
     except DocumentError:
         raise
@@ -72,34 +97,44 @@ def decode_yaml(content: bytes, limits: DocumentLimits = USER_LIMITS) -> Any:
     return decoded
 
 
-def _check_events(text: str, limits: DocumentLimits) -> None:
-    """Measure the expanded document without building it, and stop at the first limit."""
-    total = aliased = _Size()
-    anchors: dict[str | None, _Size | None] = {}  # The size of a collection is None until it ends.
-    unclosed: list[tuple[str | None, _Size]] = []
-    for event in yaml.parse(text, Loader=yaml.CSafeLoader):
-        match event:
-            case yaml.ScalarEvent(anchor=anchor, value=value):
-                anchors[anchor] = scalar = _Size(1, len(value))
-                total = total.plus(scalar)
-            case yaml.AliasEvent(anchor=anchor):
-                size = anchors.get(anchor, _Size(1))  # The loader rejects undefined aliases later.
-                if size is None:
-                    raise DocumentError(f"has a YAML alias *{anchor} that refers to itself")
-                total, aliased = total.plus(size), aliased.plus(size)
-                _check_aliased(aliased)
-            case yaml.CollectionStartEvent(anchor=anchor):
-                anchors[anchor] = None
-                unclosed.append((anchor, total))
+def _measure_aliases(text: str | bytes, limits: DocumentLimits, left: _Size, limit: _Size) -> _Size:
+    """Return what aliases add to the text, without building it. Stop at the first limit, or at a syntax error.
+
+    `left` is the part of the aliases' `limit` that earlier texts have not used. The loop runs for every value of a large
+    file, so it counts in plain integers.
+    """
+    nodes = chars = aliased_nodes = aliased_chars = 0
+    max_nodes = 2 * limits.values  # A map entry has two nodes.
+    anchors: dict[str, _Size | None] = {}  # The size of a collection is None until it ends.
+    unclosed: list[tuple[str | None, int, int]] = []
+    event: Any
+    with suppress(yaml.YAMLError):
+        for event in iter(yaml.CSafeLoader(text).get_event, None):
+            kind = type(event)
+            if kind is yaml.ScalarEvent:
+                nodes += 1
+                chars += len(event.value)
+                if event.anchor:
+                    anchors[event.anchor] = _Size(1, len(event.value))
+            elif kind is yaml.MappingStartEvent or kind is yaml.SequenceStartEvent:
+                if event.anchor:
+                    anchors[event.anchor] = None
+                unclosed.append((event.anchor, nodes, chars))
                 limits.check_depth(len(unclosed))
-                total = total.plus(_Size(1))
-            case yaml.CollectionEndEvent():
-                anchor, before = unclosed.pop()
-                anchors[anchor] = _Size(total.nodes - before.nodes, total.chars - before.chars)
-        limits.check_values(total.nodes // 2)  # A map entry has two nodes.
-
-
-def _check_aliased(size: _Size) -> None:
-    if size.nodes > MAX_ALIASED_NODES or size.chars > MAX_ALIASED_CHARS:
-        limit = f"{MAX_ALIASED_NODES} nodes or {MAX_ALIASED_CHARS} characters"
-        raise DocumentError(f"has YAML aliases that expand to more than {limit}; write the values out")
+                nodes += 1
+            elif kind is yaml.MappingEndEvent or kind is yaml.SequenceEndEvent:
+                anchor, nodes_before, chars_before = unclosed.pop()
+                if anchor:
+                    anchors[anchor] = _Size(nodes - nodes_before, chars - chars_before)
+            elif kind is yaml.AliasEvent:
+                size = anchors.get(event.anchor, _Size(1))  # The loader rejects undefined aliases later.
+                if size is None:
+                    raise DocumentError(f"has a YAML alias *{event.anchor} that refers to itself")
+                nodes, chars = nodes + size.nodes, chars + size.chars
+                aliased_nodes, aliased_chars = aliased_nodes + size.nodes, aliased_chars + size.chars
+                if aliased_nodes > left.nodes or aliased_chars > left.chars:
+                    amount = f"{limit.nodes} nodes or {limit.chars} characters"
+                    raise DocumentError(f"has YAML aliases that expand to more than {amount}; write the values out")
+            if nodes > max_nodes:
+                limits.check_values(nodes // 2)
+    return _Size(aliased_nodes, aliased_chars)
