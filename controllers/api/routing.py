@@ -17,6 +17,7 @@ from typing import Annotated, Any, Final, TypeVar
 
 from pydantic import ConfigDict, Field, ValidationError
 
+from lib.base.address import split_host_port
 from lib.base.model import Model
 from lib.zonemodel.name import validate_domain_name
 from lib.zonemodel.records import RecordBodies, RecordType, record_values
@@ -445,7 +446,10 @@ def parse_health_check(text: str) -> HealthCheck:
     if not separator or scheme.upper() not in CheckProtocol.__members__:
         raise ValueError(f'must be {HEALTH_CHECK_SYNTAX}, got "{text[:64]}"')
     authority, slash, path = rest.partition("/")
-    host, _, port = authority.partition(":")
+    try:
+        host, port = split_host_port(authority.removesuffix(":"), listening=True)  # The host may be empty.
+    except ValueError as error:
+        raise ValueError(f'must be {HEALTH_CHECK_SYNTAX}, got "{text[:64]}"; {error}') from error
     fields: dict[str, object] = {"protocol": scheme.upper(), "host": host, "port": port, "path": slash + path}
     for setting in settings:
         name, _, value = setting.partition("=")
@@ -456,7 +460,9 @@ def parse_health_check(text: str) -> HealthCheck:
             raise ValueError(f'"{name}" must not be set twice')
         fields[field] = value.split(",") if field == _EXPECTED_STATUSES else value
     try:
-        check = parse_routing(Routing, {"healthCheck": {name: each for name, each in fields.items() if each}})
+        check = parse_routing(
+            Routing, {"healthCheck": {name: each for name, each in fields.items() if each not in (None, "")}}
+        )
         assert check.health_check is not None
         _check_health_check(check.health_check, value_count=0)
     except ValueError as error:

@@ -19,6 +19,7 @@ from typer.core import TyperArgument, TyperCommand, TyperGroup, TyperOption
 
 from dns_api.cli.output import escaped_output
 from dns_api.operations.input.arguments import FALSE_VALUES, TRUE_VALUES
+from lib.base.address import split_host_port
 
 if TYPE_CHECKING:
     from pydantic import ValidationError
@@ -273,29 +274,25 @@ def parse_duration(text: str, option: str) -> float:
 _ADDRESS_SYNTAX: Final = "HOST:PORT, such as 127.0.0.1:1053 or [::1]:1053"
 
 
-def parse_address(text: str, option: str) -> tuple[str, int]:
-    """Parse HOST:PORT. Raises typer.BadParameter."""
-    address = _split_host_port(text)
-    if address is None or not address[0]:
-        raise typer.BadParameter(f"must be {_ADDRESS_SYNTAX}, got {text!r}", param_hint=option)
-    return address
+def parse_address(text: str, option: str, *, listening: bool = False) -> tuple[str, int]:
+    """Parse HOST:PORT. Only an address for `listening` may have port 0. Raises typer.BadParameter."""
+    host, port = _parse_host_and_port(text, option, _ADDRESS_SYNTAX, listening=listening)
+    if not host:
+        raise typer.BadParameter(f"must be {_ADDRESS_SYNTAX}, got {text!r}; the host is missing", param_hint=option)
+    return host, port
 
 
 def parse_listen_address(text: str, option: str) -> tuple[str | None, int]:
     """Parse [HOST]:PORT. A host of None means all addresses. Raises typer.BadParameter."""
-    address = _split_host_port(text)
-    if address is None:
-        raise typer.BadParameter(
-            f"must be {_ADDRESS_SYNTAX}, or :PORT for all addresses, got {text!r}", param_hint=option
-        )
-    host, port = address
+    host, port = _parse_host_and_port(text, option, f"{_ADDRESS_SYNTAX}, or :PORT for all addresses", listening=True)
     return host or None, port
 
 
-def _split_host_port(text: str) -> tuple[str, int] | None:
-    host, colon, port = text.rpartition(":")
-    bare = host.removeprefix("[").removesuffix("]")
-    ambiguous = (":" in host and bare == host) or (bool(host) and not bare)
-    if not colon or ambiguous or not (port.isascii() and port.isdigit()) or int(port) > 65535:
-        return None
-    return bare, int(port)
+def _parse_host_and_port(text: str, option: str, syntax: str, *, listening: bool) -> tuple[str, int]:
+    try:
+        host, port = split_host_port(text, listening=listening)
+    except ValueError as error:
+        raise typer.BadParameter(f"must be {syntax}, got {text!r}; {error}", param_hint=option) from error
+    if port is None:
+        raise typer.BadParameter(f"must be {syntax}, got {text!r}; the port is missing", param_hint=option)
+    return host, port

@@ -32,6 +32,7 @@ from dns_api.operations.read.name_servers import list_joined_servers, list_name_
 from dns_api.operations.read.reader import CachingReader
 from dns_api.operations.zones.name_servers import NameServerEdit, propose_name_server_edit
 from dns_api.operations.zones.setting import ListMode
+from lib.base.address import join_host_port
 from lib.kube.client import Client
 from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from lib.zonemodel.name import validate_host_name
@@ -125,9 +126,7 @@ def parse_new_server(text: str, group: str, api: str | None) -> NewServer:
 
 def format_command(server: NewServer, code: JoinCode) -> str:
     """Return the shell command that runs a server. The code is in the environment, where `ps` does not show it."""
-    listen = (
-        f"[{each.host}]:{each.port}" if ":" in each.host else f"{each.host}:{each.port}" for each in server.addresses
-    )
+    listen = (join_host_port(each.host, each.port) for each in server.addresses)
     return f"{JOIN_VARIABLE}={code.encode()} dns-api server " + " ".join(
         f"--listen {shlex.quote(each)}" for each in listen
     )

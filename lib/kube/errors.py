@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import aiohttp
 
+from lib.base.address import join_host_port
 from lib.base.timestamp import parse_retry_after
 from lib.kube.objects import parse_json
 
@@ -189,7 +190,7 @@ def from_transport(error: aiohttp.ClientError | OSError, operation: str) -> Unav
         return Unavailable(f"{operation}: invalid URL")
     if isinstance(error, aiohttp.ClientConnectorError | aiohttp.ClientConnectorCertificateError):
         return Unavailable(
-            f"{operation}: cannot connect to {error.host}:{error.port}: {_describe_connect_error(error)}"
+            f"{operation}: cannot connect to {join_host_port(error.host, error.port)}: {_describe_connect_error(error)}"
         )
     return Unavailable(f"{operation}: {error or type(error).__name__}")
 

@@ -11,6 +11,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 
 from yarl import URL
 
+from lib.base.address import split_host_port
 from lib.kube.errors import ConfigError
 
 
@@ -59,8 +60,11 @@ def _matches(entry: str, url: URL, address: IPv4Address | IPv6Address | None) ->
             return address is not None and address in ip_network(entry, strict=False)
         except ValueError:
             return False
-    host, port = _split_port(entry)
-    if not host or port not in ("", str(url.port)):
+    try:
+        host, port = split_host_port(entry)
+    except ValueError:
+        return False
+    if port not in (None, url.port):
         return False
     if address is not None:
         return address == _parse_address(host)
@@ -68,14 +72,6 @@ def _matches(entry: str, url: URL, address: IPv4Address | IPv6Address | None) ->
     if host.startswith((".", "*.")):  # Only subdomains.
         return name.endswith(host.removeprefix("*"))
     return name == host or name.endswith(f".{host}")
-
-
-def _split_port(entry: str) -> tuple[str, str]:
-    has_port = entry.count(":") == 1 or "]:" in entry
-    if not has_port:
-        return entry, ""
-    host, _, port = entry.rpartition(":")
-    return host.strip("[]"), port
 
 
 def _parse_address(host: str) -> IPv4Address | IPv6Address | None:

@@ -8,6 +8,8 @@ from functools import lru_cache
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from typing import Final, NamedTuple
 
+from lib.base.address import join_host_port
+
 
 class Address(NamedTuple):
     """An IP address and a port. When listening, port 0 selects a free port."""
@@ -16,7 +18,7 @@ class Address(NamedTuple):
     port: int
 
     def __str__(self) -> str:
-        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+        return join_host_port(self.host, self.port)
 
 
 _CACHE_SIZE: Final = 10_000

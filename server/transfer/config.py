@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Final
 
+from lib.base.address import split_host_port
 from lib.zonemodel.hosted_zone import Transfer
 from lib.zonemodel.name import WireName
 from lib.zonemodel.presentation import format_name
@@ -17,8 +17,6 @@ from server.protocol.keyring import parse_key_name
 
 DNS_PORT: Final = 53
 PEER_SYNTAX: Final = "ADDRESS[:PORT][#KEY], such as 192.0.2.1, [2001:db8::1]:5300 or 192.0.2.1:5300#transfer.example"
-
-_WITH_PORT: Final = re.compile(r"(?:\[(?P<v6>[^\]]+)\]|(?P<v4>[0-9.]+)):(?P<port>[0-9]{1,5})\Z")
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,18 +44,9 @@ def parse_peer(text: str) -> Peer:
 
 
 def _parse_address(text: str) -> Address:
-    match = _WITH_PORT.match(text)
-    if match is None:
-        bare = text[1:-1] if text.startswith("[") and text.endswith("]") else text
-        ip_address(bare.partition("%")[0])
-        return Address(bare, DNS_PORT)
-    host, port = match["v6"] or match["v4"], int(match["port"])
-    if not 1 <= port <= 65535:
-        raise ValueError(f"port {port} is out of range")
-    version = ip_address(host.partition("%")[0]).version
-    if (match["v6"] is not None) != (version == 6):
-        raise ValueError("brackets are only for IPv6 addresses")
-    return Address(host, port)
+    host, port = split_host_port(text)
+    ip_address(host)
+    return Address(host, port or DNS_PORT)
 
 
 KEY_PREFIX: Final = "key:"

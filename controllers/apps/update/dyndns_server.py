@@ -22,6 +22,7 @@ from controllers.api.update_key import DYNDNS_PATH
 from controllers.apps.update.dyndns import AddressRequest, BadRequestError, Code, HostResult, parse_request
 from controllers.apps.update.listener import DRAIN_TIMEOUT_S
 from controllers.apps.update.powerdns import API_PATH, KEY_HEADER, ApiRequest, ApiResponse
+from lib.base.address import join_host_port
 from lib.base.http_server import HttpLimits, HttpListener, web_page_error
 
 _LIMITS: Final = HttpLimits(connections=256, buffered_bytes=16 * 1024 * 1024, shutdown_s=DRAIN_TIMEOUT_S)
@@ -67,7 +68,7 @@ class DyndnsConfig:
         """Return the listener's URL without a path, or that of another replica."""
         host = host or self.server_name or self.host or "localhost"
         scheme = "https" if self.certificate else "http"
-        return f"{scheme}://{f'[{host}]' if ':' in host else host}:{port or self.port}"
+        return f"{scheme}://{join_host_port(host, port or self.port)}"
 
 
 class DyndnsListenError(OSError):

@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
-from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final
 
 from controllers.core.providercontract.contract import Contract
 from controllers.core.providercontract.field import require_items, require_object_name
+from lib.base.address import parse_ip_port
 from lib.base.field import Field, FieldError, FieldErrorType, validate_unique
 
 MAX_PRIMARIES: Final = 8
 EXPECTED_PRIMARY: Final = "an IP address with an optional port, such as 192.0.2.1, 192.0.2.1:5300 or [2001:db8::1]:5300"
 _DNS_PORT: Final = 53
-_WITH_PORT: Final = re.compile(r"(?:\[(?P<v6>[^\]]+)\]|(?P<v4>[0-9.]+)):(?P<port>[0-9]{1,5})")
 
 
 def validate_zone_kind(spec: Field, old_spec: Field | None, contract: Contract | None) -> Iterator[FieldError]:
@@ -51,13 +49,7 @@ def _validate_primaries(primaries: Field) -> Iterator[FieldError]:
 
 def _parse_primary(item: Field) -> tuple[object, int] | None:
     """Return the address and port. A host name is invalid, because it could resolve to an address that is not allowed."""
-    text = item.text or ""
-    match = _WITH_PORT.fullmatch(text)
     try:
-        if match is None:
-            address, port = ip_address(text), _DNS_PORT
-        else:
-            address, port = IPv6Address(match["v6"]) if match["v6"] else IPv4Address(match["v4"]), int(match["port"])
+        return parse_ip_port(item.text or "", _DNS_PORT)
     except ValueError:
         return None
-    return (address, port) if 1 <= port <= 65535 and "%" not in text else None

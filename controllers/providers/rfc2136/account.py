@@ -20,6 +20,7 @@ from controllers.providers.rfc2136.contract import Parameters
 from controllers.providers.rfc2136.identity.resource import ALGORITHMS
 from controllers.providers.shared.account import Account, ExternalDnsFlags, SettingError, named_zone
 from controllers.providers.shared.lifecycle.protocol import Intervals
+from lib.base.address import join_host_port
 from lib.base.ratelimit import KeyedRateLimiter, RateLimitPolicy
 from lib.kube.objects import ObjectKey
 
@@ -28,7 +29,7 @@ from lib.kube.objects import ObjectKey
 async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator[Account]:
     """Describe the zones of `--rfc2136-zone`, which are read by zone transfer. Raises SettingError."""
     host, port = flags.require("rfc2136-host")[0], flags.get("rfc2136-port", "53")
-    server = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    server = join_host_port(host, port)
     # Instances with different servers or keys share the Secret.
     secret_key = re.sub(r"[^\w-]+", "-", f"{flags.get('rfc2136-tsig-keyname')}.{host}")
     try:

@@ -19,6 +19,7 @@ from controllers.apps.update.gateway import UpdateGateway, is_request, reject_un
 from controllers.apps.update.listener import DATAGRAM_PREAMBLE
 from controllers.apps.update.powerdns import ApiRequest, ApiResponse
 from lib.base import system
+from lib.base.address import split_host_port
 from lib.kube.leader_election import LeaderElector
 from lib.zonemodel.hosted_zone import GROUP_PREAMBLE
 from server.answer.gateway_client import CONNECT_TIMEOUT_S, LEADER_WAIT_S, RETRY_DELAY_S, send_once, until_answered
@@ -35,8 +36,11 @@ def holder_identity(name: str, address: Address | None) -> str:
 
 def _address_of(identity: str) -> Address | None:
     _, separator, address = identity.rpartition("@")
-    host, _, port = address.rpartition(":")
-    return Address(host.strip("[]"), int(port)) if separator and port.isdecimal() else None
+    try:
+        host, port = split_host_port(address)
+    except ValueError:
+        return None
+    return Address(host, port) if separator and port else None
 
 
 class GatewayReplica:

@@ -15,6 +15,7 @@ from controllers.api.update_key import DYNDNS_PATH, UpdateKey, tsig_name
 from dns_api.operations.input.classless import is_classless_zone
 from dns_api.operations.input.values import REVERSE_SUFFIXES
 from dns_api.operations.output.errors import CommandError
+from lib.base.address import join_host_port
 
 Address = tuple[str, int]
 _KEA_TIMEOUT_MS: Final = 2000
@@ -112,7 +113,7 @@ def format_key(output: KeyFormat, credentials: Credentials, server: Address | No
     key, name, secret = credentials.main.key, credentials.main.name, credentials.secret
     algorithm = key.spec.algorithm
     host, port = server or ("", 0)
-    address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    address = join_host_port(host, port)
     key_file = f'key "{name}" {{\n\talgorithm {algorithm};\n\tsecret "{secret}";\n}};'
     values: dict[str, Any]
     match output:

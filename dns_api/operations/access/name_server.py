@@ -33,6 +33,7 @@ from dns_api.operations.read.name_servers import (
 )
 from dns_api.operations.read.waiting import wait_for
 from dns_api.standalone.up.config import SERVER_NAME
+from lib.base.address import join_host_port, split_host_port
 from lib.base.http_server import is_loopback
 from lib.kube.client import Client
 from lib.kube.errors import AlreadyExists, KubeError, NotFound
@@ -115,17 +116,20 @@ def _api_url(own_url: str, server: NewServer) -> str:
     """Return the API server's URL as the new server sees it."""
     own = urlsplit(own_url)
     if server.api is not None:
-        has_port = ":" in server.api.rpartition("]")[2]
-        return f"https://{server.api}" if has_port else f"https://{server.api}:{own.port or 443}"
+        try:
+            host, port = split_host_port(server.api)
+        except ValueError as error:
+            raise CommandError(f"--api must be HOST or HOST:PORT, got {server.api!r}; {error}") from error
+        return f"https://{join_host_port(host, port or own.port or 443)}"
     peer = server.addresses[0].host
     if not is_loopback(own.hostname or "") or is_loopback(peer):
         return own_url
     is_v6 = ip_address(peer).version == 6
     try:
-        host = reachable_address("::" if is_v6 else "0.0.0.0", f"https://[{peer}]" if is_v6 else f"https://{peer}")
+        host = reachable_address("::" if is_v6 else "0.0.0.0", f"https://{join_host_port(peer, None)}")
     except OSError:
         raise CommandError(f"this machine has no route to {peer}; set --api to an address that it can reach") from None
-    return f"https://[{host}]:{own.port}" if is_v6 else f"https://{host}:{own.port}"
+    return f"https://{join_host_port(host, own.port)}"
 
 
 async def _require_listening(code: JoinCode) -> None:

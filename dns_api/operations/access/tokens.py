@@ -26,6 +26,7 @@ from dns_api.standalone.tokens import (
     secret_key,
 )
 from dns_api.standalone.up.kubeconfig import format_kubeconfig
+from lib.base.address import join_host_port, split_host_port
 from lib.base.http_server import is_loopback
 from lib.base.timestamp import format_time, utc_now
 from lib.base.tls import client_context
@@ -103,8 +104,16 @@ def _validate(request: TokenRequest) -> None:
         raise InputError("group", f"the group {group!r} is invalid", "give one group, as your proxy sends it")
     if request.api and group:
         raise InputError("api", "a group gets no kubeconfig", "leave out the API address")
-    if request.api and not re.fullmatch(r"([a-zA-Z0-9.-]+|\[[0-9a-fA-F:]+\])(:\d{1,5})?", request.api):
-        raise InputError("api", f"the API address {request.api!r} is invalid", "use HOST or HOST:PORT")
+    if request.api:
+        _parse_api_address(request.api)
+
+
+def _parse_api_address(text: str) -> tuple[str, int | None]:
+    with suppress(ValueError):
+        host, port = split_host_port(text)
+        if re.fullmatch("[a-zA-Z0-9.:-]+", host):
+            return host, port
+    raise InputError("api", f"the API address {text!r} is invalid", "use HOST or HOST:PORT")
 
 
 def parse_expiry(text: str) -> str:
@@ -152,7 +161,8 @@ async def _find_api_url(client: Client, api: str, ca_pem: str, notes: list[str])
     """Return the URL at which other machines reach the API. Its own kubeconfig has loopback in place of a wildcard."""
     own = urlsplit(client.url)
     if api:
-        return f"https://{api}" if ":" in api.rpartition("]")[2] else f"https://{api}:{own.port or 443}"
+        host, port = _parse_api_address(api)
+        return f"https://{join_host_port(host, port or own.port or 443)}"
     if not is_loopback(own.hostname or ""):
         return client.url
     with suppress(OSError, KubeError):

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from lib.base import system
+from lib.base.address import split_host_port
 from lib.zonemodel.name import to_wire
 from lib.zonemodel.presentation import format_name, format_type
 from lib.zonemodel.protocol.client import Budget, Client, PrimaryError
@@ -25,7 +26,12 @@ class TransferError(Exception):
 
 def resolve_server(text: str) -> Address:
     """Resolve HOST, HOST:PORT or [HOST]:PORT. Raises TransferError."""
-    host, port = _split_host_port(text)
+    try:
+        host, port = split_host_port(text)
+    except ValueError as error:
+        syntax = "HOST[:PORT], such as 127.0.0.1:1053 or [::1]:1053"
+        raise TransferError(f"server must be {syntax}, got {text!r}; {error}") from error
+    port = port or _DEFAULT_PORT
     try:
         family, _, _, _, address = socket.getaddrinfo(host, port, type=socket.SOCK_DGRAM)[0]
     except (socket.gaierror, UnicodeError) as error:
@@ -51,19 +57,6 @@ def transfer_zone(zone: str, server: Address, key: TsigKey | None, timeout_s: fl
     for owner, code, ttl_s, rdata in found.records:
         lines.append(f"{format_name(owner)} {ttl_s} IN {format_type(code)} {format_rdata(code, rdata)}\n")
     return "".join(lines)
-
-
-def _split_host_port(text: str) -> tuple[str, int]:
-    if text.startswith("["):
-        host, _, rest = text[1:].partition("]")
-        port = rest.removeprefix(":")
-    elif text.count(":") == 1:
-        host, _, port = text.partition(":")
-    else:
-        host, port = text, ""
-    if port and not (port.isascii() and port.isdigit() and 0 < int(port) < 65536):
-        raise TransferError(f"server must be HOST[:PORT], such as 127.0.0.1:1053 or [::1]:1053, got {text!r}")
-    return host, int(port) if port else _DEFAULT_PORT
 
 
 def read_tsig_key(files: Path | None, name: str | None) -> TsigKey | None:

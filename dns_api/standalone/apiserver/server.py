@@ -39,6 +39,7 @@ from dns_api.standalone.registry import Registry
 from dns_api.standalone.status import ApiError, unavailable
 from dns_api.standalone.store.history import DEFAULT_LIMITS, StoreLimits
 from dns_api.standalone.store.store import Store
+from lib.base.address import join_host_port
 from lib.base.http_server import HttpLimits, HttpListener
 from lib.kube.transport import TransportFactory
 
@@ -92,8 +93,7 @@ class ApiListener(ABC):
     def url(self) -> str:
         """The URL for clients. A wildcard listen address is replaced with loopback."""
         host = {"0.0.0.0": "127.0.0.1", "::": "::1", "": "127.0.0.1"}.get(self._host, self._host)
-        host = f"[{host}]" if ":" in host else host
-        return f"https://{host}:{self._port}"
+        return f"https://{join_host_port(host, self._port)}"
 
     @property
     def security(self) -> SecurityConfig:
@@ -119,7 +119,7 @@ class ApiListener(ABC):
                 if error.errno == errno.EADDRINUSE
                 else f"cannot be used: {error.strerror}"
             )
-            raise ListenError(f"address {self._host}:{self._port} {problem}") from error
+            raise ListenError(f"address {join_host_port(self._host, self._port)} {problem}") from error
         self._port = self._listener.port
 
     async def __aenter__(self) -> Self:

@@ -125,7 +125,7 @@ spec:
                     items:
                       type: string
                       description: 'An IP address with an optional port (default 53). Append #<name> to sign with a TSIG key.'
-                      pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})(#[a-z0-9_./-]+)?$
+                      pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|([0-9A-Fa-f]{0,4}:){2,8}[0-9A-Fa-f.]*)|([0-9]{1,3}([.][0-9]{1,3}){3}|\[([0-9]{1,3}([.][0-9]{1,3}){3}|([0-9A-Fa-f]{0,4}:){2,8}[0-9A-Fa-f.]*)\])(:0*([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]))?)(#[a-z0-9_./-]+)?$
               allowedPrimaries:
                 type: array
                 description: Addresses or prefixes from which secondary zones may be transferred. By default, there are none.
@@ -144,7 +144,7 @@ spec:
                 items:
                   type: string
                   description: An IP address with an optional port (default 53).
-                  pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})$
+                  pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|([0-9A-Fa-f]{0,4}:){2,8}[0-9A-Fa-f.]*)|([0-9]{1,3}([.][0-9]{1,3}){3}|\[([0-9]{1,3}([.][0-9]{1,3}){3}|([0-9A-Fa-f]{0,4}:){2,8}[0-9A-Fa-f.]*)\])(:0*([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]))?)$
               allowInternalAliasTargets:
                 type: boolean
                 description: Lets aliases in every namespace resolve to cluster names and private addresses. By default, cluster
@@ -211,7 +211,7 @@ spec:
                     items:
                       type: string
                       description: An IP address with an optional port (default 53).
-                      pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})$
+                      pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|([0-9A-Fa-f]{0,4}:){2,8}[0-9A-Fa-f.]*)|([0-9]{1,3}([.][0-9]{1,3}){3}|\[([0-9]{1,3}([.][0-9]{1,3}){3}|([0-9A-Fa-f]{0,4}:){2,8}[0-9A-Fa-f.]*)\])(:0*([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]))?)$
               unknownTTL:
                 type: integer
                 description: TTL in seconds that a RecordWithdrawal assumes for records that dns-api did not see. Defaults

@@ -27,7 +27,7 @@ def test_parse_duration_rejects_invalid_input(text: str) -> None:
     [("127.0.0.1:53", ("127.0.0.1", 53)), ("[::1]:0", ("::1", 0)), ("localhost:1", ("localhost", 1))],
 )
 def test_parse_address_returns_host_and_port(text: str, address: tuple[str, int]) -> None:
-    assert parse_address(text, "--dns") == address
+    assert parse_address(text, "--api", listening=True) == address
 
 
 @pytest.mark.parametrize("text", ["", ":53", "127.0.0.1", "127.0.0.1:", "::1:53", "127.0.0.1:65536", "[]:1", "a:٣"])

@@ -39,7 +39,7 @@ def test_peer_syntax_round_trips(text: str, target: Peer) -> None:
         "ns1.example",
         "192.0.2.1:0",
         "192.0.2.1:65536",
-        "[192.0.2.1]:53",
+        "[192.0.2.1:53",
         "192.0.2.1:",
         "1.2.3",
         "192.0.2.1#a..b",

@@ -22,6 +22,7 @@ from controllers.probe.address import Address
 from controllers.probe.client import has_route
 from controllers.probe.delegation import HostAddresses
 from controllers.providers.shared.health.networks import AllowedNetworks
+from lib.base.address import join_host_port
 
 MAX_LINE_BYTES: Final = 8192
 MAX_INTERIM_LINES: Final = 64
@@ -199,9 +200,8 @@ async def _exchange(address: str, target: Target) -> Result:
 
 
 def build_request(address: str, target: Target) -> bytes:
-    host = target.host or (f"[{address}]" if ":" in address else address)
-    if target.port != DEFAULT_PORTS[target.protocol]:
-        host += f":{target.port}"
+    port = None if target.port == DEFAULT_PORTS[target.protocol] else target.port
+    host = join_host_port(target.host or address, port)
     headers = f"Host: {host}\r\nUser-Agent: dns-api-health-check\r\nAccept: */*\r\nConnection: close\r\n"
     return f"GET {target.path} HTTP/1.1\r\n{headers}\r\n".encode()
 

@@ -32,7 +32,7 @@ def errors(spec: Any, old: Any = None, contract: Contract | None = None) -> list
         ({"secondary": {}}, ["spec.secondary.primaries"]),
         ({"secondary": {"primaries": [f"192.0.2.{each}" for each in range(9)]}}, ["spec.secondary.primaries"]),
         (
-            {"secondary": {"primaries": ["ns.example.net", "::1", "1.1.1.1:0", "fe80::1%a", "[1.1.1.1]:53"]}},
+            {"secondary": {"primaries": ["ns.example.net", "::1", "1.1.1.1:0", "fe80::1%a", "[1.1.1.1]53"]}},
             [f"spec.secondary.primaries[{n}]" for n in (0, 2, 3, 4)],
         ),
         ({"secondary": {"primaries": ["192.0.2.1", "192.0.2.1:53"]}}, ["spec.secondary.primaries[1]"]),

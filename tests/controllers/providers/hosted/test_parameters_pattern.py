@@ -45,7 +45,7 @@ WRONG: list[tuple[dict[str, Any], set[str]]] = [
     ),
     ({"nameServers": SERVERS, "soa": {"mname": "a..b", "rname": "me@dns.test"}}, {"soa.mname", "soa.rname"}),
     (
-        {"nameServers": SERVERS, "transfer": {"allow": ["any", "key:", "10.0.0.0/x"], "notify": ["host:53", "[::1]"]}},
+        {"nameServers": SERVERS, "transfer": {"allow": ["any", "key:", "10.0.0.0/x"], "notify": ["host:53", "[::1"]}},
         {"transfer.allow[0]", "transfer.allow[1]", "transfer.allow[2]", "transfer.notify[0]", "transfer.notify[1]"},
     ),
 ]
