@@ -20,7 +20,7 @@ from controllers.providers.cloudflare.errors import (
     ThrottledError,
 )
 from controllers.providers.cloudflare.errors import UnavailableError as ApiUnavailableError
-from controllers.providers.cloudflare.importer import convert_records
+from controllers.providers.cloudflare.live_zone import convert_records
 from controllers.providers.shared.source_zone import SourceZone
 from lib.base.ratelimit import RateLimiter
 from lib.zonemodel.name import Fqdn

@@ -37,7 +37,7 @@ from controllers.providers.route53.errors import (
     ServiceUnavailableError,
 )
 from controllers.providers.route53.identity.resource import IdentitySpec
-from controllers.providers.route53.importer import convert_record_sets
+from controllers.providers.route53.live_zone import convert_record_sets
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from controllers.providers.shared.lifecycle.model import BatchSize, Listing
 from controllers.providers.shared.source_zone import SourceZone

@@ -17,7 +17,7 @@ from lib.zonemodel.name import OwnerName, WireName, is_within
 from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.rrset import RRset, ZoneData
-from lib.zonemodel.zonefile.reader import Location, UnparsedRecord, parse_origin
+from lib.zonemodel.zonefile.reader import Location, parse_origin
 
 ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
 ALIAS_TTL_S: Final = 60
@@ -139,37 +139,11 @@ class SourceZone:
         return cls(origin, provider=provider, zone_id=zone_id)
 
     @classmethod
-    def from_zone(cls, zone: ZoneData, unparsed: Iterable[UnparsedRecord] = ()) -> SourceZone:
-        """Build a SourceZone from a parsed master file.
-
-        `unparsed` has the lines that the parser did not understand. The ALIAS and ANAME lines among them become
-        aliases, and the other lines are reported as skipped.
-        """
+    def from_zone(cls, zone: ZoneData) -> SourceZone:
         source = cls(zone.origin, list(zone.rrsets), list(zone.warnings))
         for (owner, code), comments in zone.comments.items():
             source.add_comments(owner, type_name(code), comments)
-        for record in unparsed:
-            with source.skip_on_error(source.relative(record.owner) if record.owner else UNKNOWN_NAME, record.type):
-                source._add_alias_line(record)
         return source
-
-    def _add_alias_line(self, record: UnparsedRecord) -> None:
-        """Read `ALIAS TARGET [KEY=VALUE ...]`, which `dns-api zone export` writes."""
-        is_alias = record.type in ("ALIAS", "ANAME") and record.fields
-        if not is_alias or not record.owner or not is_within(record.owner, self.origin):
-            raise record.error
-        target, *pairs = record.fields
-        settings: dict[str, Any] = {}
-        for name, equals, value in (each.partition("=") for each in pairs):
-            if not equals:
-                raise record.error
-            settings[name] = {"true": True, "false": False}.get(value, value)
-        types = [RecordType(settings.pop("type"))] if "type" in settings else ADDRESS_TYPES
-        # A line without a TTL gets the default. A TTL of 0 means that the alias has no TTL of its own.
-        ttl_s = ALIAS_TTL_S if record.ttl_s is None else record.ttl_s or None
-        self.add_alias(record.owner, ttl_s, dns.name.from_text(target, record.origin), types, settings)
-        for kind in types:
-            self.add_comments(record.owner, kind, [record.comment])
 
     @property
     def label(self) -> str:

@@ -9,7 +9,7 @@ from controllers.providers.shared.zone_access import MissingCredentialsError, Zo
 
 
 def _open_zone(zone_id: str) -> AbstractAsyncContextManager[ZoneBackend]:
-    from controllers.providers.webhook.importer import open_webhook_zone  # needs the manager's libraries
+    from controllers.providers.webhook.live_zone import open_webhook_zone  # needs the manager's libraries
 
     domain, _, url = zone_id.partition("@")
     if not domain or not url.startswith(("http://", "https://")):

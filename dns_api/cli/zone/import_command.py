@@ -33,6 +33,7 @@ from dns_api.cli.zone.own_id import find_own_id
 from dns_api.operations.change.builder import ImportTarget, ZoneImportError, zone_object_name
 from dns_api.operations.diagnose.verify import VerifyRequest
 from dns_api.operations.imports.formats.master_file import read_master_text
+from dns_api.operations.imports.formats.sources import STANDARD_INPUT, FoundZones, read_piped_zones, read_zones
 from dns_api.operations.imports.fragment import format_merge_warning
 from dns_api.operations.imports.importer import (
     ZoneImport,
@@ -44,7 +45,6 @@ from dns_api.operations.imports.importer import (
     import_zone,
     zone_domain,
 )
-from dns_api.operations.imports.sources import STANDARD_INPUT, FoundZones, read_piped_zones, read_zones
 from dns_api.operations.imports.zone_transfer import TransferError, read_tsig_key, resolve_server, transfer_zone
 from dns_api.operations.output.errors import CommandError, format_api_error
 from dns_api.operations.output.files import require_other_file

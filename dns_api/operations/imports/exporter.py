@@ -17,11 +17,12 @@ from controllers.api.server_group import PRIVATE_GROUP
 from controllers.api.traits import traits_of
 from controllers.core.providercontract.contract import Contract
 from controllers.core.webhook.claims import validate_record_set
-from controllers.providers.cloudflare import importer as cloudflare
+from controllers.providers.cloudflare.live_zone import AUTO_TTL_S, Settings
 from controllers.providers.hosted.config import CONTROLLER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader
 from dns_api.operations.change.admission import SharedNameRules, find_contract
 from dns_api.operations.change.builder import ApexError, head_from_parameters, head_from_server_names
+from dns_api.operations.imports.formats import cloudflare
 from dns_api.operations.read.conditions import is_waiting_fallback
 from dns_api.operations.read.objects import at_active_place
 from dns_api.operations.read.published import assemble_zone
@@ -175,7 +176,7 @@ def _format_omitted(members: Iterable[ReadOnlyManifest]) -> Iterator[str]:
 
 
 def _to_record_set(record: Record) -> HostedRecordSet:
-    return HostedRecordSet.model_validate(record.manifest["spec"] | {"ttl": record.ttl or cloudflare.AUTO_TTL_S})
+    return HostedRecordSet.model_validate(record.manifest["spec"] | {"ttl": record.ttl or AUTO_TTL_S})
 
 
 def _has_settings(record: Record) -> bool:
@@ -186,8 +187,8 @@ def _comment_with_settings(record: Record) -> str:
     """Return a record's comment, followed by the settings that the record has at Cloudflare."""
     comment = _comment(record.manifest)
     if not _has_settings(record):
-        return cloudflare.format_comment(cloudflare.Settings(comment=comment))  # A comment can look like a setting.
-    settings = cloudflare.Settings(
+        return cloudflare.format_comment(Settings(comment=comment))  # A comment can look like a setting.
+    settings = Settings(
         auto_ttl=record.has_automatic_ttl,
         proxied=record.is_proxied if record.type in PROXIABLE_TYPES else None,
         tags=tuple(record.options.get("tags") or ()),

@@ -21,19 +21,13 @@ from lib.zonemodel.zonefile.legacy_types import format_rdata
 from lib.zonemodel.zonefile.reader import (
     Location,
     ParsedRecord,
-    UnparsedRecord,
-    ZoneFileError,
     ZoneReader,
-    fallback_ttl,
     parse_origin,
     read_file,
 )
 from lib.zonemodel.zonefile.scope import NO_FILES, ReadScope
 
-UNSTATED_TTL_S: Final = MAX_TTL_S + 1
-"""Marks a record of a fragment that has no TTL. No text can state this TTL, and any stated TTL in the set is lower."""
-
-_SINGLETON_TYPES: Final = {SOA: "SOA", CNAME: "CNAME", DNAME: "DNAME"}
+SINGLETON_TYPES: Final = {SOA: "SOA", CNAME: "CNAME", DNAME: "DNAME"}
 
 
 def read_zone_file(path: Path, origin: str | None, scope: ReadScope | None = None) -> ZoneData:
@@ -47,7 +41,7 @@ def read_zone_file(path: Path, origin: str | None, scope: ReadScope | None = Non
 
 
 @dataclass(slots=True)
-class _MutableRRset:
+class MutableRRset:
     """An RRset under construction. `rdatas` maps canonical RDATA to its first occurrence in the file."""
 
     ttl_s: int
@@ -56,53 +50,23 @@ class _MutableRRset:
     comments: list[str] = field(default_factory=list)
 
 
+RRsets = dict[tuple[WireName, int], MutableRRset]
+
+
 def parse_zone_text(
-    text: str,
-    origin: str | None,
-    name: str,
-    unparsed: list[UnparsedRecord] | None = None,
-    directory: Path | None = None,
-    scope: ReadScope = NO_FILES,
+    text: str, origin: str | None, name: str, directory: Path | None = None, scope: ReadScope = NO_FILES
 ) -> ZoneData:
-    """Parse master file text like `read_zone_file`. `name` is for error messages, and $INCLUDE needs a `directory`.
-
-    If `unparsed` is given, invalid entries that are safe to skip are appended to it. That can include the SOA record.
-    """
+    """Parse master file text like `read_zone_file`. `name` is for error messages, and $INCLUDE needs a `directory`."""
     apex = None if origin is None else parse_origin(origin, Location(name, 1))
+    sets: RRsets = {}
     warnings: list[str] = []
-    sets = _read_sets(ZoneReader(text, name, apex, directory, scope=scope, unparsed=unparsed), unparsed, warnings)
+    for record in ZoneReader(text, name, apex, directory, scope=scope).records():
+        add_record(sets, record, warnings)
     explicit_origin = None if apex is None else WireName(apex.to_digestable())
-    wire_apex = None if unparsed is None else _recover_apex(sets, explicit_origin, unparsed)
-    wire_apex = wire_apex or _find_apex(sets, explicit_origin, Location(name, text.count("\n") + 1))
-    return _build_zone(sets, wire_apex, warnings)
+    return build_zone(sets, find_apex(sets, explicit_origin, Location(name, text.count("\n") + 1)), warnings)
 
 
-def parse_fragment(text: str, origin: str, name: str, unparsed: list[UnparsedRecord]) -> ZoneData:
-    """Parse some records of the zone `origin` like `parse_zone_text`, but require neither an SOA record nor TTLs.
-
-    If neither a record set's lines nor a $TTL directive give it a TTL, the record set gets UNSTATED_TTL_S.
-    """
-    apex = parse_origin(origin, Location(name, 1))
-    warnings: list[str] = []
-    reader = ZoneReader(text, name, apex, None, ttl=fallback_ttl(UNSTATED_TTL_S), unparsed=unparsed)
-    return _build_zone(_read_sets(reader, unparsed, warnings), WireName(apex.to_digestable()), warnings)
-
-
-def _read_sets(
-    reader: ZoneReader, unparsed: list[UnparsedRecord] | None, warnings: list[str]
-) -> dict[tuple[WireName, int], _MutableRRset]:
-    sets: dict[tuple[WireName, int], _MutableRRset] = {}
-    for record in reader.records():
-        try:
-            _add_record(sets, record, warnings)
-        except ZoneFileError as error:
-            if unparsed is None:
-                raise
-            unparsed.append(UnparsedRecord(record.owner, _SINGLETON_TYPES[record.rdtype], error))
-    return sets
-
-
-def _build_zone(sets: dict[tuple[WireName, int], _MutableRRset], wire_apex: WireName, warnings: list[str]) -> ZoneData:
+def build_zone(sets: RRsets, wire_apex: WireName, warnings: list[str]) -> ZoneData:
     skipped = _drop_out_of_zone(sets, wire_apex, warnings)
     rrsets = (
         RRset(owner, rdtype, each.ttl_s, tuple(each.rdatas[key] for key in sorted(each.rdatas)))
@@ -112,11 +76,11 @@ def _build_zone(sets: dict[tuple[WireName, int], _MutableRRset], wire_apex: Wire
     return ZoneData(wire_apex, tuple(rrsets), tuple(warnings), skipped, comments)
 
 
-def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedRecord, warnings: list[str]) -> None:
+def add_record(sets: RRsets, record: ParsedRecord, warnings: list[str]) -> None:
     rrset = sets.get((record.owner, record.rdtype))
     if rrset is None:
-        rrset = sets[record.owner, record.rdtype] = _MutableRRset(record.ttl_s, record.location)
-    elif record.canonical not in rrset.rdatas and (kind := _SINGLETON_TYPES.get(record.rdtype)) is not None:
+        rrset = sets[record.owner, record.rdtype] = MutableRRset(record.ttl_s, record.location)
+    elif record.canonical not in rrset.rdatas and (kind := SINGLETON_TYPES.get(record.rdtype)) is not None:
         first = f"the first is at {rrset.location}"
         raise record.location.error(f"a second {kind} record at {format_name(record.owner)} is not allowed; {first}")
     rrset.rdatas.setdefault(record.canonical, record.rdata)
@@ -125,7 +89,7 @@ def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedR
     if record.ttl_s == rrset.ttl_s:
         return
     min_ttl_s = min(record.ttl_s, rrset.ttl_s)
-    are_both_stated = UNSTATED_TTL_S not in (record.ttl_s, rrset.ttl_s)
+    are_both_stated = max(record.ttl_s, rrset.ttl_s) <= MAX_TTL_S  # A higher value stands for a missing TTL.
     # Each signature has the TTL of the set that it covers (RFC 4034 section 3).
     if are_both_stated and record.rdtype != RRSIG:
         kind = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(record.rdtype))
@@ -136,52 +100,7 @@ def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedR
     rrset.ttl_s = min_ttl_s
 
 
-def _recover_apex(
-    sets: dict[tuple[WireName, int], _MutableRRset], explicit_origin: WireName | None, unparsed: list[UnparsedRecord]
-) -> WireName | None:
-    """Find the apex despite invalid SOA records, and move the SOA records at other names from `sets` to `unparsed`.
-
-    Returns None if the apex is ambiguous, which `_find_apex` then reports.
-
-    Raises:
-        ZoneFileError: An invalid record is the likely reason why there is no usable SOA record.
-    """
-    valid_owners = [owner for owner, rdtype in sets if rdtype == SOA]
-    invalid_soas = [each for each in unparsed if each.type == "SOA"]
-    owners = valid_owners + _presumed_owners(invalid_soas, explicit_origin)
-
-    apex = explicit_origin or _topmost(owners)
-    if apex is not None and apex in owners:
-        misplaced = [owner for owner in valid_owners if owner != apex]
-        for owner in misplaced:
-            error = sets.pop((owner, SOA)).location.error(f"an SOA record must be at the origin {format_name(apex)}")
-            unparsed.append(UnparsedRecord(owner, "SOA", error))
-        return apex
-
-    # "The zone has no SOA record" would hide the real mistake. If nothing was parsed, any error can be the cause.
-    causes = invalid_soas if sets else unparsed
-    if causes and not valid_owners:
-        raise causes[0].error
-    return None
-
-
-def _presumed_owners(records: list[UnparsedRecord], origin: WireName | None) -> list[WireName]:
-    """Return the owners of invalid records. If even the owner is unreadable, assume that it is the origin."""
-    owners = (record.owner or origin for record in records)
-    return [owner for owner in owners if owner is not None]
-
-
-def _topmost(names: list[WireName]) -> WireName | None:
-    """Return the name that all the others are at or below, if there is one."""
-    for top in names:
-        if all(is_within(each, top) for each in names):
-            return top
-    return None
-
-
-def _find_apex(
-    sets: dict[tuple[WireName, int], _MutableRRset], explicit_origin: WireName | None, end: Location
-) -> WireName:
+def find_apex(sets: RRsets, explicit_origin: WireName | None, end: Location) -> WireName:
     """Return the owner of the SOA record, which must be unique and match `explicit_origin` if given."""
     owners = [(owner, rrset.location) for (owner, rdtype), rrset in sets.items() if rdtype == SOA]
     if not owners:
@@ -197,9 +116,7 @@ def _find_apex(
     return owner
 
 
-def _drop_out_of_zone(
-    sets: dict[tuple[WireName, int], _MutableRRset], apex: WireName, warnings: list[str]
-) -> tuple[tuple[WireName, int], ...]:
+def _drop_out_of_zone(sets: RRsets, apex: WireName, warnings: list[str]) -> tuple[tuple[WireName, int], ...]:
     """Remove out-of-zone RRsets with a warning, and return their owners and types."""
     outside = [key for key in sets if not is_within(key[0], apex)]
     if outside:

@@ -7,11 +7,7 @@ import io
 import json
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import astuple, dataclass, replace
-from difflib import get_close_matches
-from functools import cached_property
-from itertools import accumulate
 from pathlib import Path
 from typing import Final, cast
 
@@ -36,8 +32,6 @@ _MAX_QUOTED_LENGTH: Final = 100
 _TRAILING_TOKEN: Final = re.compile(r'expected EOL or EOF, got \d+ (".*")')
 _LINE_END: Final = re.compile(r"\r\n|\r|\n")
 _RAW_OCTET: Final = re.compile(r"\\\\|\\?([\udc80-\udcff])")
-# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
-_BALANCED_QUOTES: Final = re.compile(r'(?:\\.?|[^";]|"(?:\\.|[^"]|(?!))*+"|(?!))*+(?:;.*)?')
 _RDATA_SYNTAX: Final = {
     "A": "one IPv4 address such as 192.0.2.1",
     "AAAA": "one IPv6 address such as 2001:db8::1",
@@ -93,32 +87,6 @@ def describe_error(error: Exception) -> str:
     return text[0].lower() + text[1:] if text[1:2].islower() else text
 
 
-class _Lines:
-    """The lines of a file, numbered from 1. They are split only once, however many of them have errors."""
-
-    def __init__(self, text: str) -> None:
-        self._lines = _LINE_END.split(text)
-        self._ends = list(accumulate(len(line) + 1 for line in self._lines))
-        self._file = io.StringIO("\n".join(self._lines))
-
-    def get(self, number: int) -> str:
-        return self._lines[number - 1] if number <= len(self._lines) else ""
-
-    def quote(self, number: int) -> str:
-        """Quote and truncate a line for an error message."""
-        stripped = self.get(number).strip()
-        return repr(stripped if len(stripped) <= _MAX_QUOTED_LENGTH else f"{stripped[:_MAX_QUOTED_LENGTH]}...")
-
-    def find_quoted_after(self, number: int) -> str:
-        """Return the next line that has a quotation mark, or an empty one."""
-        later = (self._lines[index] for index in range(number, len(self._lines)))
-        return next((line for line in later if '"' in line), "")
-
-    def seek_after(self, number: int) -> io.StringIO:
-        self._file.seek(self._ends[number - 1])
-        return self._file
-
-
 MAX_INCLUDE_DEPTH: Final = 8
 MAX_RDATA_OCTETS: Final = 65535
 
@@ -138,23 +106,13 @@ class ParsedRecord:
     comment: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class UnparsedRecord:
-    """A skipped entry. `owner` is None if it has no valid one. `origin` completes relative names in `fields`."""
-
-    owner: WireName | None
-    type: str
-    error: ZoneFileError
-    ttl_s: int | None = None
-    fields: tuple[str, ...] = ()
-    origin: dns.name.Name | None = None
-    comment: str = ""
-
-
-class _Tokenizer(BoundedTokenizer):
+class EntryTokenizer(BoundedTokenizer):
     """A tokenizer that remembers the comment at the end of the last entry."""
 
     comment = ""
+
+    def __init__(self, text: str | io.StringIO, name: str) -> None:
+        super().__init__(text, name, _ASCII_ONLY)
 
     def get_eol_as_token(self) -> dns.tokenizer.Token:
         token = super().get_eol_as_token()
@@ -176,7 +134,7 @@ _ASCII_ONLY: Final = _AsciiOnly()  # type: ignore[no-untyped-call]  # dnspython 
 
 
 @dataclass(slots=True)
-class _TtlState:
+class TtlState:
     """The sources of a default TTL, in order of precedence. Shared with included files."""
 
     default_s: int | None = None
@@ -186,11 +144,6 @@ class _TtlState:
     @property
     def implied_s(self) -> int | None:
         return next((each for each in (self.default_s, self.last_s, self.soa_minimum_s) if each is not None), None)
-
-
-def fallback_ttl(ttl_s: int) -> _TtlState:
-    """Return the TTL state of a reader in which a record without a TTL gets `ttl_s`, unless the text has a $TTL."""
-    return _TtlState(default_s=ttl_s)
 
 
 def read_file(path: Path, name: str, scope: ReadScope, location: Location | None = None) -> str:
@@ -249,30 +202,37 @@ class ZoneReader:
         directory: Path | None,
         *,
         scope: ReadScope = NO_FILES,
-        depth: int = 0,
-        ttl: _TtlState | None = None,
-        unparsed: list[UnparsedRecord] | None = None,
+        ttl: TtlState | None = None,
     ) -> None:
-        self._unparsed = unparsed
+        self._scope = scope
+        self._depth = 0
+        self._ttl = ttl or TtlState()
+        self._owner: dns.name.Name | None = None
+        self._open(text, name, origin, directory)
+
+    def _open(self, text: str, name: str, origin: dns.name.Name | None, directory: Path | None) -> None:
         self._text = text
         self._name = name
         self._origin = origin
         self._directory = directory
-        self._scope = scope
-        self._depth = depth
-        self._ttl = ttl or _TtlState()
-        self._tokens = _Tokenizer(text, name, _ASCII_ONLY)
-        self._owner: dns.name.Name | None = None
+        self._tokens = EntryTokenizer(text, name)
+        self._lines: list[str] = []
 
-    @cached_property
-    def _lines(self) -> _Lines:
-        return _Lines(self._text)
+    def _line(self, number: int) -> str:
+        """Return a line, numbered from 1. The text is split only once, however many of its lines have errors."""
+        self._lines = self._lines or _LINE_END.split(self._text)
+        return self._lines[number - 1] if number <= len(self._lines) else ""
+
+    def _quote(self, location: Location) -> str:
+        """Quote and truncate a line for an error message."""
+        stripped = self._line(location.line).strip()
+        return repr(stripped if len(stripped) <= _MAX_QUOTED_LENGTH else f"{stripped[:_MAX_QUOTED_LENGTH]}...")
 
     def records(self) -> Iterator[ParsedRecord]:
         """Yield every record in file order; raises ZoneFileError."""
         while True:
             location = Location(self._name, self._tokens.line_number)
-            start = None if self._unparsed is None else (copy.copy(self._tokens), self._tokens.file.tell())
+            self._begin_entry()
             try:
                 token = self._tokens.get(want_leading=True)
                 if token.is_eof():
@@ -284,80 +244,24 @@ class ZoneReader:
                 elif (record := self._parse_record(token, location)) is not None:
                     yield record
             except ZoneFileError as error:
-                self._skip_entry(start, error)
+                self._reject_entry(error)
             except Exception as error:  # noqa: BLE001 - dnspython also raises struct.error and others for bad input
                 allowed = f"NAME [TTL] [IN] TYPE DATA, {_DIRECTIVES}"
-                found = f"{self._lines.quote(location.line)} ({describe_error(error)})"
-                self._skip_entry(start, location.error(f"cannot parse {found}; expected one of {allowed}"))
+                found = f"{self._quote(location)} ({describe_error(error)})"
+                self._reject_entry(location.error(f"cannot parse {found}; expected one of {allowed}"))
 
-    def _skip_entry(self, start: tuple[_Tokenizer, int] | None, error: ZoneFileError) -> None:
-        """Report the entry at `start` as unparsed. Raise `error` if later entries could then be misread."""
-        if start is None or self._unparsed is None:
-            raise error
-        # Rewind, because the failed parser may have read past the end of the entry.
-        self._tokens, offset = start
-        self._tokens.file.seek(offset)
-        number = self._tokens.line_number
-        line = self._lines.get(number)
-        first = "".join(line.upper().split()[:1])
-        if first.startswith("$") and get_close_matches(first[:8], ("$ORIGIN", "$TTL", "$INCLUDE")):
-            raise error
-        try:
-            words, is_usable = [token.value for token in self._tokens.get_remaining()], True
-            self._tokens.get_eol_as_token()
-        except dns.exception.DNSException:
-            self._skip_line(number, error)
-            words, is_usable = line.partition(";")[0].split(), False
-        if line.startswith("$"):
-            self._unparsed.append(UnparsedRecord(None, first, error))
-            return
-        has_owner = line[0] not in " \t"
-        if has_owner:
-            words = words[1:]
-        ttl_s, is_ttl_valid = self._pop_ttl_and_class(words, Location(self._name, number))
-        kind = words[0].upper() if words else "record"
-        fields = tuple(words[1:]) if is_usable and is_ttl_valid else ()
-        owner = None if self._owner is None else WireName(self._owner.to_digestable())
-        self._unparsed.append(UnparsedRecord(owner, kind, error, ttl_s, fields, self._origin, self._tokens.comment))
+    def _begin_entry(self) -> None:
+        """Called before each entry, so that a subclass which continues after an error can return to this place."""
 
-    def _pop_ttl_and_class(self, words: list[str], location: Location) -> tuple[int | None, bool]:
-        """Remove the words before a skipped record's type. Return its TTL and whether every stated TTL was valid."""
-        ttl_s, is_valid = self._ttl.implied_s, True
-        while words and (words[0].upper() == "IN" or words[0][:1].isdigit()):
-            word = words.pop(0)
-            if word.upper() == "IN":
-                continue
-            ttl_s = None
-            precedes_class_or_type = bool(words) and words[0][:1].isalpha()
-            if precedes_class_or_type:
-                with suppress(ZoneFileError):
-                    ttl_s = _parse_ttl(word, location)
-            if ttl_s is None:
-                is_valid = False
-            # Without $TTL, later records inherit this TTL. If it is invalid, they must not get an older one.
-            self._ttl.last_s = ttl_s
-            self._ttl.soa_minimum_s = None
-        return ttl_s, is_valid
-
-    def _skip_line(self, number: int, error: ZoneFileError) -> None:
-        """Resume after a line that cannot be tokenized. Raise `error` if its entry could continue on later lines."""
-        line = self._lines.get(number)
-        continues = line.endswith("\\") or line.count("(") > line.count(")") or self._tokens.line_number > number + 1
-        if continues or not (
-            _BALANCED_QUOTES.fullmatch(line) or _BALANCED_QUOTES.fullmatch(self._lines.find_quoted_after(number))
-        ):
-            raise error
-        if line[0] in '")':
-            self._owner = None
-        self._tokens = _Tokenizer(self._lines.seek_after(number), self._name, _ASCII_ONLY)
-        self._tokens.line_number = number + 1
+    def _reject_entry(self, error: ZoneFileError) -> None:
+        raise error
 
     def _parse_directive(self, name: str, location: Location) -> Iterator[ParsedRecord]:
         if name == "$ORIGIN":
             self._origin = self._tokens.get_name(self._origin)
             self._tokens.get_eol_as_token()
         elif name == "$TTL":
-            self._ttl.default_s = _parse_ttl(self._tokens.get().value, location)
+            self._ttl.default_s = parse_ttl(self._tokens.get().value, location)
             self._tokens.get_eol_as_token()
         elif name == "$INCLUDE":
             yield from self._include(location)
@@ -378,28 +282,20 @@ class ZoneReader:
             raise location.error(f"$INCLUDE is nested more than {MAX_INCLUDE_DEPTH} levels deep")
         path = self._directory / file
         text = read_file(path, str(path), self._scope, location)
-        nested = ZoneReader(
-            text,
-            str(path),
-            origin,
-            path.parent,
-            scope=self._scope,
-            depth=self._depth + 1,
-            ttl=self._ttl,
-            unparsed=self._unparsed,
-        )
-        nested._owner = self._owner
+        nested = copy.copy(self)
+        nested._depth += 1
+        nested._open(text, str(path), origin, path.parent)
         yield from nested.records()
 
     def _generate(self, location: Location) -> Iterator[ParsedRecord]:
         self._tokens.get_remaining()
         self._tokens.get_eol_as_token()
-        _, *parts = self._lines.get(location.line).split(None, 2)
+        _, *parts = self._line(location.line).split(None, 2)
         try:
             if len(parts) < 2:
                 raise GenerateError(f"incomplete $GENERATE directive; expected {GENERATE_SYNTAX}")
             text = "\n".join(expand(parts[1], number) for number in parse_range(parts[0]))
-            nested = ZoneReader(text, self._name, self._origin, None, depth=self._depth + 1, ttl=self._ttl)
+            nested = ZoneReader(text, self._name, self._origin, None, ttl=self._ttl)
             yield from [replace(record, location=location) for record in nested.records()]
         except GenerateError as error:
             raise location.error(str(error)) from error
@@ -413,8 +309,7 @@ class ZoneReader:
                 return None
             self._tokens.unget(token)
             if self._owner is None:
-                subject = "the record" if self._unparsed else "the first record"
-                raise location.error(f"{subject} has no owner; start the line with a name or @")
+                raise location.error("the record has no owner; start the line with a name or @")
         else:
             self._owner = None  # If the name is invalid, indented lines must not inherit the previous one.
             self._owner = self._absolute_owner(first, location)
@@ -428,7 +323,7 @@ class ZoneReader:
         if ttl_s is None:
             ttl_s = self._ttl.implied_s
         if ttl_s is None:
-            found = self._lines.quote(location.line)
+            found = self._quote(location)
             raise location.error(f"no TTL in {found} and no default; add a TTL or a $TTL directive")
         wire = cast(bytes, rdata.to_wire())  # None only when a file to write to is given
         if len(wire) > MAX_RDATA_OCTETS:
@@ -449,11 +344,11 @@ class ZoneReader:
         while True:
             token = self._tokens.get()
             if not token.is_identifier():
-                found = self._lines.quote(location.line)
+                found = self._quote(location)
                 raise location.error(f"no record type in {found}; expected [TTL] [IN] TYPE DATA")
             text = token.value
             if ttl_s is None and text[0].isdigit():
-                ttl_s = self._ttl.last_s = _parse_ttl(text, location)
+                ttl_s = self._ttl.last_s = parse_ttl(text, location)
             elif not class_seen and (rdclass := _parse_class(text)) is not None:
                 class_seen = True
                 if rdclass != dns.rdataclass.IN:
@@ -470,7 +365,7 @@ class ZoneReader:
                 dns.rdataclass.IN, rdtype, self._tokens, self._origin, relativize=False, idna_codec=_ASCII_ONLY
             )
         except dns.exception.DNSException as error:
-            found = f"{self._lines.quote(location.line)} ({describe_error(error)})"
+            found = f"{self._quote(location)} ({describe_error(error)})"
             raise location.error(f"cannot parse {found}; expected {rdata_syntax(rdtype)}") from error
         if isinstance(rdata, SOA):
             self._ttl.soa_minimum_s = min(rdata.minimum, MAX_TTL_S)
@@ -481,12 +376,12 @@ def parse_entry(
     entry: bytes, origin: bytes | None, ttls: tuple[int | None, ...]
 ) -> tuple[list[tuple[WireName, int, int, bytes]], tuple[int | None, ...]]:
     """Parse one entry for the native parser. Return its records and the new default TTLs, or raise ZoneFileError."""
-    state = _TtlState(*ttls)
+    state = TtlState(*ttls)
     reader = ZoneReader(_decode(entry), "", dns.name.from_wire(origin, 0)[0] if origin else None, None, ttl=state)
     return [(each.owner, each.rdtype, each.ttl_s, each.rdata) for each in reader.records()], astuple(state)
 
 
-def _parse_ttl(text: str, location: Location) -> int:
+def parse_ttl(text: str, location: Location) -> int:
     try:
         ttl_s = parse_duration(text)
     except dns.ttl.BadTTL as error:

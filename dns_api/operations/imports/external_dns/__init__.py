@@ -1,5 +1,7 @@
 """The trial of a migration from external-dns. Nothing in this package writes to a cluster or a provider.
 
+Read `instances.py` first. The modules run in this order:
+
 | Module | Step |
 |---|---|
 | `instances` | Read the flags of each Deployment. |

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import dns.name
 
-from controllers.providers.route53.importer import convert_record_sets
+from controllers.providers.route53.live_zone import convert_record_sets
 from controllers.providers.shared.source_zone import SkipError, SkipReason, SourceZone, type_code
 from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.imports.formats.documents import is_true

@@ -13,8 +13,9 @@ from typing import Any, Final
 
 import dns.name
 
-from controllers.providers.cloudflare import importer as cloudflare
+from controllers.providers.cloudflare.live_zone import Settings, add_settings
 from controllers.providers.shared.source_zone import UNKNOWN_NAME, SkipError, SkipReason, SourceZone, type_code
+from dns_api.operations.imports.formats import cloudflare
 from dns_api.operations.input.values import parse_name
 from lib.zonemodel import rdtype
 from lib.zonemodel.name import WireName
@@ -88,7 +89,7 @@ def read_domain(domain: Document) -> SourceZone:
 def _add_group(source: SourceZone, owner: WireName, kind: str, records: Sequence[Document], meta: Document) -> None:
     if any(key in (each.get("meta") or {}) for each in records for key in _ROUTING_KEYS):
         raise SkipError(SkipReason.ROUTING, "routing policies and health checks are not imported")
-    ttl_s = cloudflare.add_settings(source, owner, kind, [_cloudflare_settings(each, meta) for each in records])
+    ttl_s = add_settings(source, owner, kind, [_cloudflare_settings(each, meta) for each in records])
     if kind == "R53_ALIAS":
         for each in records:
             _add_route53_alias(source, owner, ttl_s, each)
@@ -111,10 +112,10 @@ def _add_route53_alias(source: SourceZone, owner: WireName, ttl_s: int, record: 
     source.add_alias(owner, ttl_s, target, [RecordType(new.get("AliasType") or old["type"])], settings)
 
 
-def _cloudflare_settings(record: Document, domain_meta: Document) -> cloudflare.Settings:
+def _cloudflare_settings(record: Document, domain_meta: Document) -> Settings:
     meta = record.get("meta") or {}
     proxy = meta.get("cloudflare_proxy") or domain_meta.get("cloudflare_proxy_default")
-    return cloudflare.Settings(
+    return Settings(
         ttl_s=int(record.get("ttl") or DEFAULT_TTL_S),
         proxied=_PROXIED.get(str(proxy).lower()),
         tags=cloudflare.normalize_tags([each for each in meta.get("cloudflare_tags", "").split(",") if each]),

@@ -3,23 +3,34 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
+
+import dns.name
 
 from controllers.api.ttl import DEFAULT_TTL_S
-from controllers.providers.cloudflare import importer as cloudflare
-from controllers.providers.shared.source_zone import SkippedRecordSet, SkipReason, SourceZone, type_name
-from dns_api.operations.imports.formats import dig
+from controllers.providers.shared.source_zone import (
+    ADDRESS_TYPES,
+    ALIAS_TTL_S,
+    UNKNOWN_NAME,
+    SkippedRecordSet,
+    SkipReason,
+    SourceZone,
+    type_name,
+)
+from dns_api.operations.imports.formats import cloudflare, dig
+from dns_api.operations.imports.formats.recovery import UNSTATED_TTL_S, UnparsedRecord, parse_fragment, parse_whole_zone
 from dns_api.operations.imports.formats.unquoted import find_unquoted_policies
 from dns_api.operations.output.notices import warn
 from lib.base.text import pluralize
 from lib.zonemodel import rdtype
+from lib.zonemodel.name import is_within
+from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.rrset import ZoneData
-from lib.zonemodel.zonefile.codec import UNSTATED_TTL_S, parse_fragment, parse_zone_text
-from lib.zonemodel.zonefile.reader import Location, UnparsedRecord
+from lib.zonemodel.zonefile.reader import Location
 from lib.zonemodel.zonefile.scope import NO_FILES, ReadScope
 
 _SOA_OR_INCLUDE: Final = re.compile(r'^[^;"\n]*[ \t]SOA(\(|[ \t]+[^\s;])|^\$INCLUDE\s', re.IGNORECASE | re.MULTILINE)
@@ -83,7 +94,7 @@ def read_master_text(
         warn(str(error))
     unparsed: list[UnparsedRecord] = []
     source = _read_records(
-        text, name, lambda standard: parse_zone_text(standard, origin, name, unparsed, directory, scope), unparsed
+        text, name, lambda standard: parse_whole_zone(standard, origin, name, unparsed, directory, scope), unparsed
     )
     if all(each.rdtype != rdtype.SOA for each in source.rrsets):
         source.warnings.append(f"{name}: the serial is unknown; if the zone has secondaries, set soa.minSerial")
@@ -96,7 +107,7 @@ def _read_records(text: str, name: str, parse: Callable[[str], ZoneData], unpars
     text = _BELOW_AT_SIGN.sub(r"\1", dig.without_signatures(text))
     if cloudflare.is_export(text):
         zone = parse(cloudflare.repair_export(text))
-        source = SourceZone.from_zone(replace(zone, rrsets=(), warnings=(), comments={}), unparsed)
+        source = _build_source(replace(zone, rrsets=(), warnings=(), comments={}), unparsed)
         cloudflare.add_exported_records(source, zone)
     else:
         zone = parse(text)
@@ -112,6 +123,34 @@ def _read_records(text: str, name: str, parse: Callable[[str], ZoneData], unpars
         detail = "the export could not express it, so an existing record set is kept"
         source.skipped.append(SkippedRecordSet(owner, kind, SkipReason.ROUTING, detail))
     return source
+
+
+def _build_source(zone: ZoneData, unparsed: Iterable[UnparsedRecord]) -> SourceZone:
+    """The ALIAS and ANAME lines in `unparsed` become aliases, and its other lines are reported as skipped."""
+    source = SourceZone.from_zone(zone)
+    for record in unparsed:
+        with source.skip_on_error(source.relative(record.owner) if record.owner else UNKNOWN_NAME, record.type):
+            _add_alias_line(source, record)
+    return source
+
+
+def _add_alias_line(source: SourceZone, record: UnparsedRecord) -> None:
+    """Read `ALIAS TARGET [KEY=VALUE ...]`, which `dns-api zone export` writes."""
+    is_alias = record.type in ("ALIAS", "ANAME") and record.fields
+    if not is_alias or not record.owner or not is_within(record.owner, source.origin):
+        raise record.error
+    target, *pairs = record.fields
+    settings: dict[str, Any] = {}
+    for name, equals, value in (each.partition("=") for each in pairs):
+        if not equals:
+            raise record.error
+        settings[name] = {"true": True, "false": False}.get(value, value)
+    types = [RecordType(settings.pop("type"))] if "type" in settings else ADDRESS_TYPES
+    # A line without a TTL gets the default. A TTL of 0 means that the alias has no TTL of its own.
+    ttl_s = ALIAS_TTL_S if record.ttl_s is None else record.ttl_s or None
+    source.add_alias(record.owner, ttl_s, dns.name.from_text(target, record.origin), types, settings)
+    for kind in types:
+        source.add_comments(record.owner, kind, [record.comment])
 
 
 def _find_stray_values(zone: ZoneData, source: SourceZone) -> Iterator[SkippedRecordSet]:
@@ -133,7 +172,7 @@ def _without_cli53_extensions(zone: ZoneData, unparsed: list[UnparsedRecord]) ->
     plain = tuple(each for each in zone.rrsets if (each.owner, type_name(each.rdtype)) not in keys)
     # The parser has rejected every CNAME of such a policy but the first, which is not a mistake in the file.
     invalid = [each for each, kind in lines if (each.owner, kind) not in keys]
-    source = SourceZone.from_zone(replace(zone, rrsets=plain), invalid)
+    source = _build_source(replace(zone, rrsets=plain), invalid)
     for owner, kind in sorted(keys):
         detail = "cli53's routing and aliases are not read; use `dns-api zone import --route53`"
         source.skipped.append(SkippedRecordSet(source.relative(owner), kind, SkipReason.ROUTING, detail))

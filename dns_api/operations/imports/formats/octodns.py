@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import dns.name
 
-from controllers.providers.cloudflare import importer as cloudflare
+from controllers.providers.cloudflare.live_zone import Settings, add_settings
 from controllers.providers.shared.source_zone import (
     ADDRESS_TYPES,
     ALIAS_TTL_S,
@@ -20,6 +20,7 @@ from controllers.providers.shared.source_zone import (
     type_code,
 )
 from dns_api.operations.change.builder import ZoneImportError
+from dns_api.operations.imports.formats import cloudflare
 from dns_api.operations.imports.formats.documents import is_null, is_true, load_yaml
 from dns_api.operations.imports.formats.octodns_routing import add_routed
 from dns_api.operations.input.values import parse_name
@@ -181,7 +182,7 @@ def _add_entry(source: SourceZone, entry: Entry, kind: str) -> None:
         (value,) = [each for each in entry.values if each["type"] == kind]
         _add_route53_alias(source, owner, entry.ttl_s, value)
         return
-    ttl_s = cloudflare.add_settings(source, owner, entry.type, [_cloudflare_settings(entry)])
+    ttl_s = add_settings(source, owner, entry.type, [_cloudflare_settings(entry)])
     if "dynamic" in entry.data or "geo" in entry.data:
         add_routed(source, owner, ttl_s, entry.data, entry.values)
     elif entry.type == "ALIAS":
@@ -194,9 +195,9 @@ def _add_entry(source: SourceZone, entry: Entry, kind: str) -> None:
             _report_unjoined_strings(source, entry)
 
 
-def _cloudflare_settings(entry: Entry) -> cloudflare.Settings:
+def _cloudflare_settings(entry: Entry) -> Settings:
     options = dict(dict(entry.data.get("octodns", {})).get("cloudflare", {}))
-    return cloudflare.Settings(
+    return Settings(
         ttl_s=entry.ttl_s,
         auto_ttl=is_true(options.get("auto-ttl")),
         proxied=None if is_null(options.get("proxied")) else is_true(options["proxied"]),

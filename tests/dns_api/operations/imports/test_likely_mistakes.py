@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from dns_api.operations.imports.formats.master_file import read_master_text
+from dns_api.operations.imports.formats.sources import read_zones
 from dns_api.operations.imports.importer import import_zone
-from dns_api.operations.imports.sources import read_zones
 from tests.dns_api.operations.objects import IMPORT_TARGET
 
 pytestmark = pytest.mark.usefixtures("own_namespace")

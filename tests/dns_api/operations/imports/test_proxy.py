@@ -7,9 +7,10 @@ from dataclasses import replace
 import pytest
 
 from controllers.providers.cloudflare.config import BINDING
-from controllers.providers.cloudflare.importer import Settings, format_comment, parse_comment
+from controllers.providers.cloudflare.live_zone import Settings
 from dns_api.operations.imports.convergence import plan_records
 from dns_api.operations.imports.exporter import ExportOptions, export_zone
+from dns_api.operations.imports.formats.cloudflare import format_comment, parse_comment
 from dns_api.operations.imports.formats.master_file import read_pasted_text
 from dns_api.operations.imports.fragment import merge_fragment
 from dns_api.operations.imports.importer import import_zone

@@ -14,8 +14,8 @@ from typing import Final
 import pytest
 import yaml
 
+from dns_api.operations.imports.formats.sources import read_piped_zones
 from dns_api.operations.imports.pruning import PrunedShare
-from dns_api.operations.imports.sources import read_piped_zones
 from lib.base import system
 from tests.dns_api.cli.command import Cli, Result
 from tests.dns_api.operations.imports import source_texts as texts

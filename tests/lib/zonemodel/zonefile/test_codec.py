@@ -266,7 +266,7 @@ INVALID_ZONES = [
     (HEAD + "a MX 10 bücher", 4, "write it in its xn-- form"),
     (HEAD + "a TYPE99 \\# 3 0102", 4, "cannot parse 'a TYPE99"),
     (HEAD + "a MX 65536 b", 4, "expected a preference from 0 to 65535 and a domain name"),
-    (" A 192.0.2.1", 1, "the first record has no owner"),
+    (" A 192.0.2.1", 1, "the record has no owner"),
     ("a.example. A 192.0.2.1", 1, "no TTL in 'a.example. A 192.0.2.1' and no default"),
 ]
 

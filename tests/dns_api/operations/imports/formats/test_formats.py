@@ -8,9 +8,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from controllers.providers.cloudflare.importer import Settings, parse_comment
+from controllers.providers.cloudflare.live_zone import Settings
 from dns_api.operations.imports.exporter import ExportOptions, export_zone
-from dns_api.operations.imports.sources import origin_from_file_name
+from dns_api.operations.imports.formats.cloudflare import parse_comment
+from dns_api.operations.imports.formats.sources import origin_from_file_name
 from dns_api.operations.read.store import Record
 from tests.dns_api.cli.command import run_import
 from tests.dns_api.operations.zone_files import CLOUDFLARE, HEAD, import_files

@@ -10,7 +10,7 @@ import yaml
 
 from controllers.providers.shared.source_zone import SkipReason
 from dns_api.operations.imports.formats.master_file import read_pasted_text
-from dns_api.operations.imports.sources import read_zones
+from dns_api.operations.imports.formats.sources import read_zones
 from tests.dns_api.cli.command import Cli
 from tests.dns_api.operations.zone_files import HEAD, import_files
 

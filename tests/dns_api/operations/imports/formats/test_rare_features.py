@@ -14,13 +14,12 @@ import pytest
 from controllers.api.meta import ProviderRef
 from controllers.providers.shared.source_zone import Alias, SkipReason, SourceZone
 from dns_api.operations.change.builder import ZoneImportError, record_set_object_name
-from dns_api.operations.imports import sources
 from dns_api.operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
-from dns_api.operations.imports.formats import octodns
+from dns_api.operations.imports.formats import octodns, sources
 from dns_api.operations.imports.formats.octodns_config import is_configuration
+from dns_api.operations.imports.formats.sources import FoundZones, read_zones
 from dns_api.operations.imports.gather import missing_settings
 from dns_api.operations.imports.importer import import_zone
-from dns_api.operations.imports.sources import FoundZones, read_zones
 from dns_api.operations.read.registrar import Delegation
 from dns_api.operations.zones.setting import _canonical_address
 from dns_api.operations.zones.source_settings import build_sources_patch

@@ -13,13 +13,13 @@ import pytest
 import yaml
 
 from controllers.api.meta import ProviderRef
-from controllers.providers.cloudflare.importer import convert_records
+from controllers.providers.cloudflare.live_zone import convert_records
 from controllers.providers.shared.source_zone import SourceZone
 from dns_api.operations.imports import formats
 from dns_api.operations.imports.convergence import plan_records
+from dns_api.operations.imports.formats.sources import read_zones
 from dns_api.operations.imports.importer import ZoneImport, import_zone
 from dns_api.operations.imports.proxy import merge_proxy_settings
-from dns_api.operations.imports.sources import read_zones
 from tests.controllers.providers.cloudflare.builders import record, record_id
 from tests.dns_api.operations.record_editing import editor
 from tests.dns_api.operations.zone_files import HEAD, TARGET
@@ -99,7 +99,7 @@ def from_dnscontrol(zone: Sequence[Line], directory: Path) -> SourceZone:
 
 Reader = Callable[[Sequence[Line], Path], SourceZone]
 READERS: dict[str, Reader] = {
-    "controllers.providers.cloudflare.importer": from_api,
+    "controllers.providers.cloudflare.live_zone": from_api,
     "dns_api.operations.imports.formats.master_file": from_export,
     "dns_api.operations.imports.formats.octodns": from_octodns,
     "dns_api.operations.imports.formats.octodns:auto-ttl": lambda zone, directory: from_octodns(
@@ -108,6 +108,9 @@ READERS: dict[str, Reader] = {
     "dns_api.operations.imports.formats.dnscontrol": from_dnscontrol,
 }
 WITHOUT_SETTINGS = {
+    "dns_api.operations.imports.formats.cloudflare": "master_file calls it, and has the row",
+    "dns_api.operations.imports.formats.recovery": "it is a part of master_file",
+    "dns_api.operations.imports.formats.sources": "it only chooses a reader",
     "dns_api.operations.imports.formats.clouds": "Route 53 and Cloud DNS have none of Cloudflare's settings.",
     "dns_api.operations.imports.formats.dig": "It is a part of the master file reader.",
     "dns_api.operations.imports.formats.documents": "It loads YAML and JSON for the readers.",

@@ -1,4 +1,7 @@
-"""Conversion of ListResourceRecordSets results for `dns-api zone import`."""
+"""Conversion of ListResourceRecordSets results to a SourceZone, for the commands that read a live zone.
+
+The AWS CLI prints the same results, so the reader of its output calls `convert_record_sets` too.
+"""
 
 from __future__ import annotations
 
