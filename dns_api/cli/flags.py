@@ -19,6 +19,7 @@ from typer.core import TyperArgument, TyperCommand, TyperGroup, TyperOption
 
 from dns_api.cli.output import escaped_output
 from dns_api.operations.input.arguments import FALSE_VALUES, TRUE_VALUES
+from lib.base import duration
 from lib.base.address import split_host_port
 
 if TYPE_CHECKING:
@@ -259,16 +260,12 @@ def print_data(data: object, output: str) -> None:
     typer.echo(dump_yaml([orjson.loads(text)]) if output == OutputFormat.YAML else text, nl=False)
 
 
-_DURATION_PATTERN: Final = re.compile(r"(?:(\d+)h)?(?:(\d+)m)?(?:(\d+(?:\.\d+)?)s?)?")
-
-
 def parse_duration(text: str, option: str) -> float:
     """Parse a duration such as 30, 30s or 1h30m into seconds. Raises typer.BadParameter."""
-    match = _DURATION_PATTERN.fullmatch(text.strip())
-    if not text.strip() or match is None:
-        raise typer.BadParameter(f"must be a duration, such as 30s, 5m or 1h30m, got {text!r}", param_hint=option)
-    hours, minutes, seconds = match.groups()
-    return 3600 * int(hours or 0) + 60 * int(minutes or 0) + float(seconds or 0)
+    try:
+        return duration.parse_duration(text.strip())
+    except ValueError as error:
+        raise typer.BadParameter(str(error), param_hint=option) from error
 
 
 _ADDRESS_SYNTAX: Final = "HOST:PORT, such as 127.0.0.1:1053 or [::1]:1053"

@@ -10,8 +10,8 @@ traffic to the wrong place. Suppose that an Ingress publishes `www.example.com`:
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Container, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
@@ -31,6 +31,7 @@ from controllers.api.traits import SettingScope
 from controllers.apps.shared.hostnames import SkippedHostname, split_list
 from controllers.apps.source.plan import KEEP, MAX_QUOTED_CHARS, DesiredEndpoint, Published, SourceWarning
 from controllers.apps.source.routing import OWN_ANNOTATIONS, ROUTING_FIELDS, ROUTING_SCOPES, take_routing
+from lib.base.duration import parse_duration
 from lib.kube.objects import ObjectReference
 from lib.zonemodel.records import MAX_TTL_S
 
@@ -87,8 +88,6 @@ _CONFLICTING_PREFIXES: Final = "conflicts with the same setting under another pr
 _ALIAS_TYPES: Final = ("A", "AAAA")
 _ANNOTATION_ONLY: Final = "annotation-only"
 _DEFINED_ONLY: Final = "defined-hosts-only"
-_UNITS_S: Final = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
-_DURATION: Final = r"([0-9]{1,12}(?:\.[0-9]*)?|\.[0-9]+)(ms|s|m|h)"
 
 
 @dataclass(frozen=True, slots=True)
@@ -199,12 +198,10 @@ def _parse_names(text: str) -> tuple[str, ...]:
 
 
 def parse_ttl(text: str) -> int:
-    duration = f"{text}s" if text.isdecimal() else text
-    parts = re.findall(_DURATION, duration) if re.fullmatch(f"(?:{_DURATION})+", duration) else ()
-    ttl_s = int(sum(float(number) * _UNITS_S[unit] for number, unit in parts))
-    if not 1 <= ttl_s <= MAX_TTL_S:
-        raise ValueError(f"must be 1 to {MAX_TTL_S} seconds, written like 60 or 1m")
-    return ttl_s
+    with suppress(ValueError):
+        if 1 <= (ttl_s := int(parse_duration(text))) <= MAX_TTL_S:
+            return ttl_s
+    raise ValueError(f"must be 1 to {MAX_TTL_S} seconds, written like 60 or 1m")
 
 
 def _parse_bool(text: str) -> bool:

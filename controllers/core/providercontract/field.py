@@ -20,6 +20,7 @@ from lib.base.field import (
     truncate,
     validate_enum,
 )
+from lib.kube.names import validate_dns1123_label
 
 
 def format_errors(errors: Iterable[FieldError]) -> str:
@@ -62,12 +63,10 @@ def validate_integer(field: Field, low: int, high: int) -> Iterator[FieldError]:
 
 
 MAX_NAME_CHARS: Final = 253
-MAX_LABEL_CHARS: Final = 63
 EXPECTED_OBJECT_NAME: Final = "an object name (at most 253 lowercase letters, digits, hyphens and dots)"
 EXPECTED_NAMESPACE_NAME: Final = "a namespace name (at most 63 lowercase letters, digits and hyphens)"
 
 _LABEL: Final = r"[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?"
-_SINGLE_LABEL: Final = re.compile(rf"{_LABEL}\Z")
 _SUBDOMAIN: Final = re.compile(rf"{_LABEL}(?:\.{_LABEL})*\Z")
 
 
@@ -104,7 +103,7 @@ def is_subdomain(text: str) -> bool:
 
 def is_label(text: str | None) -> bool:
     """Return whether `text` is a lowercase RFC 1123 label, such as the name of a namespace."""
-    return text is not None and _SINGLE_LABEL.match(text) is not None
+    return text is not None and not validate_dns1123_label(text)
 
 
 def generation_of(manifest: Mapping[str, Any]) -> int:

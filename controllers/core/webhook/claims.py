@@ -30,7 +30,6 @@ from controllers.core.providercontract.compiler import ClaimKind, claim_variable
 from controllers.core.providercontract.contract import Contract, UnresolvedVersion
 from controllers.core.providercontract.field import (
     EXPECTED_NAMESPACE_NAME,
-    MAX_LABEL_CHARS,
     MAX_NAME_CHARS,
     is_label,
     is_subdomain,
@@ -62,6 +61,7 @@ from lib.base.field import (
     validate_enum,
     validate_unique,
 )
+from lib.kube.names import validate_label_value, validate_qualified_name
 from lib.kube.objects import ReadOnlyManifest
 from lib.zonemodel.hostname import hostnames_of, is_proof
 from lib.zonemodel.name import Fqdn, OwnerName, relative_to, validate_name_length, validate_owner_name
@@ -161,8 +161,6 @@ EXPECTED_LABEL_KEY: Final = (
 )
 EXPECTED_LABEL_VALUE: Final = "a label value (at most 63 letters, digits, '-', '_' and '.')"
 
-_LABEL_NAME: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9_.-]*[A-Za-z0-9])?\Z")
-
 
 def require_selector(selector: Field, hint_if_empty: str = "") -> Iterator[FieldError]:
     """Require a valid label selector. An empty selector is rejected because it matches everything."""
@@ -187,9 +185,9 @@ def _validate_labels(labels: Field) -> Iterator[FieldError]:
         return
     for key in labels.value:
         field = Field(f"{labels.path}[{key}]", labels.value[key])
-        if not _is_label_key(key):
+        if not isinstance(key, str) or validate_qualified_name(key):
             yield Field(labels.path, key).error(EXPECTED_LABEL_KEY)
-        if field.text is None or not _is_label_value(field.text):
+        if field.text is None or validate_label_value(field.text):
             yield field.error(EXPECTED_LABEL_VALUE)
 
 
@@ -197,7 +195,7 @@ def _validate_requirements(expressions: Field) -> Iterator[FieldError]:
     items = yield from require_items(expressions, "a list of requirements", MAX_REQUIREMENTS)
     for item in items:
         key, operator, values = item.child("key"), item.child("operator"), item.child("values")
-        yield from require_valid(key, EXPECTED_LABEL_KEY, _is_label_key)
+        yield from require_valid(key, EXPECTED_LABEL_KEY, lambda text: not validate_qualified_name(text))
         yield from require_enum(operator, list(SelectorOperator))
         yield from _validate_values(values, operator.text)
 
@@ -209,21 +207,8 @@ def _validate_values(values: Field, operator: str | None) -> Iterator[FieldError
         return
     items = yield from require_items(values, "a non-empty list of label values", MAX_REQUIREMENTS)
     for value in items:
-        if value.text is None or not _is_label_value(value.text):
+        if value.text is None or validate_label_value(value.text):
             yield value.error(EXPECTED_LABEL_VALUE)
-
-
-def _is_label_key(key: object) -> bool:
-    if not isinstance(key, str):
-        return False
-    prefix, slash, name = key.rpartition("/")
-    return (
-        (not slash or is_subdomain(prefix)) and 0 < len(name) <= MAX_LABEL_CHARS and _LABEL_NAME.match(name) is not None
-    )
-
-
-def _is_label_value(value: str) -> bool:
-    return value == "" or (len(value) <= MAX_LABEL_CHARS and _LABEL_NAME.match(value) is not None)
 
 
 ZONE_CLASS_IMMUTABLE_FIELDS: Final = ("provider", "controllerName", "parameters.serverGroup")

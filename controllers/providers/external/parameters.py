@@ -16,11 +16,11 @@ from controllers.probe.address import ADDRESS_SYNTAX, Address, ServerName, parse
 from controllers.providers.shared.api import Payload
 from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
 from controllers.providers.shared.zoneclass_errors import forbid_identity_ref, invalid_parameters, validate_entries
+from lib.base import duration
 from lib.base.field import FieldError, FieldErrorType, describe_value
 from lib.zonemodel.records.model import ATOMIC_LIST
 
 DURATION_PATTERN: Final = r"^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$"
-_UNITS_S: Final = (3600, 60, 1)
 
 
 class DeletionPolicy(StrEnum):
@@ -94,12 +94,10 @@ class ProbeSettings:
 
 
 def parse_duration(text: str) -> int:
-    """Parse a duration such as 90s, 5m or 1h30m into seconds, or raise ValueError."""
-    match = re.match(DURATION_PATTERN, text)
-    if match is None or not text:
+    """Return the seconds of a duration that the schema allows: whole hours, minutes and seconds. Raises ValueError."""
+    if not text or not re.fullmatch(DURATION_PATTERN, text):
         raise ValueError(f"must be a duration such as 90s, 5m or 1h30m, got {text!r}")
-    parts = (int(part[:-1]) if part else 0 for part in match.groups())
-    return sum(part * unit_s for part, unit_s in zip(parts, _UNITS_S, strict=True))
+    return int(duration.parse_duration(text))
 
 
 PARAMETERS_PATH: Final = "spec.parameters"

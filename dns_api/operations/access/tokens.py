@@ -27,6 +27,7 @@ from dns_api.standalone.tokens import (
 )
 from dns_api.standalone.up.kubeconfig import format_kubeconfig
 from lib.base.address import join_host_port, split_host_port
+from lib.base.duration import parse_duration
 from lib.base.http_server import is_loopback
 from lib.base.timestamp import format_time, utc_now
 from lib.base.tls import client_context
@@ -36,7 +37,6 @@ from lib.kube.transport import config_with_token
 from server.credential import digest_entry
 from server.registration import reachable_address
 
-_UNITS_S: Final = {"d": 86400, "h": 3600, "m": 60, "s": 1}
 _MAX_GROUP_CHARS: Final = 256
 _CHECK_TIMEOUT_S: Final = 2
 # The CA signs only the API's certificate, which always has this name but may lack the machine's addresses.
@@ -122,8 +122,8 @@ def parse_expiry(text: str) -> str:
         return ""
     now = utc_now()
     try:
-        if found := re.fullmatch(r"(\d+)([dhms])", text):
-            expiry = now + timedelta(seconds=int(found[1]) * _UNITS_S[found[2]])
+        if text[-1].islower():  # A time ends with a digit or with Z.
+            expiry = now + timedelta(seconds=parse_duration(text))
         else:
             parsed = datetime.fromisoformat(text)
             expiry = parsed.astimezone(UTC) if parsed.tzinfo else parsed.replace(tzinfo=UTC)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -24,16 +23,16 @@ from dns_api.operations.read.store import Record, list_units, relative_name
 from dns_api.operations.read.waiting import wait_for
 from lib.kube.client import Client
 from lib.kube.errors import Conflict
+from lib.kube.names import validate_dns1123_label
 from lib.kube.objects import Manifest
 
 FIELD_MANAGER: Final = "dns-api-evict"
 _WRITE_ATTEMPTS: Final = 5
-NAMESPACE: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 
 
 def parse_eviction(zone: StoredZone, namespace: str, name: str | None, record_type: str | None) -> Eviction:
     """Build an entry from user input. Without a name or type, it covers all. Raises InputError."""
-    if not NAMESPACE.fullmatch(namespace):
+    if validate_dns1123_label(namespace):
         raise InputError("namespace", f"{namespace!r} is not the name of a namespace")
     if namespace == zone.meta.namespace:
         raise InputError("namespace", f"{namespace} is the Zone's own namespace; delete its records instead")

@@ -15,10 +15,10 @@ from dns_api.operations.input.values import InputError
 from dns_api.operations.read.apex import is_hosted
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import list_units, relative_name, require_writable
-from dns_api.operations.zones.eviction import NAMESPACE
 from lib.base.text import format_list
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, NotFound
+from lib.kube.names import validate_dns1123_label
 from lib.kube.objects import Manifest, ObjectMeta
 from lib.zonemodel.name import OwnerName, owner_fqdn, relative_to
 
@@ -116,7 +116,7 @@ async def _find_obstacle(client: Client, zone: StoredZone, entry: Takeover, unit
 
 def _parse_takeover(zone: StoredZone, text: str) -> Takeover:
     namespace, _, name = text.strip().partition("/")
-    if not name or not NAMESPACE.fullmatch(namespace):
+    if not name or validate_dns1123_label(namespace):
         raise InputError(TAKEOVER_FIELD, f"expected NAMESPACE/NAME, such as shop/www, got {text!r}")
     return Takeover(name=relative_name(name, zone), namespace=namespace)
 

@@ -1,64 +1,35 @@
-"""Label selectors (`k=v,k!=v,k in (a,b),k notin (a,b),k,!k`) and field selectors (`path=v,path!=v`)."""
+"""The filters of list and watch requests: label selectors, field selectors (`path=v,path!=v`) and text search."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
-from enum import Enum
+from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 
 import orjson
 
 from dns_api.standalone.apiserver.conversion import decode_record
-from dns_api.standalone.apiserver.metadata.names import validate_label_value, validate_qualified_name
 from dns_api.standalone.resource import Resource
 from dns_api.standalone.schema.go_format import quote
 from dns_api.standalone.status import bad_request
 from dns_api.standalone.store.record import Record
 from lib.kube.client import MAX_SEARCH_TEXTS
 from lib.kube.objects import field_text
+from lib.kube.selector import (
+    Operator,
+    Requirement,
+    Selector,
+    SelectorError,
+    matches_labels,
+    parse_equality,
+    parse_label_selector,
+)
 
-_SET = re.compile(r"(?P<key>\S+)\s+(?P<operator>in|notin)\s*\((?P<values>[^()]*)\)")
-_EQUALITY = re.compile(r"(?P<key>[^=!]++)(?P<operator>==|!=|=)\s*+(?P<value>[^=!]*+)")
-# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
-_TERM = re.compile(r"((?:\([^()]*+\)|[^,]|(?!))*+),")
 MAX_TERMS = 64
 """Each term is evaluated for every object of a list, and for every event of a watch."""
 
-
-class Operator(Enum):
-    IN = "in"
-    NOT_IN = "notin"
-    EXISTS = "exists"
-    DOES_NOT_EXIST = "absent"
-
-
-@dataclass(frozen=True, slots=True)
-class Requirement:
-    """One selector term. As in Kubernetes, `NOT_IN` also matches when the key is absent."""
-
-    key: str
-    operator: Operator
-    values: frozenset[str] = frozenset()
-
-    def matches(self, value: str | None) -> bool:
-        if self.operator is Operator.EXISTS:
-            return value is not None
-        if self.operator is Operator.DOES_NOT_EXIST:
-            return value is None
-        return (value in self.values) is (self.operator is Operator.IN)
-
-
-Selector = tuple[Requirement, ...]
 Matcher = Callable[[Record], bool]
-
-
-@lru_cache(maxsize=512)
-def parse_label_selector(text: str) -> Selector:
-    """Parse a label selector. Raises ApiError 400 if it is invalid."""
-    return tuple(_parse_label_requirement(term.strip()) for term in _split_terms(text))
 
 
 @lru_cache(maxsize=512)
@@ -66,18 +37,21 @@ def parse_field_selector(text: str) -> Selector:
     """Parse a field selector. Raises ApiError 400 if it is invalid."""
     requirements = []
     for term in filter(None, re.split(r"(?<!\\),", text)):
-        match = _EQUALITY.fullmatch(term.strip())
-        if match is None:
+        equality = parse_equality(term.strip())
+        if equality is None:
             raise bad_request(f"invalid selector: '{text}'; can't understand '{term}'")
-        value = re.sub(r"\\(.)", r"\1", match["value"])
-        operator = Operator.NOT_IN if match["operator"] == "!=" else Operator.IN
-        requirements.append(Requirement(match["key"].rstrip(), operator, frozenset({value})))
+        key, operator, escaped = equality
+        requirements.append(Requirement(key, operator, frozenset({re.sub(r"\\(.)", r"\1", escaped)})))
     return tuple(requirements)
 
 
 def build_matcher(resource: Resource, label_selector: str, field_selector: str) -> Matcher | None:
     """Combine both selectors into a predicate, or return None if both are empty. Raises ApiError 400."""
-    labels = parse_label_selector(label_selector)
+    try:
+        labels = parse_label_selector(label_selector)
+    except SelectorError as error:
+        invalid = f"{error.path}: Invalid value: {quote(error.invalid)}"
+        raise bad_request(f"unable to parse requirement: {invalid}: {error.problem}") from error
     fields = parse_field_selector(field_selector)
     if len(labels) + len(fields) > MAX_TERMS:
         raise bad_request(f"the selectors of a request can have at most {MAX_TERMS} terms")
@@ -127,10 +101,6 @@ def restrict(matches: Matcher | None, is_permitted: Matcher | None) -> Matcher |
     return lambda record: is_permitted(record) and matches(record)
 
 
-def matches_labels(selector: Selector, labels: Mapping[str, str]) -> bool:
-    return all(requirement.matches(labels.get(requirement.key)) for requirement in selector)
-
-
 def get_selected_name(field_selector: str) -> str | None:
     """Return the name that a `metadata.name=` selector requires, if any."""
     for requirement in parse_field_selector(field_selector):
@@ -165,30 +135,3 @@ def _matches_fields(selector: Selector, resource: Resource, record: Record) -> b
         if not requirement.matches(value):
             return False
     return True
-
-
-def _split_terms(text: str) -> list[str]:
-    return _TERM.findall(f"{text},") if text.strip() else []
-
-
-def _parse_label_requirement(term: str) -> Requirement:
-    if match := _SET.fullmatch(term):
-        values = frozenset(value.strip() for value in match["values"].split(","))
-        return _validate_requirement(Requirement(match["key"], Operator(match["operator"]), values))
-    if match := _EQUALITY.fullmatch(term):
-        operator = Operator.NOT_IN if match["operator"] == "!=" else Operator.IN
-        return _validate_requirement(Requirement(match["key"].strip(), operator, frozenset({match["value"].strip()})))
-    if term.startswith("!"):
-        return _validate_requirement(Requirement(term[1:].strip(), Operator.DOES_NOT_EXIST))
-    return _validate_requirement(Requirement(term, Operator.EXISTS))
-
-
-def _validate_requirement(requirement: Requirement) -> Requirement:
-    key = requirement.key
-    if messages := validate_qualified_name(key):
-        raise bad_request(f"unable to parse requirement: key: Invalid value: {quote(key)}: {'; '.join(messages)}")
-    for value in sorted(requirement.values):
-        if messages := validate_label_value(value):
-            where = f"values[0][{key}]: Invalid value: {quote(value)}"
-            raise bad_request(f"unable to parse requirement: {where}: {'; '.join(messages)}")
-    return requirement

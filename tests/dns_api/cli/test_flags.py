@@ -16,7 +16,7 @@ def test_parse_duration_returns_seconds(text: str, seconds: float) -> None:
     assert parse_duration(text, "--timeout") == seconds
 
 
-@pytest.mark.parametrize("text", ["", " ", "soon", "-1s", "1d", "5 m", "1m1h"])
+@pytest.mark.parametrize("text", ["", " ", "soon", "-1s", "1y", "5 m", "1h30"])
 def test_parse_duration_rejects_invalid_input(text: str) -> None:
     with pytest.raises(typer.BadParameter, match="must be a duration"):
         parse_duration(text, "--timeout")

@@ -10,7 +10,6 @@ from typing import Any
 
 from dns_api.standalone.apiserver.kinds.resources import Crd
 from dns_api.standalone.apiserver.kinds.strategy import Strategy, WriteRequest
-from dns_api.standalone.apiserver.metadata.names import validate_dns1035_label
 from dns_api.standalone.printing.json_path import JsonPathError, compile_path
 from dns_api.standalone.resource import JsonObject
 from dns_api.standalone.schema.errors import (
@@ -24,6 +23,7 @@ from dns_api.standalone.schema.errors import (
     required,
 )
 from dns_api.standalone.schema.structural import StructuralSchema
+from lib.kube.names import validate_dns1035_label
 from lib.kube.objects import has_condition
 
 SCOPES = ("Cluster", "Namespaced")

@@ -8,7 +8,10 @@ from typing import Any
 
 import orjson
 
-from dns_api.standalone.apiserver.metadata.names import (
+from dns_api.standalone.resource import JsonObject, Resource
+from dns_api.standalone.schema.errors import FieldError, forbidden, invalid, required, too_long
+from dns_api.standalone.schema.go_format import quote
+from lib.kube.names import (
     is_qualified_finalizer,
     validate_dns1035_label,
     validate_dns1123_label,
@@ -16,9 +19,6 @@ from dns_api.standalone.apiserver.metadata.names import (
     validate_label_value,
     validate_qualified_name,
 )
-from dns_api.standalone.resource import JsonObject, Resource
-from dns_api.standalone.schema.errors import FieldError, forbidden, invalid, required, too_long
-from dns_api.standalone.schema.go_format import quote
 
 Metadata = Mapping[str, Any]
 

@@ -28,7 +28,6 @@ from dns_api.standalone.apiserver.kinds.resources import (
     list_served_resources,
 )
 from dns_api.standalone.apiserver.kinds.strategy import DEFAULT_STRATEGY
-from dns_api.standalone.apiserver.metadata.names import validate_qualified_name
 from dns_api.standalone.apiserver.metadata.object_meta import check_identity
 from dns_api.standalone.apiserver.read import list_page
 from dns_api.standalone.apiserver.request import ADMIN, ApiRequest, ListOptions, RequestTarget, WriteOptions
@@ -40,6 +39,7 @@ from dns_api.standalone.schema.structural import StructuralSchema, parse_node
 from dns_api.standalone.status import ApiError
 from dns_api.standalone.store.record import Key, Record, encode_at
 from lib.kube.client import PropagationPolicy
+from lib.kube.names import validate_qualified_name
 from tests.dns_api.standalone.apiserver.objects import (
     VERSION,
     Json,
