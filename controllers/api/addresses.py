@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import ROUTING
-from lib.zonemodel.records.model import is_address
+from lib.base.address import is_address
 
 if TYPE_CHECKING:
     from controllers.api.zone_unit import UnitRecordSet

@@ -15,6 +15,7 @@ from pydantic import Field
 from controllers.api.meta import ApiObject
 from controllers.api.ownership import TrackingFault
 from lib.base.model import INTERNED, Model
+from lib.base.text import fit
 from lib.kube.objects import ObjectMeta
 
 MAX_MESSAGE_CHARS = 2048
@@ -455,7 +456,7 @@ def condition_unknown(reason: Reason, message: str, cause: Cause | None = None) 
 
 def _truncate_message(message: str) -> str:
     """Truncate a message so that its length cannot cause the status write to be rejected."""
-    return message if len(message) <= MAX_MESSAGE_CHARS else f"{message[: MAX_MESSAGE_CHARS - 1]}…"
+    return fit(message, MAX_MESSAGE_CHARS)
 
 
 _SELF_RESOLVING_REASONS: Final = frozenset(

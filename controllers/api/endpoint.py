@@ -22,12 +22,13 @@ from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBER
 from controllers.api.traits import SettingScope
 from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone_sources import ParentKind, ServiceType, SourceKind
+from lib.base.address import is_address
 from lib.base.model import INTERNED, CompactModel, Model
 from lib.kube.objects import ResourceRef
 from lib.zonemodel.records import MAX_TTL_S, RecordType, decode_rrset
 from lib.zonemodel.records.address import AAAABody, ABody
 from lib.zonemodel.records.cname import CNAMEBody
-from lib.zonemodel.records.model import ATOMIC_LIST, is_address
+from lib.zonemodel.records.model import ATOMIC_LIST
 from lib.zonemodel.records.rdata import MAX_PARTS, MAX_TEXT_CHARS, is_too_large, parse_rdatas
 
 MAX_HOSTNAMES: Final = 500

@@ -22,6 +22,7 @@ from controllers.api.group import FALLBACK_ANNOTATION
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
 from controllers.api.proxy import ProxyDecision, read_proxy_decision
 from controllers.api.zone import ProviderData, Zone
+from lib.base.field import format_location
 from lib.base.model import INTERNED, CompactModel, Model
 from lib.zonemodel.records import BODY_FIELDS, MAX_TTL_S, RecordBodies, RecordType
 
@@ -192,6 +193,6 @@ def _select_reported(errors: Sequence[InvalidField]) -> Iterator[InvalidField]:
 
 
 def _to_invalid_field(location: tuple[int | str, ...], value: Any, message: str) -> InvalidField:
-    path = "".join(f"[{item}]" if isinstance(item, int) else f".{item}" for item in location)
+    path = format_location(location)
     text = message.replace("Tuple", "List")
     return InvalidField(path.lstrip("."), value, f"{text[:1].lower()}{text[1:]}")

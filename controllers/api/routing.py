@@ -18,6 +18,7 @@ from typing import Annotated, Any, Final, TypeVar
 from pydantic import ConfigDict, Field, ValidationError
 
 from lib.base.address import split_host_port
+from lib.base.field import format_location
 from lib.base.model import Model
 from lib.zonemodel.name import validate_domain_name
 from lib.zonemodel.records import RecordBodies, RecordType, record_values
@@ -242,7 +243,7 @@ def parse_routing(model: type[RoutingT], payload: object) -> RoutingT:
         return model.model_validate(payload)
     except ValidationError as error:
         detail = error.errors(include_url=False, include_input=False)[0]
-        path = PATH + "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in detail["loc"])
+        path = PATH + format_location(detail["loc"])
         if detail["type"] == "extra_forbidden":
             raise ValueError(f"{path}: is not supported by this provider") from error
         message = detail["msg"].removeprefix("Value error, ")

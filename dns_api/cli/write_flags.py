@@ -11,8 +11,8 @@ import typer
 from dns_api.cli.connection import ConnectionFlags
 from dns_api.cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects
 from dns_api.operations.output.errors import CommandError
+from dns_api.operations.output.manifests import ManifestFormat, dump_manifests
 from dns_api.operations.output.table import TableWriter
-from dns_api.operations.read.manifests import ManifestFormat, dump_manifests
 from dns_api.operations.read.reader import is_partial
 from lib.kube.objects import Manifest
 

@@ -18,6 +18,7 @@ from dns_api.operations.change.proposal import Effect, Proposal
 from dns_api.operations.change.records import ADDRESSES, MAX_CONCURRENT_WRITES, Change, check_changes
 from dns_api.operations.change.steps import WriteRecords
 from dns_api.operations.input.classless import classless_name
+from dns_api.operations.input.networks import Address, Network, address_of_name, networks_in
 from dns_api.operations.input.routing import POLICIES, listed_values, members_of, routing_of
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import CommandError
@@ -25,7 +26,7 @@ from dns_api.operations.read.apex import is_hosted, read_apex_records
 from dns_api.operations.read.objects import StoredZone, servers_of
 from dns_api.operations.read.published import is_secondary_or_catalog
 from dns_api.operations.read.reader import Reader
-from dns_api.operations.read.search import Address, Network, address_of_name, networks_in, networks_of, overlaps
+from dns_api.operations.read.search import networks_of, overlaps
 from dns_api.operations.read.store import ObjectStatus, Record, group_by_zone, list_records, relative_name
 from dns_api.operations.read.views import server_group_of
 from dns_api.operations.records.editor import ZoneEditor

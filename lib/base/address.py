@@ -1,4 +1,4 @@
-"""The syntax of socket addresses, for every flag, field and setting that takes a host and a port.
+"""IP addresses, and the syntax of every flag, field and setting that takes a host and a port.
 
     192.0.2.1    192.0.2.1:5300    ns1.example.com:5300    2001:db8::1    [2001:db8::1]    [2001:db8::1]:5300
 
@@ -27,12 +27,12 @@ def split_host_port(text: str, *, listening: bool = False) -> tuple[str, int | N
 
     An address for `listening` may have an empty host, for all addresses, and port 0, for a free port.
     """
-    if _is_ip_address(text):
+    if "]" not in text and is_address(text):  # The scope of an IPv6 address can be any text.
         return text, None
     match = _HOST_PORT.fullmatch(text)
     if match is None:
         raise ValueError("write HOST or HOST:PORT, and put an IPv6 address in brackets before a port")
-    if match["ip"] and not _is_ip_address(match["ip"]):
+    if match["ip"] and not is_address(match["ip"]):
         raise ValueError("brackets are only for IP addresses")
     host = match["ip"] or match["host"]
     if not host and not listening:
@@ -62,9 +62,27 @@ def join_host_port(host: str, port: int | str | None) -> str:
     return bracketed if port is None else f"{bracketed}:{port}"
 
 
-def _is_ip_address(text: str) -> bool:
+def is_address(text: str) -> bool:
+    """Return whether `text` is an IPv4 or IPv6 address."""
     try:
         ip_address(text)
     except ValueError:
         return False
-    return "]" not in text  # ip_address accepts any text as the scope of an IPv6 address.
+    return True
+
+
+def is_ipv4(text: str) -> bool:
+    return ":" not in text and is_address(text)
+
+
+def is_ipv6(text: str) -> bool:
+    """Return whether `text` is an IPv6 address without a scope ID."""
+    return ":" in text and "%" not in text and is_address(text)
+
+
+def is_loopback(host: str) -> bool:
+    """Return whether `host` is localhost or a loopback address."""
+    try:
+        return ip_address(host.removeprefix("::ffff:")).is_loopback
+    except ValueError:
+        return host == "localhost"

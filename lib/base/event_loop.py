@@ -5,10 +5,11 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections.abc import Coroutine
-from ipaddress import ip_address
 from typing import Any, TypeVar
 
 import uvloop
+
+from lib.base.address import is_address
 
 T = TypeVar("T")
 
@@ -31,19 +32,9 @@ class EventLoop(uvloop.Loop):
         proto: int = 0,
         flags: int = 0,
     ) -> Any:
-        if _is_ip_address(host):
+        if isinstance(host, str) and is_address(host):
             return socket.getaddrinfo(host, port, family, type, proto, flags | socket.AI_NUMERICHOST)
         return await super().getaddrinfo(host, port, family=family, type=type, proto=proto, flags=flags)
-
-
-def _is_ip_address(host: str | bytes | None) -> bool:
-    if not isinstance(host, str):
-        return False
-    try:
-        ip_address(host)
-    except ValueError:
-        return False
-    return True
 
 
 def run_event_loop(main: Coroutine[Any, Any, T]) -> T:

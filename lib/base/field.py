@@ -1,6 +1,6 @@
-"""Field paths, field errors and generic validators for unparsed manifests.
+"""Field paths, field errors and generic validators for JSON documents that have not been parsed into models.
 
-A JSON null counts as absent, as in the Kubernetes API. Validators yield errors so that callers can report all of them at once.
+A JSON null counts as absent. Validators yield errors so that callers can report all of them at once.
 Error messages stay short regardless of the size of the rejected value.
 """
 
@@ -11,6 +11,8 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
+
+from lib.base.text import truncate
 
 MAX_VALUE_CHARS: Final = 80
 ABSENT_VALUE: Final = "nothing"
@@ -89,14 +91,9 @@ def _describe_size(noun: str, count: int, unit: str) -> str:
     return f"{noun} of {count} {unit}s"
 
 
-def truncate(text: str, limit: int) -> str:
-    """Cut text to `limit` characters, appending an ellipsis if it was longer."""
-    return text if len(text) <= limit else f"{text[:limit]}..."
-
-
 @dataclass(slots=True)  # Validating one object creates dozens, and a frozen one takes three times as long to create.
 class Field:
-    """A field's path within a manifest, and its JSON value (None if absent)."""
+    """A field's path within a document, and its JSON value (None if absent)."""
 
     path: str
     value: object
@@ -203,3 +200,8 @@ def validate_enum(field: Field, choices: Collection[str]) -> Iterator[FieldError
     """Yield an error if the field is set to a value outside `choices`."""
     if field.present and field.value not in list(choices):
         yield field.error(f"one of {', '.join(choices)}", FieldErrorType.NOT_SUPPORTED)
+
+
+def format_location(location: Iterable[int | str]) -> str:
+    """Format the location of a pydantic error as the end of a field path, such as `.servers[0].name`."""
+    return "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in location)

@@ -28,6 +28,7 @@ from aiohttp import web
 from aiohttp.http_exceptions import HttpProcessingError
 
 from lib.base import system
+from lib.base.address import is_loopback
 from lib.base.remote_client import client_key, limit_kernel_buffers
 
 _ACCEPT_BATCH: Final = 4
@@ -336,14 +337,6 @@ def web_page_error(request: web.BaseRequest) -> str | None:
     return None
 
 
-def is_loopback(host: str) -> bool:
-    """Return whether `host` is localhost or a loopback address."""
-    try:
-        return ipaddress.ip_address(host.removeprefix("::ffff:")).is_loopback
-    except ValueError:
-        return host == "localhost"
-
-
 def is_trusted_host(header: str, server_names: Collection[str]) -> bool:
     """Return whether a Host header is safe from DNS rebinding."""
     try:
@@ -370,7 +363,7 @@ async def _reject_web_pages(request: web.Request, handler: RequestHandler) -> we
 
 
 class MonitoringServer(HttpListener):
-    """A plain HTTP server for kubelet probes and Prometheus metrics."""
+    """A plain HTTP server for health probes and Prometheus metrics."""
 
     def __init__(self, routes: Mapping[str, RequestHandler]) -> None:
         application = web.Application(middlewares=[_reject_web_pages])

@@ -52,7 +52,7 @@ _SMALL_DICT_KEYS: Final = 10
 
 
 class CompactModel(Model):
-    """A model with an instance for every cached record set. It takes about half of the memory of a plain one.
+    """A model of which a cache holds very many instances. It takes about half of the memory of a plain one.
 
     pydantic gives each instance a set of the fields that were given, and a dict with its own table of field names.
     Here, instances share both. That is safe because they are frozen, and `model_copy` copies both first.

@@ -1,4 +1,4 @@
-"""A dict whose copies share their entries, so that editing a copy of a large zone costs only as much as the edit."""
+"""A dict whose copies share their entries, so that editing a copy of a large dict costs only as much as the edit."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ def is_one_edit_away(word: str, other: str) -> bool:
 def find_similar_name(name: str, domain: str, exists: Callable[[str], bool]) -> str | None:
     """Return an existing name below `domain` of which `name` is probably a misspelling.
 
-    This tries the edits of the first 32 characters, so the cost does not depend on the size of the zone.
+    This tries the edits of the first 32 characters, so the cost does not depend on the number of known names.
     """
     editable_chars = min(len(name) - len(domain), _MAX_EDITED_CHARS)
     for other in sorted(filter(exists, _edits(name, editable_chars))):

@@ -32,3 +32,13 @@ def format_list(items: Sequence[object], limit: int, separator: str = ", ") -> s
     """Join the first `limit` items and count the rest, such as `a, b and 3 more`."""
     more = f" and {len(items) - limit} more" if len(items) > limit else ""
     return separator.join(map(str, items[:limit])) + more
+
+
+def truncate(text: str, limit: int) -> str:
+    """Cut text to `limit` characters, appending an ellipsis if it was longer."""
+    return text if len(text) <= limit else f"{text[:limit]}..."
+
+
+def fit(text: str, limit: int) -> str:
+    """Like `truncate`, but the ellipsis counts towards `limit`. This is for a column or a field of limited size."""
+    return text if len(text) <= limit else f"{text[: limit - 1]}…"

@@ -1,4 +1,4 @@
-"""HTTP dates, Retry-After headers and Kubernetes timestamps."""
+"""HTTP dates, Retry-After headers and RFC 3339 timestamps."""
 
 from __future__ import annotations
 
@@ -47,12 +47,12 @@ def utc_now() -> datetime:
 
 
 def format_time(timestamp: datetime) -> str:
-    """Format as `metav1.Time`, with second precision."""
+    """Format as RFC 3339 in UTC, with second precision."""
     return f"{timestamp.astimezone(UTC).isoformat()[:19]}Z"  # Several times faster than strftime.
 
 
 def format_micro_time(timestamp: datetime) -> str:
-    """Format as `metav1.MicroTime`, with microsecond precision."""
+    """Format as RFC 3339 in UTC, with microsecond precision."""
     return timestamp.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
@@ -68,5 +68,5 @@ def parse_time(timestamp: object) -> datetime | None:
 
 
 def format_now() -> str:
-    """Return the current time as `metav1.Time`."""
+    """Return the current time in the form of `format_time`."""
     return format_time(utc_now())

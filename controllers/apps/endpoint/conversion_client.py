@@ -30,8 +30,8 @@ from controllers.api.endpoint import (
 )
 from controllers.apps.endpoint.conversion_api import ConversionApi, InvalidConversionRequestError
 from lib.base import system
-from lib.base.field import truncate
 from lib.base.ratelimit import Backoff
+from lib.base.text import truncate
 from lib.kube.client import Client
 from lib.kube.errors import (
     BadRequest,

@@ -9,7 +9,7 @@ from controllers.api.proxy import has_service_label
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import ALL_SOURCES, NO_DEFAULTS, AddressFamily, SourceDefaults, is_private_address
 from controllers.apps.endpoint.routing import has_own_options
-from lib.zonemodel.records.model import is_address
+from lib.base.address import is_address
 
 Settings = TypeVar("Settings", EndpointOptions, RoutingSet)
 

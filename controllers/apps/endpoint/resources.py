@@ -34,6 +34,7 @@ from controllers.core.providercontract.field import (
     validate_integer,
     validate_observed_generation,
 )
+from lib.base.address import is_address
 from lib.base.field import (
     Field,
     FieldError,
@@ -46,7 +47,6 @@ from lib.base.field import (
 )
 from lib.kube.objects import ReadOnlyManifest
 from lib.zonemodel.name import validate_absolute_name, validate_domain_name
-from lib.zonemodel.records.model import is_address
 from lib.zonemodel.records.rdata import is_too_large
 
 MAX_OVERRIDE_TARGETS: Final = 10_000

@@ -17,7 +17,7 @@ from controllers.apps.update.message import Record, RejectedError, relative_name
 from controllers.apps.update.notes import Comment, Comments
 from controllers.apps.update.plan import RRsetKey
 from controllers.apps.update.powerdns_content import format_content, parse_content
-from lib.base.field import truncate
+from lib.base.text import truncate
 from lib.base.untrusted import DocumentError, DocumentTooLargeError, decode_json
 from lib.zonemodel.records import MAX_TTL_S, RecordType
 from lib.zonemodel.records.rdata import MAX_WIRE_OCTETS, canonical_rdata, is_too_large

@@ -43,19 +43,10 @@ from controllers.core.celruntime.shape import (
     bound_from_shape,
     convert_input,
 )
+from lib.base.address import is_ipv4, is_ipv6
 from lib.zonemodel.name import validate_domain_name
-from lib.zonemodel.records.model import is_address
 
 PATTERN_CACHE_SIZE: Final = 256
-
-
-def is_ipv4(text: str) -> bool:
-    return ":" not in text and is_address(text)
-
-
-def is_ipv6(text: str) -> bool:
-    """Return whether `text` is an IPv6 address without a scope ID."""
-    return ":" in text and "%" not in text and is_address(text)
 
 
 def is_ip(text: str) -> bool:

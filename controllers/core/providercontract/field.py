@@ -17,9 +17,9 @@ from lib.base.field import (
     require_list,
     require_object,
     require_string,
-    truncate,
     validate_enum,
 )
+from lib.base.text import truncate
 from lib.kube.names import validate_dns1123_label
 
 

@@ -26,9 +26,9 @@ from jsonschema import (  # type: ignore[import-untyped] # no stubs are installe
 )
 
 from controllers.api.pattern import Pattern, PatternError
+from lib.base.address import is_ipv4, is_ipv6
 from lib.base.field import Field, FieldError, FieldErrorType, describe_value
 from lib.base.text import format_list
-from lib.zonemodel.records.model import is_address
 
 
 def _is_date_time(value: object) -> bool:
@@ -41,11 +41,11 @@ def _is_date_time(value: object) -> bool:
 
 
 def _is_ipv4(value: object) -> bool:
-    return not isinstance(value, str) or (":" not in value and is_address(value))
+    return not isinstance(value, str) or is_ipv4(value)
 
 
 def _is_ipv6(value: object) -> bool:
-    return not isinstance(value, str) or (":" in value and "%" not in value and is_address(value))
+    return not isinstance(value, str) or is_ipv6(value)
 
 
 def _int_range_check(bits: int) -> Callable[[object], bool]:

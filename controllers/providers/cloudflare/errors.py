@@ -13,6 +13,7 @@ from typing import Final
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.providers.shared.lifecycle.errors import ProviderError, RequestDelayedError, Scope
+from lib.base.text import fit
 
 MAX_MESSAGE_CHARS: Final = 200
 MAX_CAUSES: Final = 2
@@ -173,4 +174,4 @@ def sanitize_message(text: str) -> str:
     """Truncate API text to one short line and redact anything that resembles a credential or ID."""
     line = " ".join(text.split())
     line = _SECRET_LIKE.sub("…", "".join(each for each in line if each.isprintable()))
-    return line if len(line) <= MAX_MESSAGE_CHARS else f"{line[: MAX_MESSAGE_CHARS - 1]}…"
+    return fit(line, MAX_MESSAGE_CHARS)

@@ -22,7 +22,7 @@ from controllers.api.condition import (
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.probe.answer import Answer, AnswerKind
 from controllers.probe.round import ProbeRound
-from lib.base.text import format_list
+from lib.base.text import fit, format_list
 from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_host_name
 from lib.zonemodel.records import RecordType, encode_bodies
 
@@ -276,11 +276,7 @@ def format_answer(answer: Answer) -> str:
 
 
 def format_values(values: Iterable[str]) -> str:
-    return _truncate(", ".join(sorted(values)), MAX_VALUES_CHARS)
-
-
-def _truncate(text: str, max_chars: int) -> str:
-    return text if len(text) <= max_chars else f"{text[: max_chars - 1]}…"
+    return fit(", ".join(sorted(values)), MAX_VALUES_CHARS)
 
 
 def _format_answers(answers: ServerAnswers) -> str:
@@ -292,7 +288,7 @@ def _format_names(answers: ServerAnswers) -> str:
 
 
 def _truncate_message(condition: ConditionResult) -> ConditionResult:
-    return ConditionResult(condition.status, condition.reason, _truncate(condition.message, MAX_MESSAGE_CHARS))
+    return ConditionResult(condition.status, condition.reason, fit(condition.message, MAX_MESSAGE_CHARS))
 
 
 REMOVE_PREFIX: Final = "; remove: "
@@ -307,7 +303,7 @@ def lines_to_set(desired: DesiredRecordSet, answers: Iterable[Answer]) -> tuple[
     aliases = {answer.chain[0] for answer in found if answer.outcome is AnswerKind.ALIAS}
     lines += (f"{REMOVE_PREFIX}{desired.owner}. CNAME {target}." for target in sorted(aliases))
     extra = sorted(_extra_records(desired, found))
-    lines += (f"{REMOVE_PREFIX}{_truncate(each, MAX_LINE_CHARS)}" for each in extra[:MAX_EXTRA_RECORDS])
+    lines += (f"{REMOVE_PREFIX}{fit(each, MAX_LINE_CHARS)}" for each in extra[:MAX_EXTRA_RECORDS])
     if len(extra) > MAX_EXTRA_RECORDS:
         lines.append(
             f"{REMOVE_PREFIX}{len(extra) - MAX_EXTRA_RECORDS} more records of {desired.type} at {desired.owner}."

@@ -17,7 +17,7 @@ from controllers.providers.shared.api import Payload
 from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
 from controllers.providers.shared.zoneclass_errors import forbid_identity_ref, invalid_parameters, validate_entries
 from lib.base import duration
-from lib.base.field import FieldError, FieldErrorType, describe_value
+from lib.base.field import FieldError, FieldErrorType, describe_value, format_location
 from lib.zonemodel.records.model import ATOMIC_LIST
 
 DURATION_PATTERN: Final = r"^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$"
@@ -154,7 +154,7 @@ def _validate_duration(name: str, text: str, min_s: int, max_s: int) -> Iterator
 
 def _schema_errors(error: ValidationError) -> Iterator[FieldError]:
     for each in error.errors(include_url=False):
-        path = PARAMETERS_PATH + "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in each["loc"])
+        path = PARAMETERS_PATH + format_location(each["loc"])
         if each["type"] == "extra_forbidden":
             yield FieldError(path, describe_value(each["input"]), "no value (unknown field)", FieldErrorType.FORBIDDEN)
         else:

@@ -31,6 +31,7 @@ from dns_api.operations.diagnose.doctor.rbac import is_permitted
 from dns_api.operations.imports.apply import ImportOptions, propose_import
 from dns_api.operations.imports.formats.master_file import read_pasted_text
 from dns_api.operations.imports.importer import format_problems
+from dns_api.operations.input import reach
 from dns_api.operations.input.classless import reverse_zones
 from dns_api.operations.input.routing import RoutingEdit
 from dns_api.operations.input.values import (
@@ -47,7 +48,6 @@ from dns_api.operations.input.values import (
     parse_value,
 )
 from dns_api.operations.output.errors import CommandError, format_api_error, parse_causes
-from dns_api.operations.read import reach
 from dns_api.operations.read.connection import RFC2136
 from dns_api.operations.read.glue import glue_of, read_glue, read_zone_class
 from dns_api.operations.read.manifests import zone_ref_key

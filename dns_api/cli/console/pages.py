@@ -14,6 +14,7 @@ from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.diagnose.trace.run import TraceRequest, trace_name
 from dns_api.operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
 from dns_api.operations.imports.gather import gather, missing_settings
+from dns_api.operations.input.networks import parse_network
 from dns_api.operations.input.values import InputError, parse_name
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.ordering import name_order, zone_order
@@ -21,7 +22,7 @@ from dns_api.operations.read.apex import ApexRecord
 from dns_api.operations.read.objects import StoredZone, parse_each
 from dns_api.operations.read.published import is_secondary_or_catalog
 from dns_api.operations.read.registrar import build_delegation
-from dns_api.operations.read.search import has_value, parse_network
+from dns_api.operations.read.search import has_value
 from dns_api.operations.read.store import Record, get_zone, group_by_zone
 from dns_api.operations.zones.history import format_content, read_history, select_revisions
 from lib.base import system

@@ -7,10 +7,10 @@ from dns_api.cli.console.pages import paginate, search_records
 from dns_api.cli.console.review import Dialog, review_change
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.diagnose.health import Health
+from dns_api.operations.input.networks import parse_network
 from dns_api.operations.output.ordering import zone_order
 from dns_api.operations.read.apex import ApexRecord
 from dns_api.operations.read.objects import StoredZone
-from dns_api.operations.read.search import parse_network
 from dns_api.operations.read.store import Record
 from dns_api.operations.renumber import Renumbering, propose_renumbering
 

@@ -15,8 +15,8 @@ from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.backup.archive import encode_backup
 from dns_api.operations.backup.zone_backup import backup_name, collect_zone_backup, describe_secrets
 from dns_api.operations.change.revocation import Revocation
+from dns_api.operations.input import reach
 from dns_api.operations.output.errors import CommandError
-from dns_api.operations.read import reach
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader, fetch_zone
 from dns_api.operations.read.store import describe_delegation

@@ -19,8 +19,8 @@ from dns_api.operations.imports.external_dns.trial import Trial
 from dns_api.operations.imports.external_dns.zones import Adoption
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
+from dns_api.operations.output.manifests import dump_yaml
 from dns_api.operations.output.table import TableWriter
-from dns_api.operations.read.manifests import dump_yaml
 from dns_api.standalone.up.config import SYSTEM_NAMESPACE
 from lib.kube.client import Client
 from lib.kube.objects import ObjectKey

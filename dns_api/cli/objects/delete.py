@@ -15,11 +15,12 @@ import typer
 from dns_api.cli.connection import ConnectionFlags, SelectorOption, fail, print_error
 from dns_api.cli.flags import parse_duration
 from dns_api.cli.objects.apply import print_document_error
+from dns_api.cli.objects.arguments import parse_resource_args
 from dns_api.cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
 from dns_api.operations.output.errors import CommandError, format_api_error
 from dns_api.operations.output.notices import warn
 from dns_api.operations.read.conditions import DeletionGoal
-from dns_api.operations.read.discovery import ResourceMapper, complete_resource_type, parse_resource_args
+from dns_api.operations.read.discovery import ResourceMapper, complete_resource_type
 from lib.base import system
 from lib.base.ratelimit import map_concurrently
 from lib.kube.client import Client, PropagationPolicy

@@ -13,9 +13,10 @@ import typer
 
 from dns_api.cli.connection import AllNamespacesOption, ConnectionFlags, SelectorOption, print_error, run_with_client
 from dns_api.cli.flags import print_data
+from dns_api.cli.objects.arguments import parse_resource_args
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.table import Columns, TableWriter, as_table
-from dns_api.operations.read.discovery import ResourceMapper, complete_resource_type, parse_resource_args
+from dns_api.operations.read.discovery import ResourceMapper, complete_resource_type
 from lib.base.ratelimit import map_concurrently
 from lib.base.timestamp import utc_now
 from lib.kube.client import Client

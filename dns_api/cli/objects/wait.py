@@ -13,9 +13,10 @@ import typer
 
 from dns_api.cli.connection import AllNamespacesOption, ConnectionFlags, SelectorOption, print_error
 from dns_api.cli.flags import parse_duration
+from dns_api.cli.objects.arguments import ResourceArg, parse_resource_args
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.conditions import ConditionGoal, DeletionGoal, Goal, WaitState, find_condition, is_current
-from dns_api.operations.read.discovery import ResourceArg, ResourceMapper, complete_resource_type, parse_resource_args
+from dns_api.operations.read.discovery import ResourceMapper, complete_resource_type
 from lib.base import system
 from lib.kube.client import Client
 from lib.kube.discovery import ApiResource

@@ -11,7 +11,7 @@ import typer
 from controllers.apps.update.dyndns_server import DyndnsConfig
 from controllers.core.webhook.server import CertificateError, ServingCertificate
 from dns_api.cli.flags import parse_listen_address
-from lib.base.http_server import is_loopback
+from lib.base.address import is_loopback
 
 
 @dataclass(frozen=True, slots=True)

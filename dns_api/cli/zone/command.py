@@ -23,10 +23,10 @@ from dns_api.cli.flags import with_option_groups
 from dns_api.cli.run.help_sections import build_command_group
 from dns_api.cli.zone.arguments import ZONE_HELP
 from dns_api.operations.imports.gather import gather, missing_settings
+from dns_api.operations.input.manifests import ManifestError, load_manifests
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.files import require_other_file
 from dns_api.operations.read.apex import is_hosted
-from dns_api.operations.read.manifests import ManifestError, load_manifests
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import get_zone
 from lib.base import system

@@ -48,9 +48,9 @@ from dns_api.operations.imports.importer import (
 from dns_api.operations.imports.zone_transfer import TransferError, read_tsig_key, resolve_server, transfer_zone
 from dns_api.operations.output.errors import CommandError, format_api_error
 from dns_api.operations.output.files import require_other_file
+from dns_api.operations.output.manifests import ManifestFormat, dump_manifests
 from dns_api.operations.output.notices import listen
 from dns_api.operations.read.connection import RFC2136
-from dns_api.operations.read.manifests import ManifestFormat, dump_manifests
 from dns_api.operations.read.providers import find_registration
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.zone_access import REMOTE_FLAGS

@@ -23,13 +23,13 @@ from dns_api.operations.change.records import is_served
 from dns_api.operations.change.review import Plan
 from dns_api.operations.change.steps import AwaitZone
 from dns_api.operations.input.classless import is_classless_zone, reverse_zones
+from dns_api.operations.input.reach import format_reach, parse_reach
 from dns_api.operations.input.values import InputError, parse_domain
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.notices import warn
 from dns_api.operations.read.apex import is_hosted
 from dns_api.operations.read.installation import find_up_address
 from dns_api.operations.read.objects import StoredZone, parse_each, servers_of
-from dns_api.operations.read.reach import format_reach, parse_reach
 from dns_api.operations.read.reader import Reader, fetch_zone
 from dns_api.operations.read.selection import with_domain
 from dns_api.operations.read.store import describe_delegation, dnssec_status, get_zone, list_records, short_name

@@ -21,6 +21,7 @@ from dns_api.operations.change.proposal import Proposal, join_proposals
 from dns_api.operations.change.review import Plan
 from dns_api.operations.change.steps import PatchZone
 from dns_api.operations.diagnose.health import read_health
+from dns_api.operations.input.reach import format_reach
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.table import TableWriter
 from dns_api.operations.read.apex import read_apex_records
@@ -29,7 +30,6 @@ from dns_api.operations.read.moves import describe_move, is_moving
 from dns_api.operations.read.objects import StoredZone, servers_of
 from dns_api.operations.read.orphans import tracked_places
 from dns_api.operations.read.published import secondary_status
-from dns_api.operations.read.reach import format_reach
 from dns_api.operations.read.reader import CachingReader, Reader, fetch_zone
 from dns_api.operations.read.registrar import Delegation, build_delegation
 from dns_api.operations.read.store import (

@@ -33,8 +33,7 @@ from dns_api.operations.read.name_servers import (
 )
 from dns_api.operations.read.waiting import wait_for
 from dns_api.standalone.up.config import SERVER_NAME
-from lib.base.address import join_host_port, split_host_port
-from lib.base.http_server import is_loopback
+from lib.base.address import is_loopback, join_host_port, split_host_port
 from lib.kube.client import Client
 from lib.kube.errors import AlreadyExists, KubeError, NotFound
 from lib.kube.objects import Manifest, ObjectKey

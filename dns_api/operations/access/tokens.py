@@ -26,9 +26,8 @@ from dns_api.standalone.tokens import (
     secret_key,
 )
 from dns_api.standalone.up.kubeconfig import format_kubeconfig
-from lib.base.address import join_host_port, split_host_port
+from lib.base.address import is_loopback, join_host_port, split_host_port
 from lib.base.duration import parse_duration
-from lib.base.http_server import is_loopback
 from lib.base.timestamp import format_time, utc_now
 from lib.base.tls import client_context
 from lib.kube.client import Client

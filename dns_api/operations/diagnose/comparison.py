@@ -25,7 +25,7 @@ from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.table import TableWriter
 from dns_api.operations.read.objects import StoredZone
-from lib.base.text import pluralize
+from lib.base.text import fit, pluralize
 from lib.zonemodel.name import Fqdn
 from lib.zonemodel.records import RecordType
 
@@ -68,8 +68,8 @@ class ComparisonRow:
             desired.owner,
             desired.type.value,
             self.result,
-            _truncate(format_values(desired.values)),
-            _truncate(observed),
+            fit(format_values(desired.values), MAX_CELL_CHARS),
+            fit(observed, MAX_CELL_CHARS),
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -185,10 +185,6 @@ def strip_final_dots(record_type: RecordType, values: frozenset[str]) -> frozens
     if record_type is RecordType.TXT:
         return values
     return frozenset(_QUOTED_OR_FINAL_DOT.sub(r"\1", value) for value in values)
-
-
-def _truncate(text: str) -> str:
-    return text if len(text) <= MAX_CELL_CHARS else f"{text[: MAX_CELL_CHARS - 1]}…"
 
 
 def desired_record_set(claim: RecordSet, zone: StoredZone) -> DesiredRecordSet:

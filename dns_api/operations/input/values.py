@@ -14,6 +14,7 @@ import idna
 
 from dns_api.operations.input.classless import reverse_zones
 from dns_api.operations.output.errors import CommandError
+from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import APEX, label_octets, label_text, split_instance, validate_domain_name
 from lib.zonemodel.records import MAX_TTL_S, RecordType
 from lib.zonemodel.records.rdata import parse_rdata
@@ -160,3 +161,10 @@ def _absolute_target(text: str, domain: str) -> str:
     if domain.endswith(REVERSE_SUFFIXES):
         raise ValueError("the target must be a full name")
     return f"{domain}." if name == APEX else f"{name}.{domain}."
+
+
+def parse_zone_key(text: str) -> ObjectKey | None:
+    """Parse NAMESPACE/NAME. Returns None for other text, such as a domain."""
+    scope, slash, name = text.partition("/")
+    is_network = scope.isdigit() or name.isdigit()  # Networks and RFC 2317 names have a slash too.
+    return ObjectKey(scope, name) if slash and not is_network else None

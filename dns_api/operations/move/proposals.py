@@ -34,9 +34,9 @@ from dns_api.operations.move.report import report_move, require_move
 from dns_api.operations.move.steps import CreateClass, DeclareMove
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
+from dns_api.operations.output.manifests import ManifestFormat, dump_manifests
 from dns_api.operations.read.apex import published_by_key
 from dns_api.operations.read.glue import glue_of
-from dns_api.operations.read.manifests import ManifestFormat, dump_manifests
 from dns_api.operations.read.moves import describe_move, is_moving
 from dns_api.operations.read.objects import StoredZone, servers_of
 from dns_api.operations.read.providers import find_registration

@@ -1,38 +1,18 @@
-"""Show and enter whether a zone is public or private. `controllers.api.zone_tree` decides which of the two a zone is."""
+"""Find private zones on the name servers of public ones. `controllers.api.zone_tree` decides which a zone is."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import Final
 
 from controllers.api.zone import ReachableFrom
 from controllers.api.zone_tree import Servers
-from dns_api.operations.input.values import DEFAULT, InputError
 from dns_api.operations.read.objects import StoredZone, servers_of
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.selection import EVERYTHING, mentioning
 from dns_api.operations.read.store import short_name
 from lib.kube.errors import Forbidden
 from lib.zonemodel.name import ancestors
-
-FIELD: Final = "reachable-from"
-CHOICES: Final = {DEFAULT: None, "internet": ReachableFrom.INTERNET, "private-network": ReachableFrom.PRIVATE_NETWORK}
-"""The value of `spec.reachableFrom` for each word of the CLI and the console."""
-
-
-def parse_reach(text: str) -> ReachableFrom | None:
-    """Parse one of the CHOICES, or the field's value as a manifest has it. Raises InputError."""
-    for word, value in CHOICES.items():
-        if text in (word, value):
-            return value
-    raise InputError(
-        FIELD, f"{text!r} does not say where the zone is reachable from; enter one of {', '.join(CHOICES)}"
-    )
-
-
-def format_reach(value: ReachableFrom | None) -> str:
-    return next(word for word, each in CHOICES.items() if each is value)
 
 
 def find_exposed_zones(zones: Sequence[tuple[StoredZone, Servers]]) -> Iterator[tuple[StoredZone, StoredZone]]:

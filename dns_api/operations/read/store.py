@@ -24,7 +24,14 @@ from controllers.api.zone import BlockCause, describe_read_only
 from controllers.api.zone_sources import format_source
 from dns_api.operations.input.classless import classless_name
 from dns_api.operations.input.routing import format_health, format_routing, weighted_values
-from dns_api.operations.input.values import AUTO_TTL, REVERSE_SUFFIXES, InputError, parse_domain, parse_name
+from dns_api.operations.input.values import (
+    AUTO_TTL,
+    REVERSE_SUFFIXES,
+    InputError,
+    parse_domain,
+    parse_name,
+    parse_zone_key,
+)
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import warn
@@ -519,7 +526,7 @@ def choose_zone(
     Raises:
         InputError: Several Zones match.
     """
-    if key := _parse_qualified(text):
+    if key := parse_zone_key(text):
         return _choose_qualified(zones, key, destructive=destructive)
     matches = _prefer_own([each for each in zones if _is_called(each, text)], namespace)
     if not matches:
@@ -546,17 +553,11 @@ def _prefer_named(matches: list[StoredZone], text: str) -> list[StoredZone]:
     return [each for each in matches if each.meta.name == text] or matches
 
 
-def _parse_qualified(text: str) -> ObjectKey | None:
-    scope, slash, name = text.partition("/")
-    is_network = scope.isdigit() or name.isdigit()  # Networks and RFC 2317 names have a slash too.
-    return ObjectKey(scope, name) if slash and not is_network else None
-
-
 async def get_zone(
     client: Client, text: str, namespace: str, *, partial: bool = False, destructive: bool = False
 ) -> StoredZone:
     """Find a Zone as `choose_zone` does. With `partial`, the user need not be allowed to read it. Raises CommandError."""
-    reader, key = CachingReader(client, namespace), _parse_qualified(text)
+    reader, key = CachingReader(client, namespace), parse_zone_key(text)
     if key is None:
         zones = await reader.list_zones(*_select_called(text))
     else:

@@ -33,6 +33,7 @@ from dns_api.operations.read.objects import StoredZone, at_active_place
 from dns_api.operations.read.proxy import has_proxy
 from dns_api.operations.read.store import ObjectStatus, Record, require_writable
 from dns_api.operations.records.proxy import require_supported, with_ttl_and_proxy
+from lib.base.text import fit
 from lib.kube.objects import Manifest, ObjectKey
 from lib.zonemodel.name import APEX, OwnerName, is_at_or_below, owner_fqdn
 from lib.zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
@@ -505,7 +506,7 @@ class ZoneEditor:
         provider = new.provider_name if "comment" in new.options else self._zone.spec.provider.name
         if limit := traits_of(provider).max_comment_chars:
             line = single_line(text)
-            published = line if len(line) <= limit else f"{line[: limit - 1]}…"
+            published = fit(line, limit)
             spec = new.manifest["spec"] | {"options": {**new.options, "comment": published}}
             new = replace(new, manifest=new.manifest | {"spec": spec})
             new = with_suitable_provider(self._zone, change.old, new, self._keys)

@@ -31,6 +31,7 @@ from controllers.api.zone_tree import (
 from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.records import ADDRESSES
 from dns_api.operations.change.steps import PatchZone
+from dns_api.operations.input.reach import format_reach, parse_reach
 from dns_api.operations.input.values import DEFAULT, InputError
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.notices import warn
@@ -40,7 +41,7 @@ from dns_api.operations.read.connection import RFC2136
 from dns_api.operations.read.glue import header_of, read_glue, read_zone_class, retains_records
 from dns_api.operations.read.objects import StoredZone, parse_conditions, publishes_to_internet, servers_of
 from dns_api.operations.read.published import is_secondary_or_catalog
-from dns_api.operations.read.reach import format_reach, parse_reach, warn_of_exposed_zones
+from dns_api.operations.read.reach import warn_of_exposed_zones
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import describe_delegation, is_refused, list_records
 from dns_api.operations.read.views import server_group_of

@@ -20,9 +20,9 @@ from controllers.providers.hosted.parameters import DEFAULT_NEGATIVE_TTL_S, pars
 from dns_api.operations.input.values import DEFAULT, InputError, parse_name
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.tracking import track_ownership
+from lib.base.address import is_address
 from lib.kube.objects import Manifest
 from lib.zonemodel.hosted_zone import SOATimers
-from lib.zonemodel.records.model import is_address
 from lib.zonemodel.zonefile.duration import parse_duration
 from ownership.errors import FormatError
 from ownership.naming import parse_writer_id

@@ -6,11 +6,11 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
-from ipaddress import ip_address
 from typing import Any, Final, Generic, TypeVar
 
 import pydantic
 
+from lib.base.address import is_address
 from lib.base.field import Field, FieldError, require_list, require_string
 from lib.base.model import Model
 from lib.zonemodel.name import WireName, label_text, to_wire, validate_domain_name, wire_labels
@@ -165,15 +165,6 @@ def validate_host(
         yield host.error(f"{EXPECTED_HOST}, not a URL or URI")
     elif error := validate_name(host.text):
         yield host.error(f"{EXPECTED_HOST}; the name {error}")
-
-
-def is_address(text: str) -> bool:
-    """Return whether `text` is an IPv4 or IPv6 address."""
-    try:
-        ip_address(text)
-    except ValueError:
-        return False
-    return True
 
 
 def name_text(wire: bytes) -> str:

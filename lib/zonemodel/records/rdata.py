@@ -13,7 +13,8 @@ import dns.rdata
 import dns.rdataclass
 import dns.rdatatype
 
-from lib.base.field import Field, FieldError, FieldErrorType, truncate, validate_unique
+from lib.base.field import Field, FieldError, FieldErrorType, validate_unique
+from lib.base.text import truncate
 from lib.zonemodel import rdtype
 from lib.zonemodel.protocol.parser import OPAQUE_NAME_TYPES, Parser
 from lib.zonemodel.protocol.rdata import is_string_list, read_name

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from dns_api.operations.input.networks import address_of_name, networks_in
 from dns_api.operations.input.values import InputError
-from dns_api.operations.read.search import address_of_name, networks_in
 from dns_api.operations.renumber import Renumbering
 
 

@@ -9,7 +9,7 @@ import yaml
 
 from dns_api.cli.connection import ConnectionFlags
 from dns_api.cli.zone.command import FoundZone
-from dns_api.operations.read.manifests import ManifestError
+from dns_api.operations.input.manifests import ManifestError
 from lib.zonemodel.zonefile.codec import parse_zone_text, read_zone_file
 from tests.dns_api.cli.command import Cli, Result
 from tests.dns_api.operations.zone_files import ZONES, address, comparable, zone, zone_class

@@ -12,7 +12,7 @@ from controllers.providers.hosted.parameters import Parameters, parse_parameters
 from dns_api.operations.change.builder import ImportTarget
 from dns_api.operations.imports.exporter import ExportOptions, export_zone
 from dns_api.operations.imports.importer import import_zone
-from dns_api.operations.read.manifests import load_manifests
+from dns_api.operations.input.manifests import load_manifests
 from lib.zonemodel.name import to_wire
 from lib.zonemodel.records import CORE_TYPES
 from lib.zonemodel.zonefile.codec import read_zone_file

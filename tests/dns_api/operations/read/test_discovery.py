@@ -7,8 +7,9 @@ from collections.abc import AsyncIterator
 import pytest
 from aiohttp import web
 
+from dns_api.cli.objects.arguments import ResourceArg, parse_resource_args
 from dns_api.operations.output.errors import CommandError
-from dns_api.operations.read.discovery import ResourceArg, ResourceMapper, parse_resource_args
+from dns_api.operations.read.discovery import ResourceMapper
 from lib.kube.client import Client
 from lib.kube.discovery import ApiResource
 from lib.kube.objects import ResourceRef

@@ -27,7 +27,7 @@ from dns_api.operations.imports.external_dns.sidecars import Sidecars
 from dns_api.operations.imports.external_dns.values import Release, build_grants, declared_objects
 from dns_api.operations.imports.external_dns.workloads import describe_legacy_routes
 from dns_api.operations.imports.external_dns.zones import AdoptingRegistry, GrantedName, MigratedZone, group_zones
-from dns_api.operations.read.manifests import dump_yaml
+from dns_api.operations.output.manifests import dump_yaml
 from dns_api.operations.read.tracking import derive_owner_id
 from dns_api.operations.zones.sharing import inherit_sharing
 from lib.kube.errors import Forbidden, ResourceNotServed

@@ -11,7 +11,8 @@ import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dns_api.operations.read.manifests import ManifestFormat, dump_manifests, load_manifests
+from dns_api.operations.input.manifests import load_manifests
+from dns_api.operations.output.manifests import ManifestFormat, dump_manifests
 from lib.kube.objects import Manifest
 
 TEXTS = st.one_of(
