@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from lib.zonemodel.zonefile.scope import ALLOW_FLAG
+from dns_api.operations.imports.formats.scope import ALLOW_FLAG
 
 AllowReadOption = Annotated[
     list[Path] | None,

@@ -27,7 +27,6 @@ from lib.zonemodel.records.txt import encode_text, join_strings
 from lib.zonemodel.rrset import RRset, ZoneData
 from lib.zonemodel.zonefile.codec import format_zone_file, read_zone_file
 from lib.zonemodel.zonefile.reader import ZoneFileError
-from lib.zonemodel.zonefile.scope import ALL_FILES
 from ownership.backends.protocol import TxtRecord
 from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.errors import ConflictError, RejectedError, UnavailableError
@@ -126,7 +125,7 @@ def _load(path: Path, origin: str | None) -> ZoneData:
 
 @lru_cache(maxsize=1)
 def _parse_cached(path: Path, origin: str | None, _version: tuple[int, int, int]) -> ZoneData:
-    return read_zone_file(path, origin, scope=ALL_FILES)
+    return read_zone_file(path, origin)
 
 
 def _keep_original(path: Path, zone: ZoneData) -> None:

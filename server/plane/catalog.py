@@ -14,6 +14,7 @@ from lib.zonemodel import rdtype
 from lib.zonemodel.name import WireName, is_within
 from lib.zonemodel.presentation import format_name
 from lib.zonemodel.rrset import RRset
+from lib.zonemodel.zonefile.budget import SERVER_LIMITS, ReadBudget, is_plain_file
 from lib.zonemodel.zonefile.reader import parse_entry
 from server._native import BulkZone, BulkZoneBuilder, Tables, ZoneWeights
 from server.answer.responder import META_TYPES
@@ -30,7 +31,14 @@ _SMALL_ZONE_NAMES: Final = 100
 
 
 def bulk_load_file(path: Path, origin: str | None) -> Zone | None:
-    """Load a zone file natively, or return None if the Python parser is needed."""
+    """Load a zone file natively, or return None if the Python parser is needed. Raises LimitError."""
+    try:
+        if not is_plain_file(path):
+            if not path.is_file():  # A pipe cannot be measured first and then read again.
+                return None
+            ReadBudget(SERVER_LIMITS).reserve_zone_file(path)
+    except OSError:
+        return None
     return _to_zone(BulkZone.read(path, None if origin is None else os.fsencode(origin), parse_entry))
 
 

@@ -14,7 +14,6 @@ from lib.zonemodel.name import WireName
 from lib.zonemodel.presentation import format_name
 from lib.zonemodel.zonefile.codec import read_zone_file
 from lib.zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError
-from lib.zonemodel.zonefile.scope import ALL_FILES
 from server.config import ZoneFile
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError, validate_zone
@@ -134,7 +133,7 @@ def _list_directory(directory: Path) -> list[ZoneFile]:
 def read_zone(file: ZoneFile) -> Zone:
     """Parse and validate a master file. Raises ZoneFileError or InvalidZoneError."""
     try:
-        data = read_zone_file(file.path, file.origin, scope=ALL_FILES)
+        data = read_zone_file(file.path, file.origin)
         index = validate_zone(data)
     except ZoneFileError as error:
         if file.default_origin and NO_ORIGIN in error.message:

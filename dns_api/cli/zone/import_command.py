@@ -32,8 +32,9 @@ from dns_api.cli.zone.arguments import parse_object_name, parse_provider_ref
 from dns_api.cli.zone.own_id import find_own_id
 from dns_api.operations.change.builder import ImportTarget, ZoneImportError, zone_object_name
 from dns_api.operations.diagnose.verify import VerifyRequest
+from dns_api.operations.imports.formats.input_files import STANDARD_INPUT
 from dns_api.operations.imports.formats.master_file import read_master_text
-from dns_api.operations.imports.formats.sources import STANDARD_INPUT, FoundZones, read_piped_zones, read_zones
+from dns_api.operations.imports.formats.sources import FoundZones, read_piped_zones, read_zones
 from dns_api.operations.imports.fragment import format_merge_warning
 from dns_api.operations.imports.importer import (
     ZoneImport,
@@ -131,7 +132,7 @@ class SourceFlags:
         if (self.tsig_keys and not self.axfr) or (self.tsig_key and not self.tsig_keys):
             raise typer.BadParameter("a signed transfer requires --axfr and --tsig-keys")
         if self.file in STDIN:
-            return read_piped_zones(sys.stdin.buffer.read(), self.origin, self.default_ttl, self.allow_read or ())
+            return read_piped_zones(sys.stdin.buffer, self.origin, self.default_ttl, self.allow_read or ())
         if self.file:
             return read_zones(self.file, self.origin, self.default_ttl, self.allow_read or ())
         try:

@@ -17,27 +17,27 @@ from lib.zonemodel.presentation import format_name
 from lib.zonemodel.rdtype import CNAME, DNAME, NS, RRSIG, SOA
 from lib.zonemodel.records import MAX_TTL_S
 from lib.zonemodel.rrset import RRset, ZoneData
+from lib.zonemodel.zonefile.budget import SERVER_LIMITS, ReadBudget
 from lib.zonemodel.zonefile.legacy_types import format_rdata
 from lib.zonemodel.zonefile.reader import (
     Location,
     ParsedRecord,
     ZoneReader,
     parse_origin,
-    read_file,
 )
-from lib.zonemodel.zonefile.scope import NO_FILES, ReadScope
 
 SINGLETON_TYPES: Final = {SOA: "SOA", CNAME: "CNAME", DNAME: "DNAME"}
 
 
-def read_zone_file(path: Path, origin: str | None, scope: ReadScope | None = None) -> ZoneData:
-    """Parse a master file. Raises ZoneFileError.
+def read_zone_file(path: Path, origin: str | None) -> ZoneData:
+    """Parse a master file within SERVER_LIMITS. Raises ZoneFileError.
 
-    `origin` defaults to the SOA record's owner. $INCLUDE paths are relative to the including file.
-    They must be within `scope`, which defaults to the file's directory tree.
+    `origin` defaults to the SOA record's owner. $INCLUDE paths are relative to the including file, and can lead anywhere.
     """
-    scope = scope or ReadScope.around(path)
-    return parse_zone_text(read_file(path, str(path), scope), origin, str(path), directory=path.parent, scope=scope)
+    budget = ReadBudget(SERVER_LIMITS)
+    text = budget.read_zone(path)
+    budget.reserve_zone(text, str(path), path.parent)
+    return _parse(text, origin, str(path), path.parent, budget)
 
 
 @dataclass(slots=True)
@@ -53,14 +53,18 @@ class MutableRRset:
 RRsets = dict[tuple[WireName, int], MutableRRset]
 
 
-def parse_zone_text(
-    text: str, origin: str | None, name: str, directory: Path | None = None, scope: ReadScope = NO_FILES
-) -> ZoneData:
-    """Parse master file text like `read_zone_file`. `name` is for error messages, and $INCLUDE needs a `directory`."""
+def parse_zone_text(text: str, origin: str | None, name: str) -> ZoneData:
+    """Parse master file text like `read_zone_file`, but without $INCLUDE. `name` is for error messages."""
+    budget = ReadBudget(SERVER_LIMITS)
+    budget.reserve_zone(text, name, None)
+    return _parse(text, origin, name, None, budget)
+
+
+def _parse(text: str, origin: str | None, name: str, directory: Path | None, budget: ReadBudget) -> ZoneData:
     apex = None if origin is None else parse_origin(origin, Location(name, 1))
     sets: RRsets = {}
     warnings: list[str] = []
-    for record in ZoneReader(text, name, apex, directory, scope=scope).records():
+    for record in ZoneReader(text, name, apex, directory, read_text=budget.read_text).records():
         add_record(sets, record, warnings)
     explicit_origin = None if apex is None else WireName(apex.to_digestable())
     return build_zone(sets, find_apex(sets, explicit_origin, Location(name, text.count("\n") + 1)), warnings)

@@ -11,6 +11,7 @@ MAX_GENERATED: Final = 65536
 _RANGE: Final = re.compile(r"(\d{1,10})-(\d{1,10})(?:/(\d{1,10}))?")
 _DOLLAR: Final = re.compile(r"\\.|\$\$|\$(?:\{([^}]*)\})?", re.DOTALL)
 _MODIFIERS: Final = re.compile(r"([+-]?\d{1,10})(?:,(\d{1,3})(?:,([doxXnN]))?)?")
+_WIDTH: Final = re.compile(r"\$\{[+-]?\d{1,10},(\d{1,3})")
 
 GENERATE_SYNTAX: Final = (
     "$GENERATE FIRST-LAST[/STEP] NAME [TTL] [IN] TYPE DATA, with $ or ${OFFSET[,WIDTH[,d|o|x|X|n|N]]} for the number"
@@ -21,7 +22,15 @@ class GenerateError(ValueError):
     """A $GENERATE directive is invalid."""
 
 
-def parse_range(text: str) -> range:
+def parse_directive(line: str) -> tuple[range, str]:
+    """Return the numbers and the template of a $GENERATE line. Raises GenerateError."""
+    words = line.split(None, 2)
+    if len(words) < 3 or not words[0].upper().endswith("$GENERATE"):
+        raise GenerateError(f"incomplete $GENERATE directive; expected {GENERATE_SYNTAX}")
+    return _parse_range(words[1]), words[2]
+
+
+def _parse_range(text: str) -> range:
     """Parse `FIRST-LAST[/STEP]`, the inclusive range of a $GENERATE directive. Raises GenerateError."""
     match = _RANGE.fullmatch(text)
     if match is None:
@@ -45,6 +54,12 @@ def expand(line: str, number: int) -> str:
         return str(number) if match[1] is None else _format_number(number, match[1])
 
     return _DOLLAR.sub(replaced, line)
+
+
+def estimate_length(template: str, number: int) -> int:
+    """Return about how long `expand` makes a template, without building that text."""
+    widths = sum(int(match[1]) for match in _WIDTH.finditer(template))
+    return len(template) + widths + template.count("$") * len(str(number))
 
 
 def _format_number(number: int, modifiers: str) -> str:

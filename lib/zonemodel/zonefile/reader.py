@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import copy
 import io
-import json
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import astuple, dataclass, replace
 from pathlib import Path
 from typing import Final, cast
@@ -20,12 +19,12 @@ import dns.tokenizer
 import dns.ttl
 from dns.rdtypes.ANY.SOA import SOA
 
+from lib.base.files import decode_text
 from lib.zonemodel.name import WireName
 from lib.zonemodel.records import MAX_TTL_S
 from lib.zonemodel.zonefile.duration import BoundedTokenizer, parse_duration
-from lib.zonemodel.zonefile.generate import GENERATE_SYNTAX, GenerateError, expand, parse_range
+from lib.zonemodel.zonefile.generate import GenerateError, expand, parse_directive
 from lib.zonemodel.zonefile.legacy_types import parse_rdata, type_number
-from lib.zonemodel.zonefile.scope import NO_FILES, ReadScope
 
 NO_ORIGIN: Final = "is relative and no origin is known; specify the origin or add $ORIGIN"
 _MAX_QUOTED_LENGTH: Final = 100
@@ -69,6 +68,9 @@ class Location:
 
     def error(self, message: str) -> ZoneFileError:
         return ZoneFileError(self.file, self.line, message)
+
+    def unreadable(self, path: Path | str, error: OSError) -> ZoneFileError:
+        return self.error(f"cannot read {path}: {error.strerror or error}")
 
 
 def rdata_syntax(rdtype: dns.rdatatype.RdataType) -> str:
@@ -146,35 +148,16 @@ class TtlState:
         return next((each for each in (self.default_s, self.last_s, self.soa_minimum_s) if each is not None), None)
 
 
-def read_file(path: Path, name: str, scope: ReadScope, location: Location | None = None) -> str:
-    """Read a file, replacing octets that are not UTF-8 with decimal escapes.
+def decode_zone_text(data: bytes, name: str) -> str:
+    """Decode a zone file. Raises OSError.
 
-    Raises ZoneFileError, attributed to the $INCLUDE at `location`, if the file cannot be opened or is outside `scope`.
+    A name server serves the octets of a TXT value as they are in the file, so those that are not UTF-8 become escapes.
     """
-    return decode_file(read_bytes(path, name, scope, location), name)
-
-
-def read_bytes(path: Path, name: str, scope: ReadScope, location: Location | None = None) -> bytes:
-    """Read a file like `read_file`, but do not decode it."""
-    where = location or Location(name, 1)
-    try:
-        return scope.read_bytes(path)
-    except OSError as error:
-        raise where.error(f"cannot read {name}: {error.strerror or error}") from error
-
-
-def decode_file(data: bytes, name: str) -> str:
-    """Decode UTF-8, or the UTF-16 that Windows PowerShell writes when it redirects output. Raises ZoneFileError."""
-    encoding = json.detect_encoding(data)  # This works for any text that starts with a byte order mark or with ASCII.
-    try:
-        return _decode(data) if encoding.startswith("utf-8") else data.decode(encoding)
-    except UnicodeDecodeError as error:
-        raise Location(name, 1).error(f"the text is not valid {encoding.upper()}; save it as UTF-8") from error
-
-
-def _decode(data: bytes) -> str:
-    text = data.decode("utf-8-sig", "surrogateescape")
-    return _RAW_OCTET.sub(lambda match: f"\\{ord(match[1]) & 0xFF}" if match[1] else match[0], text)
+    text = decode_text(data, name, "surrogateescape")
+    if not text.isascii():
+        text = _RAW_OCTET.sub(lambda match: f"\\{ord(match[1]) & 0xFF}" if match[1] else match[0], text)
+    # A carriage return alone can be data in a quoted string, unless all lines end like that.
+    return text.replace("\r\n", "\n") if "\n" in text else text.replace("\r", "\n")
 
 
 def parse_origin(text: str, location: Location) -> dns.name.Name:
@@ -189,7 +172,8 @@ class ZoneReader:
     """A single-pass parser for a master file and its includes.
 
     `origin` is the initial origin, defaulting to the SOA owner. `directory` is the base for $INCLUDE, or None to
-    forbid it, and `scope` has the files that it may name.
+    forbid it. `read_text` returns an included file, or raises OSError. The reader has no limits of its own, so reserve
+    the text in a `ReadBudget` first.
     An included file's $TTL persists afterwards (RFC 2308 section 4), but its origin and current owner
     do not (RFC 1035 section 5.1).
     """
@@ -201,10 +185,11 @@ class ZoneReader:
         origin: dns.name.Name | None,
         directory: Path | None,
         *,
-        scope: ReadScope = NO_FILES,
+        read_text: Callable[[Path], str] | None = None,
         ttl: TtlState | None = None,
     ) -> None:
-        self._scope = scope
+        self._read_text = read_text
+        self._has_directives = True
         self._depth = 0
         self._ttl = ttl or TtlState()
         self._owner: dns.name.Name | None = None
@@ -239,7 +224,7 @@ class ZoneReader:
                     return
                 if token.is_eol():
                     continue
-                if token.is_identifier() and token.value.startswith("$"):
+                if self._is_directive(token):
                     yield from self._parse_directive(token.value.upper(), location)
                 elif (record := self._parse_record(token, location)) is not None:
                     yield record
@@ -249,6 +234,10 @@ class ZoneReader:
                 allowed = f"NAME [TTL] [IN] TYPE DATA, {_DIRECTIVES}"
                 found = f"{self._quote(location)} ({describe_error(error)})"
                 self._reject_entry(location.error(f"cannot parse {found}; expected one of {allowed}"))
+
+    def _is_directive(self, token: dns.tokenizer.Token) -> bool:
+        is_possible = self._has_directives and not self._tokens.multiline
+        return is_possible and token.is_identifier() and token.value.startswith("$")
 
     def _begin_entry(self) -> None:
         """Called before each entry, so that a subclass which continues after an error can return to this place."""
@@ -276,12 +265,15 @@ class ZoneReader:
         rest = self._tokens.get_remaining(1)
         origin = self._tokens.as_name(rest[0], self._origin) if rest else self._origin
         self._tokens.get_eol_as_token()
-        if self._directory is None:
+        if self._directory is None or self._read_text is None:
             raise location.error(f"$INCLUDE {file} is allowed only in a master file on disk")
         if self._depth >= MAX_INCLUDE_DEPTH:
             raise location.error(f"$INCLUDE is nested more than {MAX_INCLUDE_DEPTH} levels deep")
         path = self._directory / file
-        text = read_file(path, str(path), self._scope, location)
+        try:
+            text = self._read_text(path)
+        except OSError as error:
+            raise location.unreadable(path, error) from error
         nested = copy.copy(self)
         nested._depth += 1
         nested._open(text, str(path), origin, path.parent)
@@ -290,12 +282,11 @@ class ZoneReader:
     def _generate(self, location: Location) -> Iterator[ParsedRecord]:
         self._tokens.get_remaining()
         self._tokens.get_eol_as_token()
-        _, *parts = self._line(location.line).split(None, 2)
         try:
-            if len(parts) < 2:
-                raise GenerateError(f"incomplete $GENERATE directive; expected {GENERATE_SYNTAX}")
-            text = "\n".join(expand(parts[1], number) for number in parse_range(parts[0]))
+            numbers, template = parse_directive(self._line(location.line))
+            text = "\n".join(expand(template, number) for number in numbers)
             nested = ZoneReader(text, self._name, self._origin, None, ttl=self._ttl)
+            nested._has_directives = False  # As in BIND, the first word is a name, even if it starts with `$`.
             yield from [replace(record, location=location) for record in nested.records()]
         except GenerateError as error:
             raise location.error(str(error)) from error
@@ -377,7 +368,9 @@ def parse_entry(
 ) -> tuple[list[tuple[WireName, int, int, bytes]], tuple[int | None, ...]]:
     """Parse one entry for the native parser. Return its records and the new default TTLs, or raise ZoneFileError."""
     state = TtlState(*ttls)
-    reader = ZoneReader(_decode(entry), "", dns.name.from_wire(origin, 0)[0] if origin else None, None, ttl=state)
+    reader = ZoneReader(
+        decode_zone_text(entry, ""), "", dns.name.from_wire(origin, 0)[0] if origin else None, None, ttl=state
+    )
     return [(each.owner, each.rdtype, each.ttl_s, each.rdata) for each in reader.records()], astuple(state)
 
 

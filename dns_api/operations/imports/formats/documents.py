@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import io
 import json
-from pathlib import Path
+import re
+from collections.abc import Callable, Iterable
+from itertools import chain
 from typing import Any, Final
 
 import yaml
 
 from dns_api.operations.change.builder import ZoneImportError
-from lib.zonemodel.zonefile.reader import MAX_INCLUDE_DEPTH
-from lib.zonemodel.zonefile.scope import ReadScope
 
+_NOT_BLANK: Final = re.compile(r"\S")
 _TRUE: Final = frozenset({"true", "yes", "on"})
 _NULL: Final = frozenset({"", "null", "~", "none"})
 
@@ -32,31 +33,33 @@ def is_null(value: object) -> bool:
     return str(value).lower() in _NULL
 
 
-def load_yaml(path: Path, scope: ReadScope) -> list[Any]:
-    """Read a file and parse it as `parse_yaml` does. Raises ZoneImportError."""
-    try:
-        data = scope.read_bytes(path)
-    except OSError as error:
-        raise ZoneImportError(f"cannot read {path}: {error}") from error
-    return parse_yaml(data, str(path), path.parent, scope)
+def compose_yaml(text: str, name: str, include: Callable[[str], yaml.Node]) -> list[yaml.Node]:
+    """Parse documents without expanding their aliases. `include` returns the node for a file in octoDNS's `!include`.
+
+    Raises YAMLError.
+    """
+    stream = io.StringIO(text)
+    stream.name = name  # The parser quotes this in its errors.
+    return [_resolve_includes(each, include, set()) for each in list(yaml.compose_all(stream, _StringLoader))]
 
 
-def parse_yaml(data: bytes, name: str, directory: Path, scope: ReadScope) -> list[Any]:
-    """Return the documents that are not blank, with octoDNS's `!include` resolved. Raises ZoneImportError."""
-    try:
-        documents = [_StringLoader("").construct_document(each) for each in _compose(data, name, directory, scope, 0)]
-    except (OSError, RecursionError, yaml.YAMLError) as error:
-        raise ZoneImportError(f"cannot read {name}: {' '.join(str(error).split())}") from error
+def construct_yaml(nodes: Iterable[yaml.Node]) -> list[Any]:
+    """Return the documents that are not blank. Raises YAMLError."""
+    documents = (_StringLoader("").construct_document(each) for each in nodes)
     return [each for each in documents if each != ""]
 
 
-def _compose(data: bytes, name: str, directory: Path, scope: ReadScope, depth: int) -> list[yaml.Node]:
-    if depth > MAX_INCLUDE_DEPTH:
-        raise yaml.YAMLError(f"!include is nested more than {MAX_INCLUDE_DEPTH} levels deep")
-    stream = io.BytesIO(data)
-    stream.name = name  # The parser quotes this in its errors.
-    nodes = list(yaml.compose_all(stream, _StringLoader))
-    return [_resolve_includes(each, directory, scope, depth, set()) for each in nodes]
+def measure_yaml(node: yaml.Node, known: dict[yaml.Node, tuple[int, int]]) -> tuple[int, int]:
+    """Return how many values and characters a node stands for. `known` has the results for nodes that are used again."""
+    if isinstance(node, yaml.ScalarNode):
+        return 0, len(node.value)
+    if node not in known:
+        values, chars = len(node.value), 0
+        for child in chain.from_iterable(node.value) if isinstance(node, yaml.MappingNode) else node.value:
+            child_values, child_chars = measure_yaml(child, known)
+            values, chars = values + child_values, chars + child_chars
+        known[node] = values, chars
+    return known[node]
 
 
 def _require_unique_keys(node: yaml.MappingNode) -> None:
@@ -70,35 +73,30 @@ def _require_unique_keys(node: yaml.MappingNode) -> None:
             seen.add(key.value)
 
 
-def _resolve_includes(
-    node: yaml.Node, directory: Path, scope: ReadScope, depth: int, seen: set[yaml.Node]
-) -> yaml.Node:
+def _resolve_includes(node: yaml.Node, include: Callable[[str], yaml.Node], seen: set[yaml.Node]) -> yaml.Node:
     """Replace nodes rather than values, because an included file can be the subject of a merge key."""
     if node.tag == "!include":
-        path = directory / str(node.value)
-        included = _compose(scope.read_bytes(path), str(path), path.parent, scope, depth + 1)
-        if len(included) != 1:
-            raise yaml.YAMLError(f"the included file {node.value} must contain one document")
-        return included[0]
+        if not isinstance(node, yaml.ScalarNode):
+            raise yaml.YAMLError("!include must be followed by a file name")
+        return include(node.value)
     if node in seen:  # An anchor can be used any number of times.
         return node
     seen.add(node)
     if isinstance(node, yaml.SequenceNode):
-        node.value = [_resolve_includes(each, directory, scope, depth, seen) for each in node.value]
+        node.value = [_resolve_includes(each, include, seen) for each in node.value]
     elif isinstance(node, yaml.MappingNode):
         _require_unique_keys(node)
-        node.value = [(key, _resolve_includes(value, directory, scope, depth, seen)) for key, value in node.value]
+        node.value = [(key, _resolve_includes(value, include, seen)) for key, value in node.value]
     return node
 
 
 def load_json(text: str, name: str) -> list[Any]:
     """Return the consecutive JSON values in `text`. Raises ZoneImportError."""
-    documents, rest = [], text.strip()
+    documents, decoder, offset = [], json.JSONDecoder(), 0
     try:
-        while rest:
-            document, end = json.JSONDecoder().raw_decode(rest)
+        while start := _NOT_BLANK.search(text, offset):
+            document, offset = decoder.raw_decode(text, start.start())
             documents.append(document)
-            rest = rest[end:].lstrip()
     except (ValueError, RecursionError) as error:
         raise ZoneImportError(f"cannot read {name}: invalid JSON: {error}") from error
     return documents

@@ -31,7 +31,6 @@ from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.rrset import ZoneData
 from lib.zonemodel.zonefile.reader import Location
-from lib.zonemodel.zonefile.scope import NO_FILES, ReadScope
 
 _SOA_OR_INCLUDE: Final = re.compile(r'^[^;"\n]*[ \t]SOA(\(|[ \t]+[^\s;])|^\$INCLUDE\s', re.IGNORECASE | re.MULTILINE)
 _NOT_EXPORTED: Final = re.compile(r"^; routing not exported: (\S+) (\S+)", re.MULTILINE)
@@ -85,16 +84,20 @@ def _with_default_ttl(source: SourceZone, ttl_s: int) -> SourceZone:
 
 
 def read_master_text(
-    text: str, origin: str | None, name: str, directory: Path | None = None, scope: ReadScope = NO_FILES
+    text: str,
+    origin: str | None,
+    name: str,
+    directory: Path | None = None,
+    read_text: Callable[[Path], str] | None = None,
 ) -> SourceZone:
-    """Read a master file called `name`. `directory` is the base for $INCLUDE. Raises ZoneFileError."""
+    """Read a master file called `name`. `directory` and `read_text` are for $INCLUDE. Raises ZoneFileError."""
     # The file's name server has cut these values too, so they must not prevent a migration. The warnings of a
     # SourceZone are printed after the import, which is too late for this one.
     for error in find_unquoted_policies(text, name):
         warn(str(error))
     unparsed: list[UnparsedRecord] = []
     source = _read_records(
-        text, name, lambda standard: parse_whole_zone(standard, origin, name, unparsed, directory, scope), unparsed
+        text, name, lambda standard: parse_whole_zone(standard, origin, name, unparsed, directory, read_text), unparsed
     )
     if all(each.rdtype != rdtype.SOA for each in source.rrsets):
         source.warnings.append(f"{name}: the serial is unknown; if the zone has secondaries, set soa.minSerial")

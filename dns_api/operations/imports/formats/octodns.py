@@ -21,7 +21,8 @@ from controllers.providers.shared.source_zone import (
 )
 from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.imports.formats import cloudflare
-from dns_api.operations.imports.formats.documents import is_null, is_true, load_yaml
+from dns_api.operations.imports.formats.documents import is_null, is_true
+from dns_api.operations.imports.formats.input_files import InputFiles
 from dns_api.operations.imports.formats.octodns_routing import add_routed
 from dns_api.operations.input.values import parse_name
 from lib.base.text import pluralize
@@ -29,7 +30,6 @@ from lib.zonemodel.name import WireName
 from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.rdata import parse_rdata
 from lib.zonemodel.records.txt import encode_text
-from lib.zonemodel.zonefile.scope import ReadScope
 
 DEFAULT_TTL_S: Final = 3600
 ROUTE53_ALIAS: Final = "Route53Provider/ALIAS"
@@ -103,9 +103,9 @@ class Entry:
         return "ttl" not in self.data and self.settings.default_ttl_s is None and self.type != ROUTE53_ALIAS
 
 
-def read_entries(path: Path, settings: YamlSettings, scope: ReadScope) -> Iterator[Entry]:
+def read_entries(path: Path, settings: YamlSettings, files: InputFiles) -> Iterator[Entry]:
     """Yield the record sets in one file. Raises ZoneImportError."""
-    return list_entries(load_yaml(path, scope), str(path), settings)
+    return list_entries(files.load_yaml(path), str(path), settings)
 
 
 def list_entries(documents: Sequence[object], file: str, settings: YamlSettings) -> Iterator[Entry]:

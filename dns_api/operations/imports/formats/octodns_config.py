@@ -16,12 +16,12 @@ from typing import Any, Final
 from controllers.providers.shared.source_zone import SourceZone
 from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.imports.formats.documents import is_null, is_true
+from dns_api.operations.imports.formats.input_files import InputFiles, Syntax
 from dns_api.operations.imports.formats.master_file import read_master_text
 from dns_api.operations.imports.formats.octodns import DEFAULT_TTL_S, Entry, YamlSettings, build_zone, read_entries
+from dns_api.operations.imports.formats.scope import ALLOW_FLAG
 from dns_api.operations.input.values import parse_name
 from lib.zonemodel.records import MAX_TTL_S
-from lib.zonemodel.zonefile.reader import read_file
-from lib.zonemodel.zonefile.scope import ALLOW_FLAG, ReadScope
 
 Document = Mapping[str, Any]
 
@@ -49,20 +49,20 @@ class FileSource:
     """None for master files."""
     may_lack_zones: bool = False
 
-    def list_zones(self) -> dict[str, list[Path]]:
+    def list_zones(self, inputs: InputFiles) -> dict[str, list[Path]]:
         """Return the files of each domain."""
         zones: dict[str, list[Path]] = {}
-        for path in sorted(self.directory.iterdir()):
+        for path in inputs.list_directory(self.directory):
             suffix = self.split_suffix if path.is_dir() else self.file_suffix
             if suffix and path.name.endswith(suffix) and not path.name.startswith("."):
-                files = sorted(path.glob("*.yaml")) if path.is_dir() else [path]
+                files = inputs.list_directory(path, ".yaml") if path.is_dir() else [path]
                 zones.setdefault(parse_name(path.name.removesuffix(suffix)), []).extend(files)
         return zones
 
-    def find_files(self, domain: str) -> list[Path]:
+    def find_files(self, own_files: Sequence[Path]) -> list[Path]:
         """Return a zone's files in the order in which octoDNS loads them. Raises ZoneImportError."""
         shared = [self.directory / self.shared_file] if self.shared_file else []
-        files = [*self.list_zones().get(domain, ()), *shared]
+        files = [*own_files, *shared]
         if not files and not self.may_lack_zones:
             raise ZoneImportError(f"{self.directory} has no file for this zone")
         return sorted(files, key=str)
@@ -71,8 +71,9 @@ class FileSource:
 class Configuration:
     """A parsed configuration. Its methods raise ZoneImportError, ZoneFileError or OSError."""
 
-    def __init__(self, path: Path, document: Document, scope: ReadScope) -> None:
-        self._scope = scope
+    def __init__(self, path: Path, document: Document, files: InputFiles) -> None:
+        self._files = files
+        self._listings: dict[FileSource, dict[str, list[Path]]] = {}
         self._path = path
         self._document = document
         auto_arpa = (document.get("manager") or {}).get("auto_arpa")
@@ -83,12 +84,13 @@ class Configuration:
     def domains(self) -> list[str]:
         return list(self._zones)
 
+    def list_files(self, domain: str) -> list[tuple[Path, Syntax]]:
+        """Return the files that `read_zone` reads."""
+        files = self._find_files(self._original(domain))
+        return [(path, Syntax.MASTER_FILE if settings is None else Syntax.YAML) for path, settings in files]
+
     def read_zone(self, domain: str) -> SourceZone:
-        config = self._zones[domain]
-        # An alias is a zone with the same records, and the same targets, as another one.
-        original = parse_name(config["alias"]) if "alias" in config else domain
-        if original not in self._zones:
-            raise ZoneImportError(f"the zone is an alias of {original}, which is not configured")
+        original = self._original(domain)
         config = self._zones[original]
         zone = self._read_sources(domain, original, config)
 
@@ -107,20 +109,37 @@ class Configuration:
             zone.warnings.append("the octodns-meta record is not imported")
         return zone
 
+    def _original(self, domain: str) -> str:
+        """An alias is a zone with the same records, and the same targets, as another one. Return that zone."""
+        config = self._zones[domain]
+        original = parse_name(config["alias"]) if "alias" in config else domain
+        if original not in self._zones:
+            raise ZoneImportError(f"the zone is an alias of {original}, which is not configured")
+        return original
+
+    def _list_zones(self, source: FileSource) -> dict[str, list[Path]]:
+        if source not in self._listings:
+            self._listings[source] = source.list_zones(self._files)
+        return self._listings[source]
+
+    def _find_files(self, domain: str) -> list[tuple[Path, YamlSettings | None]]:
+        files: list[tuple[Path, YamlSettings | None]] = []
+        for source in self._sources(self._zones[domain]):
+            files += ((path, source.settings) for path in source.find_files(self._list_zones(source).get(domain, ())))
+        return files
+
     def _read_sources(self, domain: str, original: str, config: Document) -> SourceZone:
         if not config.get("sources"):
             raise ZoneImportError("the zone has no sources")
-        files = [(path, source.settings) for source in self._sources(config) for path in source.find_files(original)]
+        files = self._find_files(original)
         if len(files) == 1 and files[0][1] is None:
             path = files[0][0]
-            return read_master_text(
-                read_file(path, str(path), self._scope), domain, str(path), path.parent, self._scope
-            )
+            return read_master_text(self._files.read_zone(path), domain, str(path), path.parent, self._files.read_text)
         entries: list[Entry] = []
         for path, settings in files:
             if settings is None:
                 raise ZoneImportError(f"{path} cannot be combined with other sources; run `octodns-dump` first")
-            entries += read_entries(path, settings, self._scope)
+            entries += read_entries(path, settings, self._files)
         return build_zone(domain, entries, config.get("targets") or None)
 
     def _expand_zones(self) -> dict[str, Document]:
@@ -134,7 +153,7 @@ class Configuration:
 
     def _match_zones(self, config: Document) -> Iterator[str]:
         for source in self._sources(config):
-            for domain in source.list_zones():
+            for domain in self._list_zones(source):
                 is_host_name = "." in domain  # This leaves out files such as config.yaml.
                 if is_host_name and _matches(f"{domain}.", config):
                     yield domain
@@ -171,7 +190,7 @@ class Configuration:
         source = _yaml_source(directory, config, only_split=kind == "SplitYamlProvider")
         if source.shared_file:
             shared = directory / source.shared_file
-            self._scope.require(shared)
+            self._files.scope.require(shared)
             if not shared.is_file():
                 raise ZoneImportError(f"the shared file {shared} does not exist")
         return source
@@ -184,7 +203,7 @@ class Configuration:
             bases = (Path.cwd(), *bases)
         for base in bases:
             if (base / text).is_dir():
-                self._scope.require(base / text)
+                self._files.scope.require(base / text)
                 return base / text
         raise ZoneImportError(f"the directory {text} does not exist; run the command where you run octoDNS")
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import copy
 import io
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from difflib import get_close_matches
@@ -34,7 +35,6 @@ from lib.zonemodel.zonefile.reader import (
     parse_origin,
     parse_ttl,
 )
-from lib.zonemodel.zonefile.scope import NO_FILES, ReadScope
 
 UNSTATED_TTL_S: Final = MAX_TTL_S + 1
 """Marks a record of a fragment that has no TTL. No text can state this TTL, and any stated TTL in the set is lower."""
@@ -62,7 +62,7 @@ def parse_whole_zone(
     name: str,
     unparsed: list[UnparsedRecord],
     directory: Path | None = None,
-    scope: ReadScope = NO_FILES,
+    read_text: Callable[[Path], str] | None = None,
 ) -> ZoneData:
     """Parse a master file, and append the entries that are safe to skip to `unparsed`. Raises ZoneFileError.
 
@@ -70,7 +70,7 @@ def parse_whole_zone(
     """
     apex = None if origin is None else parse_origin(origin, Location(name, 1))
     warnings: list[str] = []
-    sets = _RecoveringReader(text, name, apex, directory, scope=scope).read_sets(unparsed, warnings)
+    sets = _RecoveringReader(text, name, apex, directory, read_text=read_text).read_sets(unparsed, warnings)
     explicit_origin = None if apex is None else WireName(apex.to_digestable())
     wire_apex = _recover_apex(sets, explicit_origin, unparsed)
     wire_apex = wire_apex or find_apex(sets, explicit_origin, Location(name, text.count("\n") + 1))

@@ -4,31 +4,27 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, BinaryIO, Final
 
 from controllers.providers.shared.source_zone import SourceZone
 from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.imports.formats import clouds, dnscontrol, octodns
-from dns_api.operations.imports.formats.documents import load_json, load_yaml, parse_yaml
+from dns_api.operations.imports.formats.input_files import PIPED, STANDARD_INPUT, YAML_SUFFIXES, InputFiles, Syntax
 from dns_api.operations.imports.formats.master_file import is_fragment, read_master_text, read_pasted_text
 from dns_api.operations.imports.formats.octodns_config import Configuration, is_configuration
+from dns_api.operations.imports.formats.scope import ReadScope
 from dns_api.operations.input.values import parse_name
 from dns_api.operations.output.errors import CommandError
+from lib.base.paths import resolve_links
 from lib.zonemodel.name import validate_domain_name
 from lib.zonemodel.records.model import name_text
-from lib.zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError, decode_file, read_bytes, read_file
-from lib.zonemodel.zonefile.scope import ReadScope, resolve_links
+from lib.zonemodel.zonefile.budget import LimitError
+from lib.zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError
 
-STANDARD_INPUT: Final = "standard input"
-_YAML_SUFFIXES: Final = (".yaml", ".yml")
-_YAML_START: Final = re.compile(r"^(---|kind: dns#resourceRecordSet|ResourceRecordSets:)\s*$", re.MULTILINE)
-_YAML_FIRST_LINE: Final = re.compile(r"(?:\s*#.*\n)*\s*(?:[-?]\s|[^\s;]*:(?:\s|$))")
-"""A list item or a key, after any comments. No record of a zone file starts like that."""
-_JSON_START: Final = re.compile(r"^(\[\s*\{|\{)", re.MULTILINE)
 _INCLUDE: Final = re.compile(r'^\$INCLUDE\s+"?([^\s";]+)', re.MULTILINE | re.IGNORECASE)
 _NOT_A_ZONE: Final = re.compile(
     r"\.(jnl|jbk|key|keys|private|state|conf|md|sh|py|bak|orig)$|~$|^(dsset-|named\.conf|README|LICENSE|Makefile)"
@@ -50,28 +46,28 @@ class FoundZones:
 def read_zones(
     path: Path, origin: str | None = None, default_ttl_s: int | None = None, allowed: Sequence[Path] = ()
 ) -> FoundZones:
-    """Read every zone in a file or directory. An unreadable zone does not affect the others.
+    """Read every zone in a file or directory. An unreadable zone does not affect the others, unless it exceeds a limit.
 
     `origin` names the zone of a file that does not name it, and otherwise selects one zone.
     `default_ttl_s` is for fragments, and for octoDNS zones that are read without their configuration.
     Only the directory tree of `path` and those in `allowed` are read.
     """
-    reader = _Reader(default_ttl_s, origin, ReadScope.around(path, allowed))
-    with reader.report_errors(str(path)):
+    reader = _Reader(default_ttl_s, origin, InputFiles(ReadScope.around(path, allowed)))
+    with reader.stop_at_limit(), reader.report_errors(str(path)):
         if path.is_dir():
             reader.read_directory(path)
         else:
-            reader.read_file(path, origin, allows_fragment=True)
+            reader.read_named_file(path, origin)
     return _finish(reader.found, origin, str(path))
 
 
 def read_piped_zones(
-    data: bytes, origin: str | None = None, default_ttl_s: int | None = None, allowed: Sequence[Path] = ()
+    stream: BinaryIO, origin: str | None = None, default_ttl_s: int | None = None, allowed: Sequence[Path] = ()
 ) -> FoundZones:
     """Read the content of standard input like `read_zones`. It can name only the files that `allowed` has."""
-    reader = _Reader(default_ttl_s, origin, ReadScope(tuple(map(resolve_links, allowed))))
-    with reader.report_errors(STANDARD_INPUT):
-        reader.read_piped(data, origin)
+    reader = _Reader(default_ttl_s, origin, InputFiles(ReadScope(tuple(map(resolve_links, allowed))), stream))
+    with reader.stop_at_limit(), reader.report_errors(STANDARD_INPUT):
+        reader.read_piped(origin)
     return _finish(reader.found, origin, STANDARD_INPUT)
 
 
@@ -107,16 +103,25 @@ def _drop_ambiguous(found: FoundZones) -> None:
 
 
 class _Reader:
-    def __init__(self, default_ttl_s: int | None, selected: str | None, scope: ReadScope) -> None:
-        self._scope = scope
+    def __init__(self, default_ttl_s: int | None, selected: str | None, files: InputFiles) -> None:
+        self._files = files
         self.found = FoundZones()
         self._octodns = octodns.YamlSettings(default_ttl_s)
         self._selected = selected
 
     @contextmanager
+    def stop_at_limit(self) -> Iterator[None]:
+        try:
+            yield
+        except LimitError as error:
+            self.found = FoundZones(errors=[str(error)])
+
+    @contextmanager
     def report_errors(self, subject: str) -> Iterator[None]:
         try:
             yield
+        except LimitError:
+            raise
         except ZoneFileError as error:
             self.found.errors.append(str(error))
         except (ZoneImportError, CommandError, OSError) as error:
@@ -124,33 +129,31 @@ class _Reader:
         except _MALFORMED as error:
             self.found.errors.append(f"{subject}: the file has an unexpected structure: {error!r}")
 
-    def read_file(self, path: Path, origin: str | None, *, allows_fragment: bool = False) -> None:
+    def read_named_file(self, path: Path, origin: str | None) -> None:
+        self._files.reserve_files([(path, self._files.find_syntax(path))])
+        self._read_file(path, origin, allows_fragment=True)
+
+    def read_piped(self, origin: str | None) -> None:
+        syntax = self._files.find_syntax(PIPED)
+        if syntax is Syntax.MASTER_FILE:
+            text = self._files.read_zone(PIPED)
+            self._files.reserve_zone(text, STANDARD_INPUT, None)
+            self.found.zones.append(read_pasted_text(text, origin, STANDARD_INPUT, self._octodns.default_ttl_s))
+        else:
+            self.read_named_file(PIPED, origin)
+
+    def _read_file(self, path: Path, origin: str | None, *, allows_fragment: bool = False) -> None:
         """Read one file. Only one that the user names can be a fragment: in a directory, it is more likely damaged."""
-        data = read_bytes(path, str(path), self._scope)  # A pipe can be read only once.
-        text = _decode(data, str(path))
-        if self._read_as_documents(path, data, text, origin):
+        syntax = self._files.find_syntax(path)
+        if syntax is not Syntax.MASTER_FILE:
+            load = self._files.load_yaml if syntax is Syntax.YAML else self._files.load_json
+            self._read_documents(path, load(path), origin, is_yaml=syntax is Syntax.YAML)
             return
+        text = self._files.read_zone(path)
         if allows_fragment and is_fragment(text):
             self.found.zones.append(read_pasted_text(text, origin, str(path), self._octodns.default_ttl_s))
         else:
-            self.found.zones.append(read_master_text(text, origin, str(path), path.parent, self._scope))
-
-    def read_piped(self, data: bytes, origin: str | None) -> None:
-        text = _decode(data, STANDARD_INPUT)
-        # As a path, this name makes the working directory the base for the files that the documents name.
-        if not self._read_as_documents(Path(STANDARD_INPUT), data, text, origin):
-            self.found.zones.append(read_pasted_text(text, origin, STANDARD_INPUT, self._octodns.default_ttl_s))
-
-    def _read_as_documents(self, path: Path, data: bytes, text: str, origin: str | None) -> bool:
-        """Read YAML or JSON, and return False for any other text."""
-        is_yaml = path.suffix in _YAML_SUFFIXES or _YAML_START.search(text)
-        if not is_yaml and (start := _JSON_START.search(text)):  # DNSControl prints its warnings first.
-            self._read_documents(path, load_json(text[start.start() :], str(path)), origin, is_yaml=False)
-        elif is_yaml or (_YAML_FIRST_LINE.match(text) and is_fragment(text)):
-            self._read_documents(path, parse_yaml(data, str(path), path.parent, self._scope), origin, is_yaml=True)
-        else:
-            return False
-        return True
+            self.found.zones.append(read_master_text(text, origin, str(path), path.parent, self._files.read_text))
 
     def _read_documents(self, path: Path, documents: Sequence[Any], origin: str | None, *, is_yaml: bool) -> None:
         first = documents[0] if documents else {}
@@ -162,7 +165,7 @@ class _Reader:
         elif _is_google_list(items):
             self.found.zones.append(clouds.read_google(items, origin))
         elif is_configuration(first):
-            self._read_configuration(Configuration(path, first, self._scope))
+            self._read_configuration(Configuration(path, first, self._files))
         elif is_yaml:
             self._read_octodns_file(path, documents, origin)
         elif isinstance(first, dict) and "domains" in first:
@@ -177,7 +180,7 @@ class _Reader:
     def _read_octodns_file(self, path: Path, documents: Sequence[Any], origin: str | None) -> None:
         """Read a file of an octoDNS zone. Without an `origin`, the file name determines the domain."""
         entries = list(octodns.list_entries(documents, str(path), self._octodns))
-        is_part = str(path) != STANDARD_INPUT and _is_split_zone(path.absolute().parent)
+        is_part = str(path) != STANDARD_INPUT and self._is_split_zone(path.absolute().parent)
         if is_part and origin is None:
             raise ZoneImportError("the file is one part of a split octoDNS zone; import its directory")
         if entries and not any("type" in each.data for each in entries):
@@ -193,32 +196,70 @@ class _Reader:
     def _read_configuration(self, configuration: Configuration) -> None:
         if self._octodns.default_ttl_s is not None:
             raise ZoneImportError("the configuration determines the default TTL; omit --default-ttl")
-        for domain in configuration.domains:
+        selected = [each for each in configuration.domains if each == (self._selected or "").lower().removesuffix(".")]
+        domains = selected or configuration.domains
+        for domain in domains:
+            with _ignore_errors():
+                self._files.reserve_files(configuration.list_files(domain))
+        for domain in domains:
             with self.report_errors(f"zone {domain}"):
                 self.found.zones.append(configuration.read_zone(domain))
 
     def read_directory(self, directory: Path) -> None:
-        if _is_split_zone(directory):
+        if self._is_split_zone(directory):
+            self._files.reserve_files(self._list_files([directory]))
             self._read_split_zone(directory, self._selected or directory.name)
             return
-        paths = sorted(each for each in directory.iterdir() if not each.name.startswith("."))
-        configurations = [each for each in paths if _is_configuration_file(each, self._scope)]
+        paths = [each for each in self._files.list_directory(directory) if not each.name.startswith(".")]
+        configurations = [each for each in paths if self._is_configuration_file(each)]
         if len(configurations) > 1:
             raise ZoneImportError(f"there are several octoDNS configurations; name one, such as {configurations[0]}")
         if configurations:
-            self.read_file(configurations[0], None)
+            self.read_named_file(configurations[0], None)
             return
 
-        included = {each for path in paths for each in _included_files(path, self._scope)}
+        included = {each for path in paths for each in self._included_files(path)}
+        paths = [each for each in paths if resolve_links(each) not in included]
+        self._files.reserve_files(self._list_files(paths))
         for path in paths:
             with self.report_errors(str(path)):
-                if path.resolve() not in included:
-                    self._read_entry(path)
+                self._read_entry(path)
+
+    def _list_files(self, entries: Iterable[Path]) -> list[tuple[Path, Syntax]]:
+        """Return the files that `_read_entry` reads for these entries of a directory."""
+        files: list[tuple[Path, Syntax]] = []
+        for path in entries:
+            with _ignore_errors():
+                if self._is_split_zone(path):
+                    files += ((each, Syntax.YAML) for each in self._files.list_directory(path, ".yaml"))
+                elif _may_be_zone(path):
+                    files.append((path, self._files.find_syntax(path)))
+        return files
+
+    def _is_split_zone(self, path: Path) -> bool:
+        """Return whether a directory holds one octoDNS zone, by the convention of naming it `DOMAIN.`."""
+        return path.name.endswith(".") and path.is_dir() and bool(self._files.list_directory(path, ".yaml"))
+
+    def _is_configuration_file(self, path: Path) -> bool:
+        if path.suffix in YAML_SUFFIXES and path.is_file():
+            with _ignore_errors():
+                # Parsing every zone here would delay the refusal of a directory that is too large.
+                may_be = any(word in self._files.read_text(path) for word in ("providers", "!include"))
+                return may_be and any(map(is_configuration, self._files.load_yaml(path)))
+        return False
+
+    def _included_files(self, path: Path) -> list[Path]:
+        if _may_be_zone(path):
+            with _ignore_errors():
+                return [
+                    resolve_links(path.parent / each) for each in set(_INCLUDE.findall(self._files.read_text(path)))
+                ]
+        return []
 
     def _read_entry(self, path: Path) -> None:
-        if _is_split_zone(path):
+        if self._is_split_zone(path):
             self._read_split_zone(path, path.name)
-        elif not path.is_file() or _NOT_A_ZONE.search(path.name):
+        elif not _may_be_zone(path):
             self.found.notes.append(f"{path} is not read, because it does not look like a zone file")
         else:
             self._read_file_named_after_zone(path)
@@ -226,17 +267,17 @@ class _Reader:
     def _read_file_named_after_zone(self, path: Path) -> None:
         """Read a file that may rely on a name server's configuration for its origin."""
         try:
-            self.read_file(path, None)
+            self._read_file(path, None)
         except ZoneFileError as error:
             origin = origin_from_file_name(path.name)
             if NO_ORIGIN not in error.message or origin is None:
                 raise
-            self.read_file(path, origin)
+            self._read_file(path, origin)
             self.found.zones[-1].warnings.append(f"the origin {origin} is taken from the name of {path}")
 
     def _read_split_zone(self, directory: Path, domain: str) -> None:
-        paths = sorted(directory.glob("*.yaml"))
-        entries = [each for path in paths for each in octodns.read_entries(path, self._octodns, self._scope)]
+        paths = self._files.list_directory(directory, ".yaml")
+        entries = [each for path in paths for each in octodns.read_entries(path, self._octodns, self._files)]
         self.found.zones.append(octodns.build_zone(domain, entries))
 
 
@@ -249,12 +290,6 @@ def origin_from_file_name(name: str) -> str | None:
     return domain if is_domain and not validate_domain_name(domain) else None
 
 
-def _decode(data: bytes, name: str) -> str:
-    text = decode_file(data, name)
-    # If lines end with a carriage return alone, the first comment would hide all records after it.
-    return text if "\n" in text else text.replace("\r", "\n")
-
-
 def _has_field(items: Sequence[Any], name: str) -> bool:
     return any(isinstance(each, dict) and name in each for each in items)
 
@@ -265,23 +300,16 @@ def _is_google_list(items: Sequence[Any]) -> bool:
     return _has_field(typed, "rrdatas") or _has_field(typed, "routingPolicy")
 
 
-def _is_split_zone(path: Path) -> bool:
-    """Return whether a directory holds one octoDNS zone, by the convention of naming it `DOMAIN.`."""
-    return path.name.endswith(".") and any(path.glob("*.yaml"))
+def _may_be_zone(path: Path) -> bool:
+    return path.is_file() and not _NOT_A_ZONE.search(path.name)
 
 
-def _is_configuration_file(path: Path, scope: ReadScope) -> bool:
-    if path.suffix not in _YAML_SUFFIXES or not path.is_file():
-        return False
+@contextmanager
+def _ignore_errors() -> Iterator[None]:
+    """For a look at a file before it is read as a zone, which then reports the same error."""
     try:
-        return any(map(is_configuration, load_yaml(path, scope)))
-    except ZoneImportError:  # It is reported when the file is read as a zone.
-        return False
-
-
-def _included_files(path: Path, scope: ReadScope) -> list[Path]:
-    try:
-        names = _INCLUDE.findall(read_file(path, str(path), scope)) if path.is_file() else []
-    except ZoneFileError:  # It is reported when the file is read as a zone.
-        return []
-    return [(path.parent / each).resolve() for each in names]
+        yield
+    except LimitError:
+        raise
+    except (ZoneImportError, CommandError, OSError, *_MALFORMED):
+        pass

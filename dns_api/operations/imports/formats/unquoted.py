@@ -32,12 +32,14 @@ _COMMENT: Final = re.compile(r"\s;(?!\s*+[a-z]++\s*+=).*", re.IGNORECASE)
 
 def find_unquoted_policies(text: str, name: str) -> Iterator[ZoneFileError]:
     """Yield an error, with the quoted form, for each policy that needs quotes in the text called `name`."""
+    line, counted = 1, 0
     for match in _UNQUOTED_TEXT.finditer(text):
         written = _COMMENT.sub("", match["group"] or match["line"]).strip()
         value = " ".join(written.strip(f'"{_FALSE_QUOTES}').split())
         value = re.sub(r"\\([; ])", r"\1", value)
         if _SEPARATOR.search(written) and _is_policy(match["owner"].lower(), value):
-            location = Location(name, text.count("\n", 0, match.start()) + 1)
+            line, counted = line + text.count("\n", counted, match.start()), match.start()
+            location = Location(name, line)
             problem = "without double quotes, this value loses its spaces and ends at the first semicolon"
             yield location.error(f"{problem}; write it as {_quote(value)}")
 

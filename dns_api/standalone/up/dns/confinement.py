@@ -15,7 +15,7 @@ import structlog
 from dns_api.standalone.up.dns import linux
 from dns_api.standalone.up.dns.groups import DnsSettings
 from dns_api.standalone.up.dns.linux import Access
-from lib.zonemodel.zonefile.scope import resolve_links
+from lib.base.paths import resolve_links
 from server.config import ServerConfig
 
 _LIBRARIES: Final = ("/lib", "/lib64", "/usr/lib", "/usr/lib64", "/etc/ld.so.cache")

@@ -8,6 +8,7 @@ import random
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from io import BytesIO
 from pathlib import Path
 from typing import Final
 
@@ -185,15 +186,15 @@ def test_octodns_zone_is_whole_only_with_all_of_its_files(zone: Zone) -> None:
 @pytest.mark.parametrize("name", FORMATS)
 def test_line_ends_and_encoding_do_not_hide_the_format(name: str) -> None:
     text = FORMATS[name]("z.test", HOSTS)
-    expected = read_piped_zones(text.encode(), "z.test")
+    expected = read_piped_zones(BytesIO(text.encode()), "z.test")
     assert [each.gap for each in expected.zones] == [""]
     for newline, encoding in (("\r\n", "utf-8-sig"), ("\r\n", "utf-16"), ("\r", "utf-8")):
-        assert read_piped_zones(text.replace("\n", newline).encode(encoding), "z.test") == expected
+        assert read_piped_zones(BytesIO(text.replace("\n", newline).encode(encoding)), "z.test") == expected
 
 
 def test_infinite_ttl_is_unreadable() -> None:
     text = FORMATS["gcloud.json"]("z.test", HOSTS).replace('"ttl": 60', '"ttl": Infinity', 1)
-    assert [each.reason for each in read_piped_zones(text.encode()).zones[0].skipped] == ["unreadable record"]
+    assert [each.reason for each in read_piped_zones(BytesIO(text.encode())).zones[0].skipped] == ["unreadable record"]
 
 
 def test_signed_transfer_is_a_whole_zone(zone: Zone) -> None:

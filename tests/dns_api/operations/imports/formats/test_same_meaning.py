@@ -108,9 +108,11 @@ READERS: dict[str, Reader] = {
     "dns_api.operations.imports.formats.dnscontrol": from_dnscontrol,
 }
 WITHOUT_SETTINGS = {
-    "dns_api.operations.imports.formats.cloudflare": "master_file calls it, and has the row",
-    "dns_api.operations.imports.formats.recovery": "it is a part of master_file",
-    "dns_api.operations.imports.formats.sources": "it only chooses a reader",
+    "dns_api.operations.imports.formats.cloudflare": "It is a part of the master file reader.",
+    "dns_api.operations.imports.formats.recovery": "It is a part of the master file reader.",
+    "dns_api.operations.imports.formats.sources": "It only chooses a reader.",
+    "dns_api.operations.imports.formats.scope": "It says which files may be read.",
+    "dns_api.operations.imports.formats.input_files": "It reads and measures files for the readers.",
     "dns_api.operations.imports.formats.clouds": "Route 53 and Cloud DNS have none of Cloudflare's settings.",
     "dns_api.operations.imports.formats.dig": "It is a part of the master file reader.",
     "dns_api.operations.imports.formats.documents": "It loads YAML and JSON for the readers.",

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import errno
-import os
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
+
+from lib.base.paths import resolve_links
 
 ALLOW_FLAG: Final = "--allow-read"
 _DESCRIPTOR_DIRECTORIES: Final = tuple(map(Path, ("/dev", "/dev/fd", "/proc/self/fd")))
@@ -39,17 +40,3 @@ class ReadScope:
         if not any(map(real_path.is_relative_to, self.roots)):
             problem = f"{real_path} is outside the directory that was given"
             raise PermissionError(errno.EACCES, f"{problem}; if you trust the source, allow it with {ALLOW_FLAG} PATH")
-
-    def read_bytes(self, path: Path) -> bytes:
-        """Raises OSError."""
-        self.require(path)
-        return path.read_bytes()
-
-
-NO_FILES: Final = ReadScope()
-ALL_FILES: Final = ReadScope((Path("/"),))
-"""For the zone files that an operator maintains for a name server."""
-
-
-def resolve_links(path: Path | str) -> Path:
-    return Path(os.path.realpath(path))  # Before Python 3.13, `Path.resolve` raises RuntimeError for a loop.
