@@ -1,4 +1,4 @@
-"""Atomic file writes and locked cache directories. Everything here blocks, so call it from a thread."""
+"""Locked cache directories. Everything here blocks, so call it from a thread."""
 
 from __future__ import annotations
 
@@ -10,25 +10,7 @@ from typing import Final
 
 import structlog
 
-
-def write_atomic(path: Path, data: bytes) -> None:
-    """Replace a file so that readers never see partial content, even after a crash."""
-    temp_path = path.with_name(path.name + ".new")
-    with temp_path.open("wb") as file:
-        file.write(data)
-        file.flush()
-        os.fsync(file.fileno())
-    temp_path.replace(path)
-
-
-def fsync_directory(directory: Path) -> None:
-    """Make renames in a directory durable."""
-    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
-
+from lib.base.files import remove_temporary_files, replace_state_file
 
 _LOCK_FILE: Final = "lock"
 _UNWRITABLE_ERRNOS: Final = frozenset({errno.EROFS, errno.ENOSPC, errno.EDQUOT})
@@ -78,9 +60,8 @@ class CacheDirectory:
     def _open_for_writing(self) -> None:
         self.path.mkdir(parents=True, exist_ok=True)
         self._acquire_lock(os.O_RDWR | os.O_CREAT)
-        for stale_file in self.path.glob("*.new"):
-            stale_file.unlink()
-        write_atomic(self.path / "probe", b"")
+        remove_temporary_files(self.path)
+        replace_state_file(self.path / "probe", b"")
         (self.path / "probe").unlink()
 
     def _acquire_lock(self, flags: int) -> None:

@@ -70,6 +70,8 @@ def _require_replaceable(file: Path, objects: Objects) -> None:
     fix = "choose another file, or add --force to replace it"
     try:
         saved = load_backup(file).objects[ZONES]
+    except OSError as error:
+        raise CommandError(f"{file} exists and cannot be read as a backup ({error.strerror})", fix) from error
     except CommandError as error:
         raise CommandError(f"{file} exists and is not a backup", fix) from error
     if saved and saved.keys().isdisjoint(objects[ZONES]):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Annotated, Any, Final
 
@@ -26,6 +27,7 @@ from dns_api.operations.read.store import dnssec_status, get_zone, short_name
 from dns_api.operations.read.views import server_group_of
 from dns_api.operations.zones.dnssec_keys import confirm_no_ds, export_keys, mark_keys, start_rollover
 from dns_api.operations.zones.key_store import generate_first_keys, import_keys
+from lib.base.files import replace_file
 from lib.kube.client import Client
 from lib.kube.errors import NotFound
 from lib.kube.objects import ObjectKey
@@ -234,17 +236,18 @@ async def _locate_keys(
 
 
 def _write_new_files(directory: Path, files: Mapping[str, str]) -> list[Path]:
-    """Write files that only their owner can read. Raises CommandError, before writing any if one exists."""
+    """Write all the files or none, so that only their owner can read them. Raises CommandError, also if one exists."""
     paths = [directory / name for name in sorted(files)]
     for path in paths:
-        if path.exists():
+        if os.path.lexists(path):
             raise CommandError(f"{path} already exists; remove it or choose another --dir")
     try:
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         for path in paths:
-            descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-            with os.fdopen(descriptor, "w", encoding="utf-8") as file:
-                file.write(files[path.name])
+            replace_file(path, files[path.name].encode(), is_private=True)
     except OSError as error:
+        for path in paths:  # Half a key pair is useless, and would make the next attempt fail.
+            with suppress(OSError):
+                path.unlink()
         raise CommandError(f"cannot write {error.filename or directory}: {error.strerror}") from None
     return paths

@@ -1,9 +1,20 @@
-"""TLS client contexts that verify certificates as kubectl does, and change detection for key files."""
+"""TLS client contexts that verify certificates as kubectl does, and the loading of PEM files."""
 
 from __future__ import annotations
 
+import errno
+import fcntl
+import os
 import ssl
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
+from typing import Final
+
+from lib.base.files import MAX_SETTINGS_BYTES, read_key_text
+
+MAX_KEY_PAIR_BYTES: Final = 2**20
+"""For a certificate chain, and for its key. It is the most that a pipe can hold."""
 
 
 def client_context(*, cadata: str | None = None) -> ssl.SSLContext:
@@ -20,6 +31,50 @@ def set_verify_flags(context: ssl.SSLContext) -> ssl.SSLContext:
     """
     context.verify_flags = (context.verify_flags & ~ssl.VERIFY_X509_STRICT) | ssl.VERIFY_X509_PARTIAL_CHAIN
     return context
+
+
+def read_pem(path: Path, limit_bytes: int = MAX_SETTINGS_BYTES) -> bytes:
+    """Return a PEM file as ASCII. Other characters can only be in comments, and are dropped. Raises OSError."""
+    return read_key_text(path, limit_bytes).encode("ascii", "ignore")
+
+
+def load_key_pair_files(context: ssl.SSLContext, chain: Path, key: Path) -> None:
+    """Load a certificate chain and its unencrypted key from PEM files. Raises OSError, which includes ssl.SSLError."""
+    try:
+        chain_pem, key_pem = read_pem(chain, MAX_KEY_PAIR_BYTES), read_pem(key, MAX_KEY_PAIR_BYTES)
+    except OSError as error:  # Callers name both files, so the reason has to say which one it is about.
+        raise OSError(error.errno, f"{error.filename}: {error.strerror}") from error
+    load_key_pair(context, chain_pem, key_pem)
+
+
+def load_key_pair(context: ssl.SSLContext, chain: bytes, key: bytes) -> None:
+    """Load a PEM certificate chain and its unencrypted key. Raises OSError, which includes ssl.SSLError."""
+    with _as_path(chain) as chain_path, _as_path(key) as key_path:
+        try:
+            context.load_cert_chain(chain_path, key_path, password=_reject_passphrase)
+        except OSError as error:
+            # OpenSSL tries to seek in the key. That does no harm, but `ssl` then reports it in place of a real error.
+            if error.errno != errno.ESPIPE:
+                raise
+            raise OSError(errno.EINVAL, "the key is not in PEM format, or belongs to another certificate") from None
+
+
+@contextmanager
+def _as_path(content: bytes) -> Iterator[str]:
+    """Yield the path of a pipe with the content. `ssl` takes only paths, and a key must not be copied to a disk."""
+    reader, writer = os.pipe()
+    try:
+        with os.fdopen(writer, "wb") as pipe:
+            fcntl.fcntl(writer, fcntl.F_SETPIPE_SZ, max(len(content), 1))  # Nothing reads until all is written.
+            pipe.write(content)
+        yield f"/proc/self/fd/{reader}"
+    finally:
+        os.close(reader)
+
+
+def _reject_passphrase() -> str:
+    """Without this callback, OpenSSL would prompt on the terminal."""
+    raise OSError(errno.EINVAL, "the key is encrypted; provide a key without a passphrase")
 
 
 def file_stamp(path: Path) -> tuple[int, int, int] | None:

@@ -14,7 +14,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from lib.base import system
-from lib.base.tls import client_context, file_stamp
+from lib.base.files import MAX_SETTINGS_BYTES, read_text
+from lib.base.tls import MAX_KEY_PAIR_BYTES, client_context, file_stamp, load_key_pair, read_pem
 from lib.kube.context import ResolvedContext, header_value
 from lib.kube.errors import ConfigError
 from lib.kube.exec_plugin import run_plugin
@@ -92,10 +93,8 @@ class Authenticator:
             return
         context = None
         if self.ssl_context is not None and _CERTIFICATE_FIELDS.intersection(user):
-            from lib.kube.credentials import load_key_pair
-
             context = self._build_ssl_context()
-            load_key_pair(context, key_pair)
+            _load_key_pair(context, key_pair)
         self._certificate_context = context
         self._certificate_source = key_pair, stamps
 
@@ -108,6 +107,20 @@ class Authenticator:
             context.check_hostname = False
             context.verify_mode = ssl.CERT_NONE
         return context
+
+
+def _load_key_pair(context: ssl.SSLContext, fields: Mapping[str, str]) -> None:
+    """Load the `client-certificate` and `client-key` fields, or their `-data` forms. Raises ConfigError."""
+
+    def read(name: str) -> bytes:
+        if f"{name}-data" in fields:
+            return base64.b64decode(fields[f"{name}-data"])
+        return read_pem(Path(fields[name]), MAX_KEY_PAIR_BYTES)
+
+    try:
+        load_key_pair(context, read("client-certificate"), read("client-key"))
+    except (OSError, ValueError) as error:  # OSError includes ssl.SSLError.
+        raise ConfigError(f"{' and '.join(fields)}: cannot be loaded: {error}") from error
 
 
 def _build_authorization(user: Mapping[str, Any]) -> str | None:
@@ -128,7 +141,7 @@ def _build_authorization(user: Mapping[str, Any]) -> str | None:
 
 def _read_token_file(path: Path) -> str:
     try:
-        return header_value("tokenFile", path.read_text(encoding="utf-8", errors="replace"))
+        return header_value("tokenFile", read_text(path, MAX_SETTINGS_BYTES))
     except OSError as error:
         raise ConfigError(f"tokenFile: cannot read {path}: {error.strerror}") from error
 

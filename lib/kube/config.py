@@ -11,7 +11,10 @@ from typing import Any, Final
 
 import yaml
 
+from lib.base.files import MAX_SETTINGS_BYTES, decode_text, read_stream
 from lib.base.text import describe_type
+from lib.base.untrusted import DocumentError
+from lib.base.untrusted.yaml import YamlBudget
 from lib.kube.authentication import Authenticator, naming_kubeconfig
 from lib.kube.client import Client
 from lib.kube.context import CLUSTER_FIELDS, USER_FIELDS, ResolvedContext, validate_fields, validate_server
@@ -108,7 +111,7 @@ def is_cluster_configured() -> bool:
     files = None
     try:
         files = find_files(None, os.environ)
-        return files is None or any(map(_load_file(files.paths[0]).get, ("current-context", "contexts")))
+        return files is None or any(map(_load_file(files.paths[0], YamlBudget()).get, ("current-context", "contexts")))
     except ConfigError as error:
         return files is not None or error.__cause__ is not None
 
@@ -127,7 +130,10 @@ def _is_file(path: Path) -> bool:
 
 def read_context(files: KubeconfigFiles, context: str | None) -> ResolvedContext:
     """Resolve the named or current context. Raises ConfigError."""
-    documents = [_load_file(path, require_own=files.discovered and not files.of_service) for path in files.paths]
+    budget = YamlBudget()
+    documents = [
+        _load_file(path, budget, require_own=files.discovered and not files.of_service) for path in files.paths
+    ]
     current = context or next((name for document in documents if (name := document.get("current-context"))), None)
     if not current:
         raise ConfigError(f"kubeconfig {files.origin}: current-context is missing; select a context with --context")
@@ -143,17 +149,19 @@ def read_context(files: KubeconfigFiles, context: str | None) -> ResolvedContext
     return ResolvedContext(current, server, selected.get("namespace") or "default", cluster, user)
 
 
-def _load_file(path: Path, *, require_own: bool = False) -> dict[str, Any]:
+def _load_file(path: Path, budget: YamlBudget, *, require_own: bool = False) -> dict[str, Any]:
     try:
-        with path.open(encoding="utf-8") as file:
+        with path.open("rb") as file:
             if require_own and not is_own_file(os.fstat(file.fileno())):
                 raise ConfigError(f"kubeconfig {path}: another user could have written it; to use it, set --kubeconfig")
-            content = yaml.load(file.read(), Loader=_Loader)
+            text = decode_text(read_stream(file, str(path), MAX_SETTINGS_BYTES), str(path))
+        budget.check(text)
+        content = yaml.load(text, Loader=_Loader)
     except OSError as error:
         raise ConfigError(f"kubeconfig {path}: cannot be read: {error.strerror}") from error
-    except UnicodeDecodeError as error:
-        raise ConfigError(f"kubeconfig {path}: invalid UTF-8 at byte {error.start}") from error
-    except yaml.YAMLError as error:
+    except DocumentError as error:
+        raise ConfigError(f"kubeconfig {path}: {error}") from error
+    except (yaml.YAMLError, ValueError, RecursionError) as error:
         raise ConfigError(f"kubeconfig {path}: invalid YAML: {' '.join(str(error).split())}") from error
     if content is None:  # KUBECONFIG can list an empty file.
         return {}

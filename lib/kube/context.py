@@ -14,6 +14,7 @@ from urllib.parse import quote
 
 from yarl import URL
 
+from lib.base.tls import read_pem
 from lib.kube.errors import ConfigError
 
 CLUSTER_FIELDS: Final[Mapping[str, Any]] = {
@@ -90,7 +91,7 @@ class ResolvedContext:
     def read_ca(self) -> bytes | None:
         """Return the cluster's CA bundle, or None for the system's trust store. Raises OSError or ValueError."""
         if "certificate-authority" in self.cluster:
-            return Path(self.cluster["certificate-authority"]).read_bytes()
+            return read_pem(Path(self.cluster["certificate-authority"]))
         if "certificate-authority-data" in self.cluster:
             return base64.b64decode(self.cluster["certificate-authority-data"])
         return None

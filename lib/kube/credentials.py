@@ -1,25 +1,22 @@
-"""Service account tokens and client certificates, loaded with `kubernetes.aio`.
+"""Service account tokens, loaded with `kubernetes.aio`.
 
 The library is slow to import, so this module is imported only when it is needed.
 """
 
 from __future__ import annotations
 
-import ssl
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
 from kubernetes.aio.client import Configuration
 from kubernetes.aio.client.rest import RESTClientObject
-from kubernetes.aio.config import ConfigException, incluster_config, kube_config
+from kubernetes.aio.config import ConfigException, incluster_config
 
 from lib.base.tls import set_verify_flags
 from lib.kube.errors import ConfigError
 from lib.kube.transport import ClientConfig
 
-# Both modules are untyped.
-_in_cluster: Any = incluster_config
-_kubeconfig: Any = kube_config
+_in_cluster: Any = incluster_config  # The module is untyped.
 
 
 async def load_in_cluster(environ: Mapping[str, str]) -> ClientConfig:
@@ -40,19 +37,6 @@ async def load_in_cluster(environ: Mapping[str, str]) -> ClientConfig:
         return _build_client_config(credentials)
     except OSError as error:  # includes ssl.SSLError
         raise ConfigError(f"cannot load the pod's service account: {error}") from error
-
-
-def load_key_pair(context: ssl.SSLContext, fields: Mapping[str, str]) -> None:
-    """Load the `client-certificate` and `client-key` fields, or their `-data` forms. Raises ConfigError."""
-    try:
-        certificate = _kubeconfig.FileOrData(fields, "client-certificate").as_file()
-        key = _kubeconfig.FileOrData(fields, "client-key").as_file()
-        context.load_cert_chain(certificate, key, password="")  # OpenSSL would prompt for an encrypted key.
-    except (ConfigException, OSError, ValueError) as error:  # OSError includes ssl.SSLError.
-        raise ConfigError(f"{' and '.join(fields)}: cannot be loaded: {error}") from error
-    finally:
-        # The library writes inline keys to temporary files, which would outlive a process that is killed.
-        _kubeconfig._cleanup_temp_files()
 
 
 class _Credentials:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import re
 import sys
@@ -13,7 +14,10 @@ from typing import Any, Final
 import orjson
 import yaml
 
+from lib.base import untrusted
+from lib.base.files import MAX_FILE_BYTES, decode_text, normalize_newlines, read_bytes, read_stream
 from lib.base.text import describe_type
+from lib.base.untrusted.yaml import YamlBudget
 
 STDIN: Final = "-"
 SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
@@ -98,6 +102,21 @@ class DocumentError:
         return f"{self.location}: {'; '.join(self.messages)}"
 
 
+class ReadBudget:
+    """The bytes and the YAML aliases that the manifest files of one read can have together."""
+
+    def __init__(self) -> None:
+        self.yaml = YamlBudget()
+        self._bytes_left = MAX_FILE_BYTES
+
+    def count_file(self, name: str, size_bytes: int) -> None:
+        """Raises OSError, as the reader does for a single file that is too large."""
+        if size_bytes > self._bytes_left:
+            problem = f"with the files before it, it is larger than the limit of {MAX_FILE_BYTES // 2**20} MiB"
+            raise OSError(errno.EFBIG, problem, name)
+        self._bytes_left -= size_bytes
+
+
 def read_documents(sources: Iterable[str]) -> tuple[list[Document], list[DocumentError]]:
     """Return the valid manifests, with Lists expanded, and the errors for the rest."""
     return prepare_for_apply(parse_sources(sources, allow_empty=False))
@@ -123,9 +142,10 @@ def prepare_for_apply(parsed: Iterable[Document | DocumentError]) -> tuple[list[
 
 def parse_sources(sources: Iterable[str], *, allow_empty: bool) -> Iterator[Document | DocumentError]:
     """Yield the JSON objects in files, directories or standard input, without checking their fields."""
+    budget = ReadBudget()
     for source in sources:
         if source == STDIN:
-            yield from _parse_stream("standard input", sys.stdin.read(), allow_empty)
+            yield from parse_file(None, budget, allow_empty=allow_empty)
             continue
         path = Path(source)
         try:
@@ -136,29 +156,35 @@ def parse_sources(sources: Iterable[str], *, allow_empty: bool) -> Iterator[Docu
         if not files and not allow_empty:
             yield _document_error(source, f"contains no manifests: no file ends in {', '.join(sorted(SUFFIXES))}")
         for file in files:
-            yield from parse_file(file, allow_empty=allow_empty)
+            yield from parse_file(file, budget, allow_empty=allow_empty)
 
 
-def parse_file(file: Path, *, allow_empty: bool) -> Iterator[Document | DocumentError]:
+def parse_file(file: Path | None, budget: ReadBudget, *, allow_empty: bool) -> Iterator[Document | DocumentError]:
+    """Yield the JSON objects in a file, or in standard input if `file` is None."""
+    name = "standard input" if file is None else str(file)
     try:
-        yield from _parse_stream(str(file), file.read_text(encoding="utf-8-sig"), allow_empty)
+        data = read_stream(sys.stdin.buffer, name) if file is None else read_bytes(file)
+        budget.count_file(name, len(data))
+        text = normalize_newlines(decode_text(data, name))
     except OSError as error:
-        yield _document_error(str(file), f"cannot be read: {error.strerror}")
-    except UnicodeDecodeError as error:
-        yield _document_error(str(file), f"invalid UTF-8 at byte {error.start}")
+        yield _document_error(name, f"cannot be read: {error.strerror}")
+    else:
+        yield from _parse_stream(name, text, budget.yaml, allow_empty)
 
 
-def _parse_stream(name: str, text: str, allow_empty: bool) -> Iterator[Document | DocumentError]:
+def _parse_stream(name: str, text: str, budget: YamlBudget, allow_empty: bool) -> Iterator[Document | DocumentError]:
     parts = list(_split_documents(text))
     if not parts and not allow_empty:
         yield _document_error(name, "contains no manifests")
     for number, (line, part) in enumerate(parts, start=1):
         location = f"{name} (document {number})"
         try:
-            if (content := _parse(part)) is not None or not allow_empty:
+            if (content := _parse(part, budget)) is not None or not allow_empty:
                 yield from _extract_manifests(content, location)
         except yaml.MarkedYAMLError as error:
             yield _document_error(location, _format_syntax_error(error, part, line))
+        except untrusted.DocumentError as error:
+            yield _document_error(location, str(error))
         except (yaml.YAMLError, ValueError, RecursionError) as error:
             yield _document_error(location, f"invalid YAML: {' '.join(str(error).split())}")
 
@@ -174,13 +200,14 @@ def _split_documents(text: str) -> Iterator[tuple[int, str]]:
         start = following
 
 
-def _parse(text: str) -> object:
+def _parse(text: str, budget: YamlBudget) -> object:
     """Parse JSON or YAML. JSON is tried first because it allows characters that YAML forbids."""
     if text.lstrip().startswith(("{", "[")):
         try:
             return json.loads(text, object_pairs_hook=_reject_duplicate_keys)
         except json.JSONDecodeError:
             pass  # It may be YAML in flow style.
+    budget.check(text)
     return yaml.load(text, Loader=_Loader)
 
 

@@ -16,6 +16,7 @@ from typing import Any, Final
 import yaml
 
 from lib.base.timestamp import parse_time
+from lib.base.untrusted.yaml import YamlBudget
 from lib.kube.context import ResolvedContext, header_value, validate_fields
 from lib.kube.errors import ConfigError
 
@@ -158,6 +159,7 @@ def _decode(output: bytes) -> object:
     with suppress(ValueError):
         return json.loads(output)
     with suppress(ValueError, yaml.YAMLError):  # kubectl also accepts YAML, which some shell scripts print.
+        YamlBudget().check(output)
         return yaml.load(output, Loader=yaml.CSafeLoader)
     return None
 

@@ -9,8 +9,6 @@ from __future__ import annotations
 import asyncio
 import fcntl
 import os
-import shutil
-import tempfile
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
@@ -21,6 +19,7 @@ from typing import Final
 
 import dns.name
 
+from lib.base.files import copy_file, read_bytes, replace_file
 from lib.zonemodel import rdtype
 from lib.zonemodel.name import Fqdn, WireName, to_wire
 from lib.zonemodel.records.txt import encode_text, join_strings
@@ -104,7 +103,7 @@ class ZoneFileBackend:
             if after:
                 rrsets.append(replace(existing, rdatas=after))
             _keep_original(self.path, zone)
-            _write_atomic(self.path.resolve(), format_zone_file(replace(zone, rrsets=tuple(rrsets))))
+            _write(self.path, format_zone_file(replace(zone, rrsets=tuple(rrsets))))
 
 
 def open_zone_file(path: Path, origin: str | None = None) -> ZoneFileBackend:
@@ -132,23 +131,15 @@ def _keep_original(path: Path, zone: ZoneData) -> None:
     """Copy the file to the first free name FILE.orig, FILE.orig2 and so on, unless rewriting it would lose nothing."""
     copies = (path.with_name(f"{path.name}.orig{number if number > 1 else ''}") for number in count(1))
     try:
-        if path.read_bytes() != format_zone_file(zone).encode():
-            shutil.copy2(path, next(each for each in copies if not each.exists()))
+        if read_bytes(path) != format_zone_file(zone).encode():
+            copy_file(path, next(each for each in copies if not each.exists()))
     except OSError as error:
         raise UnavailableError(f"cannot write a copy of {path}: {error.strerror or error}") from error
 
 
-def _write_atomic(path: Path, content: str) -> None:
-    """Atomically replace the file, preserving its mode."""
+def _write(path: Path, content: str) -> None:
     try:
-        with tempfile.NamedTemporaryFile(
-            "w", encoding="utf-8", dir=path.parent, prefix=f".{path.name}.", delete=False
-        ) as file:
-            file.write(content)
-            file.flush()
-            os.fsync(file.fileno())
-        shutil.copymode(path, file.name)
-        Path(file.name).replace(path)
+        replace_file(path, content.encode())
     except OSError as error:
         raise UnavailableError(f"cannot write {path}: {error.strerror or error}") from error
 

@@ -9,7 +9,7 @@ from typing import Final
 
 import structlog
 
-from lib.base.tls import file_stamp
+from lib.base.tls import file_stamp, load_key_pair_files
 from server.config import TlsConfig
 
 _READ_BYTES: Final = 65536
@@ -63,9 +63,9 @@ class CertificateStore:
         context.options |= ssl.OP_NO_RENEGOTIATION | ssl.OP_NO_COMPRESSION
         context.set_alpn_protocols(["dot"])
         try:
-            context.load_cert_chain(config.certificate, config.key, password=_reject_passphrase)
-        except (OSError, ValueError) as error:  # ssl.SSLError is an OSError
-            reason = getattr(error, "reason", None) or getattr(error, "strerror", None) or error
+            load_key_pair_files(context, config.certificate, config.key)
+        except OSError as error:  # ssl.SSLError is an OSError
+            reason = getattr(error, "reason", None) or error.strerror
             raise CertificateError(
                 f"cannot use the certificate {config.certificate} with the key {config.key}: {reason}"
             ) from error
@@ -73,10 +73,6 @@ class CertificateStore:
 
     def _stamps(self) -> tuple[tuple[int, int, int] | None, ...]:
         return tuple(file_stamp(path) for path in (self._config.certificate, self._config.key))
-
-
-def _reject_passphrase() -> str:
-    raise ValueError("the key is encrypted; provide a key without a passphrase")
 
 
 class TlsChannel:

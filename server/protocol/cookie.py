@@ -10,6 +10,7 @@ from typing import Final
 from siphashc import siphash
 
 from lib.base import system
+from lib.base.files import read_key_text
 from server.protocol.address import pack_address
 
 SECRET_BYTES: Final = 16
@@ -91,9 +92,9 @@ def _timestamp(cookie: bytes) -> int:
 def read_secrets(path: Path) -> tuple[bytes, ...]:
     """Read secrets of 32 hexadecimal digits, one per line. `#` starts a comment. Raises CookieSecretError."""
     try:
-        text = path.read_text(encoding="ascii")
-    except (OSError, UnicodeDecodeError) as error:
-        raise CookieSecretError(f"cannot read the cookie secrets in {path}: {error}") from error
+        text = read_key_text(path)
+    except OSError as error:
+        raise CookieSecretError(f"cannot read the cookie secrets in {path}: {error.strerror}") from error
     keys = [
         _parse_secret(path, line_number, line)
         for line_number, line in enumerate(text.splitlines(), 1)

@@ -12,6 +12,7 @@ from typing import Final
 
 import structlog
 
+from lib.base.files import MAX_SETTINGS_BYTES, read_text
 from lib.zonemodel.name import WireName, to_wire
 from lib.zonemodel.presentation import format_name
 from lib.zonemodel.protocol.tsig import TsigAlgorithm, TsigKey
@@ -109,10 +110,9 @@ def list_key_files(paths: Sequence[Path]) -> Iterator[Path]:
 
 def _read_key_file(path: Path) -> str:
     try:
-        return path.read_text(encoding="utf-8")
-    except (OSError, UnicodeDecodeError) as error:
-        reason = getattr(error, "strerror", None) or "not UTF-8 text"
-        raise KeyFileError(f"cannot read the key file {path}: {reason}") from error
+        return read_text(path, MAX_SETTINGS_BYTES)
+    except OSError as error:
+        raise KeyFileError(f"cannot read the key file {path}: {error.strerror}") from error
 
 
 _POLL_INTERVAL_S: Final = 10.0

@@ -13,9 +13,10 @@ from typing import Final
 
 import structlog
 
+from lib.base.files import fsync_directory, replace_state_file
 from lib.zonemodel.name import WireName
 from lib.zonemodel.protocol.record import ZoneDiff
-from server.storage import CacheDirectory, fsync_directory, write_atomic
+from server.storage import CacheDirectory
 from server.transfer.diff import FINGERPRINT_BYTES, decode_diff, encode_diff
 
 MAX_JOURNAL_BYTES: Final = 1024 * 1024
@@ -130,7 +131,9 @@ class TransferStorage(CacheDirectory):
 
     def rewrite(self, apex: WireName, entries: Iterable[JournalEntry]) -> None:
         """Atomically replace a zone's journal."""
-        write_atomic(self._path(apex), b"".join((_JOURNAL_MAGIC + apex, *(_encode_entry(entry) for entry in entries))))
+        replace_state_file(
+            self._path(apex), b"".join((_JOURNAL_MAGIC + apex, *(_encode_entry(entry) for entry in entries)))
+        )
         fsync_directory(self.path)
 
     def delete(self, apex: WireName) -> None:

@@ -20,7 +20,7 @@ from controllers.core.webhook.handler import AdmissionHook, AdmissionRequest, Re
 from lib.base.fairness import FairScheduler
 from lib.base.http_server import HttpLimits, HttpListener
 from lib.base.remote_client import client_key
-from lib.base.tls import file_stamp
+from lib.base.tls import file_stamp, load_key_pair_files, read_pem
 from lib.base.untrusted import count_encoded_values
 from lib.kube.decoding import decode_document
 
@@ -82,7 +82,7 @@ class ServingCertificate:
 
     def fingerprint(self) -> bytes:
         """Return the SHA-256 digest of the first certificate in the file. Raises OSError."""
-        _, header, rest = self._certificate.read_text(errors="replace").partition("-----BEGIN CERTIFICATE-----")
+        _, header, rest = read_pem(self._certificate).decode().partition("-----BEGIN CERTIFICATE-----")
         body, footer, _ = rest.partition("-----END CERTIFICATE-----")
         try:
             return hashlib.sha256(ssl.PEM_cert_to_DER_cert(header + body + footer)).digest()
@@ -94,7 +94,7 @@ class ServingCertificate:
         from cryptography import x509  # Slow to import, and the webhook server does not need it.
 
         try:
-            extensions = x509.load_pem_x509_certificate(self._certificate.read_bytes()).extensions
+            extensions = x509.load_pem_x509_certificate(read_pem(self._certificate)).extensions
             names = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         except (OSError, ValueError, x509.ExtensionNotFound):
             return []
@@ -108,9 +108,9 @@ class ServingCertificate:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_2
         try:
-            context.load_cert_chain(self._certificate, self._key)
-        except (OSError, ssl.SSLError) as error:
-            raise CertificateError(f"{self._certificate}, {self._key}: {error}") from error
+            load_key_pair_files(context, self._certificate, self._key)
+        except OSError as error:
+            raise CertificateError(f"{self._certificate}, {self._key}: {error.strerror}") from error
         if self._client_ca:
             context.verify_mode = ssl.CERT_OPTIONAL
             try:

@@ -16,6 +16,9 @@ from pydantic import Field
 
 from controllers.providers.shared.api import Payload, ProviderBinding, parse_payload
 from controllers.providers.shared.lifecycle import protocol
+from lib.base.files import MAX_SETTINGS_BYTES, read_text
+from lib.base.untrusted import DocumentError
+from lib.base.untrusted.yaml import YamlBudget
 from lib.zonemodel.records import RecordType
 
 NAME: Final = "webhook"
@@ -58,10 +61,18 @@ def load_endpoints(value: str) -> tuple[WebhookEndpoint, ...]:
     """Parse a list in brackets, or else the YAML file with this path. Raises ValueError."""
     if not value:
         return ()
+    is_inline = value.startswith("[")
+    source = "the endpoints" if is_inline else f"the endpoints in {value}"
     try:
-        entries = yaml.safe_load(value if value.startswith("[") else Path(value).read_text(encoding="utf-8"))
-    except (OSError, yaml.YAMLError) as error:
-        raise ValueError(f"cannot read the endpoints: {error}") from error
+        text = value if is_inline else read_text(Path(value), MAX_SETTINGS_BYTES)
+        YamlBudget().check(text)
+        entries = yaml.load(text, Loader=yaml.CSafeLoader)
+    except OSError as error:
+        raise ValueError(f"cannot read {source}: {error.strerror}") from error
+    except DocumentError as error:
+        raise ValueError(f"cannot read {source}: the list {error}") from error
+    except (yaml.YAMLError, RecursionError) as error:
+        raise ValueError(f"cannot read {source}: {error}") from error
     if not isinstance(entries, list):
         raise ValueError("must be a list of endpoints, each with name, url, namespaces and types")
     endpoints = []

@@ -92,4 +92,6 @@ def print_document_error(error: DocumentError) -> None:
     sys.stdout.flush()
     suffix = f", {error.display_name}" if error.display_name else ""
     lines = [f"rejected: {error.location}{suffix}", *(f"  {message}" for message in error.messages)]
+    if not error.display_name and len(error.messages) == 1:  # Such as a file that cannot be read.
+        lines = [f"rejected: {error}"]
     typer.echo("\n".join(map(escape_line, lines)), err=True)

@@ -6,6 +6,7 @@ The file only supplies defaults to the option parser, so a key has the type, lim
 from __future__ import annotations
 
 import difflib
+import errno
 import grp
 import os
 import pwd
@@ -22,6 +23,7 @@ import typer
 from typer.core import TyperCommand, TyperOption
 
 from dns_api.cli.flags import describe_bad_parameter
+from lib.base.files import MAX_SETTINGS_BYTES, read_text
 
 DEFAULT_DATA_DIR: Final = Path(".dns-api")
 DEFAULT_NAME: Final = "config.toml"
@@ -114,9 +116,10 @@ def _find_and_read(given: Mapping[str, Any]) -> tuple[Path, dict[str, Any]]:
 def _read(path: Path) -> dict[str, Any]:
     try:
         _check_writers(path)
-        return tomllib.loads(path.read_text(encoding="utf-8"))
+        return tomllib.loads(read_text(path, MAX_SETTINGS_BYTES))
     except OSError as error:
-        raise ConfigFileError(path, f"{error.strerror}; check --config and the file's permissions") from error
+        fix = "" if error.errno in (errno.EFBIG, errno.EILSEQ) else "; check --config and the file's permissions"
+        raise ConfigFileError(path, f"{error.strerror}{fix}") from error
     except (ValueError, RecursionError) as error:
         raise ConfigFileError(path, f'{error}; write each setting once, like dns = ["192.0.2.53:53"]') from error
 

@@ -24,6 +24,7 @@ from dns_api.operations.read.store import find_owner, get_zone
 from dns_api.operations.zones.connection import change_connection, uses_own_server
 from dns_api.operations.zones.secondary import only_primary, request_retransfer, set_primaries, wait_for_transfer
 from dns_api.operations.zones.tsig import parse_primary_key
+from lib.base.files import read_key_text
 from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.objects import Manifest
@@ -53,7 +54,7 @@ class SecondaryFlags:
         return self.read_key()
 
     def read_key(self) -> str | None:
-        return None if self.tsig_keys is None else self.tsig_keys.read_text(encoding="utf-8", errors="replace")
+        return None if self.tsig_keys is None else read_key_text(self.tsig_keys)
 
 
 async def report_transfer(client: Client, zone: StoredZone, flags: WriteFlags) -> None:

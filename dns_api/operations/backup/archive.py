@@ -34,6 +34,7 @@ from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.notices import warn
 from dns_api.operations.read.store import dnssec_status
 from dns_api.standalone.tokens import Token, parse_secret
+from lib.base.files import read_text
 from lib.kube.client import Client
 from lib.kube.discovery import list_in_any_version
 from lib.kube.errors import Forbidden, NotFound, ResourceNotServed
@@ -41,6 +42,7 @@ from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 
 Objects = dict[ResourceRef, dict[ObjectKey, Manifest]]
 
+MAX_BACKUP_BYTES: Final = 2**30
 FORMAT: Final = "dns-api-backup/1"
 # Defined here so that the command works without the extras that the controllers need.
 GATEWAYS: Final = ResourceRef("gateway.networking.k8s.io", "v1", "gateways", "Gateway")
@@ -147,8 +149,8 @@ async def collect_backup(client: Client) -> Objects:
 
 
 def encode_backup(backup: Backup) -> bytes:
-    """Return the content of the file."""
-    return orjson.dumps(
+    """Return the content of the file. Raises CommandError if `load_backup` would refuse it."""
+    content = orjson.dumps(
         {
             "format": FORMAT,
             "objects": {_section(ref): list(found.values()) for ref, found in backup.objects.items()},
@@ -158,6 +160,10 @@ def encode_backup(backup: Backup) -> bytes:
             "tokens": None if backup.tokens is None else [each.to_secret() for each in backup.tokens],
         }
     )
+    if len(content) > MAX_BACKUP_BYTES:
+        problem = f"the backup would be larger than the {MAX_BACKUP_BYTES // 2**20} MiB that a restore reads"
+        raise CommandError(problem, "back up etcd or the data directory instead")
+    return content
 
 
 def _section(ref: ResourceRef) -> str:
@@ -195,9 +201,9 @@ async def read_objects(client: Client, refs: Iterable[ResourceRef] = RESOURCES) 
 
 
 def load_backup(file: Path) -> Backup:
-    """Read a backup. Raises CommandError if it is truncated or has another format."""
+    """Read a backup. Raises CommandError if it is truncated or has another format, and OSError if it is unreadable."""
     try:
-        return _parse_backup(orjson.loads(file.read_bytes()))
+        return _parse_backup(orjson.loads(read_text(file, MAX_BACKUP_BYTES)))
     except (ValueError, LookupError, TypeError) as error:
         raise CommandError(f"{file} is not a valid backup ({error}); use a file from `dns-api backup`") from error
 

@@ -29,6 +29,7 @@ from dns_api.operations.output.notices import warn
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import dnssec_status
 from lib.base import system
+from lib.base.files import read_key_text
 from lib.kube.client import Client
 from lib.kube.errors import AlreadyExists, NotFound
 from lib.kube.objects import ObjectKey
@@ -49,15 +50,13 @@ async def store_first_keys(client: Client, secret: ObjectKey, ring: KeyRing, pem
 def read_bind_key(stem: str) -> tuple[str, Key, bytes]:
     """Return the domain, public key and PEM private key of `<stem>.key` and `<stem>.private`. Raises CommandError."""
     try:
-        (rrset,) = dns.zonefile.read_rrsets(
-            Path(f"{stem}.key").read_text(encoding="utf-8"), rdclass=None, default_ttl=0
-        )
+        (rrset,) = dns.zonefile.read_rrsets(read_key_text(Path(f"{stem}.key")), rdclass=None, default_ttl=0)
         (record,) = rrset
         role, state = {257: (Role.KSK, KeyState.PUBLISHED), 256: (Role.ZSK, KeyState.ACTIVE)}[record.flags]
         key = Key(role, record.to_text(chunksize=0), state, int(system.time()))
         if key.algorithm not in SUPPORTED_ALGORITHMS:
             raise CommandError(f"{stem} uses algorithm {key.algorithm}; roll the zone over to 8, 10 or 13 to 16 first")
-        pem = bind_to_pem(key.algorithm, Path(f"{stem}.private").read_text(encoding="utf-8"))
+        pem = bind_to_pem(key.algorithm, read_key_text(Path(f"{stem}.private")))
     except (ValueError, KeyError, AttributeError, dns.exception.DNSException):  # The error may quote the private key.
         raise CommandError(f"{stem} is not a BIND-format key pair with flags 256 or 257; check both files") from None
     if load_private_key(key, pem) is None:

@@ -27,7 +27,9 @@ from dns_api.standalone.status import ApiError, unauthorized
 from dns_api.standalone.store.data_dir import restrict_to_owner, write_private
 from dns_api.standalone.store.errors import DataDirUnusableError
 from lib.base import system
+from lib.base.files import read_key_text
 from lib.base.http_server import is_loopback, origin_error
+from lib.base.tls import load_key_pair_files, read_pem
 
 # The process is its own client, so neither a long uptime nor a clock that is unset at boot may invalidate a
 # certificate. Expiry would protect nothing: the token is stored beside the keys (RFC 5280 section 4.1.2.5).
@@ -109,18 +111,18 @@ def create_server_context(authority: CertificateAuthority, directory: Path, name
         write_private(path, _encode_private_key(key) + chain)
     except DataDirUnusableError:
         # On a full or read-only disk, the API can still report the fault with the previous certificate.
-        if not path.is_file() or not path.read_bytes().endswith(authority.pem):
+        if not path.is_file() or not read_pem(path).endswith(authority.pem):
             raise
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
-    context.load_cert_chain(path)
+    load_key_pair_files(context, path, path)
     return context
 
 
 def _load_authority(certificate_path: Path, key_path: Path) -> CertificateAuthority:
     with suppress(ValueError, TypeError):  # TypeError means that the key is encrypted.
-        key = serialization.load_pem_private_key(key_path.read_bytes(), password=None)
-        certificate = x509.load_pem_x509_certificate(certificate_path.read_bytes())
+        key = serialization.load_pem_private_key(read_pem(key_path), password=None)
+        certificate = x509.load_pem_x509_certificate(read_pem(certificate_path))
         # The serving certificate refers to this identifier, which Python 3.13 requires.
         has_key_id = any(isinstance(each.value, x509.SubjectKeyIdentifier) for each in certificate.extensions)
         if has_key_id and isinstance(key, ec.EllipticCurvePrivateKey) and key.public_key() == certificate.public_key():
@@ -196,9 +198,8 @@ def load_security_config(host: str, data_dir: Path) -> SecurityConfig:
         token = _load_token(data_dir / "token")
         context = create_server_context(authority, data_dir, names)
     except OSError as error:
-        raise DataDirUnusableError(
-            f"cannot read {error.filename}: {error.strerror}; chown it to the user that runs dns-api"
-        ) from error
+        fix = "; chown it to the user that runs dns-api" if isinstance(error, PermissionError) else ""
+        raise DataDirUnusableError(f"cannot read {error.filename or data_dir}: {error.strerror}{fix}") from error
     return SecurityConfig(token, authority.pem, context, names)
 
 
@@ -206,7 +207,7 @@ def _load_token(path: Path) -> str:
     restrict_to_owner(path)
     if not path.exists():
         write_private(path, system.token_urlsafe(TOKEN_BYTES).encode())
-    token = path.read_bytes().strip()
-    if not re.fullmatch(rb"[ -~]+", token):
+    token = read_key_text(path).strip()
+    if not re.fullmatch(r"[ -~]+", token):
         raise DataDirUnusableError(f"{path} is empty or not printable ASCII; delete it to generate a new token")
-    return token.decode()
+    return token

@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from dns_api.standalone.store.errors import DataDirInUseError, DataDirUnusableError
+from lib.base.files import remove_temporary_files, replace_state_file
 
 LOCK_NAME = "lock"
 MIN_FREE_BYTES = 256 * 1024
@@ -50,6 +51,11 @@ class DataDir:
             os.ftruncate(self._lock_fd, 0)
             os.pwrite(self._lock_fd, f"{os.getpid()}\n".encode(), 0)
 
+    def clean_up(self) -> None:
+        """Remove the temporary files of a process that was killed while it wrote."""
+        with suppress(OSError):
+            remove_temporary_files(self.path)
+
     def close(self) -> None:
         """Release the lock."""
         os.close(self._lock_fd)
@@ -78,18 +84,9 @@ def write_private(path: Path, content: bytes) -> None:
     Raises:
         DataDirUnusableError: The file cannot be written.
     """
-    temporary = path.with_suffix(".new")
     try:
-        # A leftover file would keep its mode, and another process could already have it open.
-        temporary.unlink(missing_ok=True)
-        with os.fdopen(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-            file.write(content)
-            file.flush()
-            os.fsync(file.fileno())
-        temporary.replace(path)
+        replace_state_file(path, content, is_private=True)
     except OSError as error:
-        with suppress(OSError):
-            temporary.unlink()
         raise DataDirUnusableError(
             f"cannot write {path}: {error.strerror}; check the directory's permissions and free space"
         ) from error

@@ -26,7 +26,7 @@ from dns_api.standalone.store.errors import (
 )
 from dns_api.standalone.store.record import Event, EventType, Key, Record, decode
 from lib.base import system
-from server.storage import fsync_directory
+from lib.base.files import fsync_directory
 
 FORMAT_VERSION = 2
 """Increase this when earlier builds of the same release would misread the stored objects."""

@@ -138,6 +138,7 @@ class Store:
             database = Database.open(path)
             on_failure.callback(database.close)
             directory.record_pid()  # Not earlier, so that a directory of another version stays unchanged.
+            directory.clean_up()
             store = cls(directory, database, database.load(), limits)
             on_failure.pop_all()
         return store

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import tempfile
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
@@ -12,6 +11,7 @@ from typing import Final
 import orjson
 
 from lib.base import system
+from lib.base.files import replace_state_file
 
 LOGIN_FILE: Final = "console-login"
 _MAX_FILE_BYTES: Final = 4096
@@ -60,18 +60,10 @@ def read_login(path: Path) -> Login | None:
 
 def write_login(path: Path, login: Login) -> None:
     """Atomically replace the file, with mode 600. Raises OSError."""
-    descriptor, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
-    try:
-        with os.fdopen(descriptor, "wb") as file:
-            if os.geteuid() == 0:  # The service must be able to read what `sudo dns-api console --revoke` writes.
-                directory = path.parent.stat()
-                os.fchown(descriptor, directory.st_uid, directory.st_gid)
-            file.write(orjson.dumps(login))
-            file.flush()
-            os.fsync(descriptor)
-        Path(name).replace(path)
-    finally:
-        Path(name).unlink(missing_ok=True)
+    directory = path.parent.stat()
+    # The service must be able to read what `sudo dns-api console --revoke` writes.
+    owner = (directory.st_uid, directory.st_gid) if os.geteuid() == 0 else None
+    replace_state_file(path, orjson.dumps(login), is_private=True, owner=owner)
 
 
 class LoginStore:

@@ -7,6 +7,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from lib.base.tls import load_key_pair_files, read_pem
+
 
 @dataclass(frozen=True, slots=True)
 class ConsoleCertificate:
@@ -19,7 +21,7 @@ class ConsoleCertificate:
         """Return a server context. Raises OSError, which includes ssl.SSLError."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_2
-        context.load_cert_chain(self.chain, self.key, password="")  # Without it, OpenSSL would prompt.
+        load_key_pair_files(context, self.chain, self.key)
         return context
 
     def load_renewable(self) -> ssl.SSLContext:
@@ -45,7 +47,7 @@ class ConsoleCertificate:
         from cryptography import x509  # Slow to import.
 
         with suppress(OSError, ValueError, x509.ExtensionNotFound):
-            leaf = x509.load_pem_x509_certificates(self.chain.read_bytes())[0]
+            leaf = x509.load_pem_x509_certificates(read_pem(self.chain))[0]
             names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
             if address not in map(str, names.get_values_for_type(x509.IPAddress)):
                 return next((each for each in names.get_values_for_type(x509.DNSName) if "*" not in each), address)

@@ -16,7 +16,7 @@ from dns_api.standalone.up.config import FIELD_MANAGER
 from dns_api.standalone.up.prune import Pruner
 from lib.kube.client import Client
 from lib.kube.discovery import Discovery
-from lib.kube.documents import SUFFIXES, Document, DocumentError, parse_file, prepare_for_apply
+from lib.kube.documents import SUFFIXES, Document, DocumentError, ReadBudget, parse_file, prepare_for_apply
 from lib.kube.errors import KubeError
 from lib.kube.objects import ObjectMeta
 
@@ -105,8 +105,9 @@ class ManifestSource:
         self._uids = {path: self._uids[path] if path in unchanged else set() for path in self._seen}
         self._terminating = [document for document in self._terminating if document.path in unchanged]
         self._failed.clear()
+        budget = ReadBudget()
         for path in paths:
-            found, errors = await asyncio.to_thread(read_manifests, path)
+            found, errors = await asyncio.to_thread(read_manifests, path, budget)
             documents += found
             problems += errors
             if errors:
@@ -173,7 +174,7 @@ def list_manifest_files(paths: Sequence[Path], exclude: Path) -> list[Path]:
     return [file for path in paths for file in expand(path, ())]
 
 
-def read_manifests(path: Path) -> tuple[list[ManifestDocument], list[DocumentError]]:
+def read_manifests(path: Path, budget: ReadBudget | None = None) -> tuple[list[ManifestDocument], list[DocumentError]]:
     """Return a file's manifests, or only its errors if any of them is malformed."""
-    documents, errors = prepare_for_apply(parse_file(path, allow_empty=True))
+    documents, errors = prepare_for_apply(parse_file(path, budget or ReadBudget(), allow_empty=True))
     return [] if errors else [ManifestDocument(each.location, each.content, path) for each in documents], errors

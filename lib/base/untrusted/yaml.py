@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import sys
-from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
 import yaml
@@ -108,7 +107,7 @@ def _measure_aliases(text: str | bytes, limits: DocumentLimits, left: _Size, lim
     anchors: dict[str, _Size | None] = {}  # The size of a collection is None until it ends.
     unclosed: list[tuple[str | None, int, int]] = []
     event: Any
-    with suppress(yaml.YAMLError):
+    try:
         for event in iter(yaml.CSafeLoader(text).get_event, None):
             kind = type(event)
             if kind is yaml.ScalarEvent:
@@ -137,4 +136,8 @@ def _measure_aliases(text: str | bytes, limits: DocumentLimits, left: _Size, lim
                     raise DocumentError(f"has YAML aliases that expand to more than {amount}; write the values out")
             if nodes > max_nodes:
                 limits.check_values(nodes // 2)
+    except yaml.YAMLError as error:
+        # The scanner reads far ahead in a line of brackets, and so can reach libyaml's own, higher limit first.
+        if getattr(error, "problem", None) == "exceeded maximum nesting depth":
+            limits.check_depth(sys.maxsize)
     return _Size(aliased_nodes, aliased_chars)

@@ -17,12 +17,13 @@ from typing import Final
 import orjson
 import structlog
 
+from lib.base.files import fsync_directory, replace_state_file
 from lib.base.ratelimit import Backoff
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.hosted_zone import HostedZoneSpec, PageRef
 from server.sources.hosted.content import PageLines, SnapshotContent
 from server.sources.hosted.manifest import decode_header
-from server.storage import CacheDirectory, fsync_directory, write_atomic
+from server.storage import CacheDirectory
 
 _FORMAT_VERSION: Final = 1
 _MANIFEST_SUFFIX: Final = ".zone"
@@ -61,7 +62,7 @@ class SnapshotCache(CacheDirectory):
         for digest, page in content.pages.items():
             # A large zone has hundreds of pages, and building a Path takes longer than the system call.
             if not os.access(f"{self.path}/{_page_file(digest)}", os.F_OK):
-                write_atomic(self._page_path(digest), page.text)
+                replace_state_file(self._page_path(digest), page.text)
         fsync_directory(self.path)  # Pages must be durable before the manifest that references them.
         header = content.header
         spec = HostedZoneSpec(
@@ -76,7 +77,7 @@ class SnapshotCache(CacheDirectory):
             pages=tuple(PageRef(name=digest, digest=digest) for digest in sorted(content.pages)),
         )
         file = {"format": _FORMAT_VERSION, "namespace": key.namespace, "name": key.name, "spec": spec.dump()}
-        write_atomic(self._manifest_path(key), orjson.dumps(file))
+        replace_state_file(self._manifest_path(key), orjson.dumps(file))
         fsync_directory(self.path)
 
     def delete(self, key: ObjectKey) -> None:
@@ -96,7 +97,7 @@ class SnapshotCache(CacheDirectory):
 
     def record_contact(self, unix_time_s: float) -> None:
         """Persist the time of the last API server contact."""
-        write_atomic(self.path / _CONTACT_FILE, str(int(unix_time_s)).encode())
+        replace_state_file(self.path / _CONTACT_FILE, str(int(unix_time_s)).encode())
 
     def last_contact(self) -> float | None:
         """Return the Unix time of the last API server contact, or None if unknown."""

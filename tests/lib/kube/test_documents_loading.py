@@ -129,14 +129,14 @@ def test_unreadable_sources_are_reported(tmp_path: Path) -> None:
     documents, errors = read_documents(sources)
     assert documents == []
     assert [error.messages[0] for error in errors] == [
-        "invalid UTF-8 at byte 3",
+        "cannot be read: byte 3 is not valid UTF-8; save it as UTF-8",
         "contains no manifests: no file ends in .json, .yaml, .yml",
         "cannot be read: No such file or directory",
     ]
 
 
 def test_dash_reads_standard_input(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("sys.stdin", io.StringIO(json.dumps(SMALL)))
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(json.dumps(SMALL).encode("utf-16"))))
     documents, errors = read_documents(["-"])
     assert errors == []
     assert documents[0].location == "standard input (document 1)"

@@ -214,7 +214,7 @@ def test_servers_with_shared_secrets_accept_same_cookies(tmp_path: Path) -> None
         (SECRET.hex() + "\nabc\n", ":2: .* got 3 characters"),
         ("zz" * 16, ":1: a cookie secret must be 32 hexadecimal digits, got 32 characters"),
         (SECRET.hex()[:-2], "got 30 characters"),
-        ("\N{SNOWMAN}", "cannot read"),
+        ("\N{SNOWMAN}", "32 hexadecimal digits"),
     ],
 )
 def test_invalid_secret_file_is_rejected(text: str, expected_error: str, tmp_path: Path) -> None:

@@ -110,8 +110,8 @@ def test_conflicting_keys_with_same_name_are_rejected(tmp_path: Path) -> None:
 def test_missing_or_binary_key_file_raises_error(tmp_path: Path) -> None:
     with pytest.raises(KeyFileError, match="cannot read the key file"):
         read_keys([tmp_path / "absent"])
-    (tmp_path / "binary").write_bytes(b"\xff\xfe")
-    with pytest.raises(KeyFileError, match="not UTF-8"):
+    (tmp_path / "binary").write_bytes(b"key \xff")
+    with pytest.raises(KeyFileError, match="byte 4 is not valid UTF-8"):
         read_keys([tmp_path / "binary"])
 
 

@@ -21,6 +21,7 @@ import structlog
 from dns_api.standalone.store.data_dir import write_private
 from dns_api.standalone.store.errors import DataDirUnusableError
 from dns_api.standalone.up.dns.channel import Channel
+from lib.base.files import fsync_directory
 from lib.kube.client import Client
 from lib.kube.transport import ClientConfig
 from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
@@ -30,7 +31,7 @@ from server.config import Address, ServerConfig
 from server.credential import JoinCode
 from server.monitoring import count_responses
 from server.process import STARTUP_ERRORS
-from server.storage import CacheError, fsync_directory
+from server.storage import CacheError
 from server.transfer.config import TransferConfig
 
 METRICS_TIMEOUT_S: Final = 2.0

@@ -98,13 +98,13 @@ def test_apply_continues_after_malformed_documents(cli: Cli, tmp_path: Path) -> 
     assert result.code == 1
     assert result.stdout == "configmap/one created\nconfigmap/two created\n"
     for number, error in (
-        (1, "invalid YAML: line 3, column 5"),
-        (3, "a manifest must be a mapping with apiVersion, kind and metadata, got a list"),
-        (4, "apiVersion: must be VERSION or GROUP/VERSION, got None\n  metadata: must be a mapping"),
-        (5, "line 16, column 1: duplicate key 'a'"),
+        (1, ": invalid YAML: line 3, column 5"),
+        (3, ": a manifest must be a mapping with apiVersion, kind and metadata, got a list"),
+        (4, "\n  apiVersion: must be VERSION or GROUP/VERSION, got None\n  metadata: must be a mapping"),
+        (5, ": line 16, column 1: duplicate key 'a'"),
     ):
-        assert f"{path} (document {number})\n  {error}" in result.stderr
-    assert "absent.yaml\n  cannot be read: No such file or directory" in result.stderr
+        assert f"{path} (document {number}){error}" in result.stderr
+    assert "absent.yaml: cannot be read: No such file or directory" in result.stderr
     assert "5 of 7 manifests rejected" in result.stderr
 
 

@@ -16,7 +16,6 @@ from cryptography.hazmat.primitives import hashes, serialization
 
 from dns_api.standalone.apiserver.security import load_or_create_ca
 from dns_api.standalone.apiserver.server import ApiServer
-from dns_api.standalone.store.data_dir import write_private
 from dns_api.standalone.store.errors import DataDirUnusableError
 from dns_api.standalone.up.kubeconfig import write_kubeconfig
 from tests.dns_api.standalone.rest_client import RestClient, authenticated_session
@@ -157,8 +156,9 @@ async def test_existing_files_are_tightened(tmp_path: Path, symlinked: bool) -> 
         assert {modes(crashed)[name] for name in (DATABASE_FILES if symlinked else PRIVATE_FILES)} == {0o600}
 
 
-def test_a_leftover_temporary_file_does_not_expose_a_secret(tmp_path: Path) -> None:
-    with (tmp_path / "token.new").open("w+b") as leftover:
-        write_private(tmp_path / "token", b"secret")
-        assert leftover.read() == b""
-    assert modes(tmp_path) == {"token": 0o600}
+async def test_a_leftover_temporary_file_is_removed_and_does_not_expose_a_secret(tmp_path: Path) -> None:
+    path = tmp_path / ".token.0123abcd.new"
+    with path.open("w+b") as leftover:
+        async with ApiServer(tmp_path):
+            assert leftover.read() == b""
+    assert (path.exists(), modes(tmp_path)["token"]) == (False, 0o600)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import shutil
 from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
@@ -18,6 +19,7 @@ from lib.kube.errors import NotFound
 from lib.kube.objects import ResourceRef
 from lib.kube.transport import ClientConfig
 from tests.dns_api.standalone.insecure import InsecureApiServer
+from tests.support.large_yaml import ALIAS_BOMB, DEEP_YAML
 from tests.support.objects import PROVIDER, manifest, record_set, to_yaml
 
 CONFIG_MAPS = ResourceRef("", "v1", "configmaps", "ConfigMap")
@@ -64,7 +66,7 @@ def test_multi_document_files_and_lists_are_expanded(tmp_path: Path) -> None:
     [
         ("a: [1, 2", "invalid YAML: line 2"),
         ("- 1\n- 2\n", "(document 1): a manifest must be a mapping"),
-        ("a: &a [*a]", "(document 1): invalid YAML"),
+        ("a: &a [*a]", "(document 1): has a YAML alias *a that refers to itself"),
         (config_map("one") + "---\na: 1\na: 2", "(document 2): line 9, column 1: duplicate key"),
         ("kind: ConfigMap\nmetadata: {name: x}\n", "(document 1): apiVersion: must be"),
         ("apiVersion: v1\nmetadata: {name: x}\n", "(document 1): kind: must be"),
@@ -80,7 +82,7 @@ def test_invalid_manifest_error_includes_location(tmp_path: Path, text: str, mes
 def test_non_utf8_manifest_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "m.yaml"
     path.write_bytes(b"a: \xff")
-    assert "invalid UTF-8" in str(read_manifests(path)[1][0])
+    assert "byte 3 is not valid UTF-8" in str(read_manifests(path)[1][0])
 
 
 @pytest.mark.parametrize(
@@ -213,3 +215,21 @@ async def test_zone_is_pruned_only_after_its_record_sets(client: Client, tmp_pat
     await client.patch_merge(RECORD_SETS, {"metadata": {"finalizers": None}}, name="www", namespace="default")
     await watch_until(source, "pruning     Zone default/zone")
     assert not (await client.list(ZONES)).items
+
+
+@pytest.mark.parametrize("damage", ["size", "aliases", "depth", "encoding"])
+async def test_refused_file_is_not_a_deletion(client: Client, tmp_path: Path, damage: str) -> None:
+    root = tmp_path / "manifests"
+    write(root / "other.yaml", config_map("other"))
+    path = write(root / "kept.yaml", config_map("kept"))
+    source = ManifestSource(client, [root], Pruner(client, tmp_path / "api/applied-objects", enabled=True))
+    assert not (await source.apply_all())[1]
+    if damage == "size":
+        os.truncate(path, 3 * 2**30)
+    else:
+        path.write_bytes({"aliases": ALIAS_BOMB.encode(), "depth": DEEP_YAML.encode(), "encoding": b"# \xff"}[damage])
+
+    applied, (problem,) = await source.apply_all()
+    assert ([each.path.name for each in applied], str(path) in problem.location) == (["other.yaml"], True)
+    assert await source._prune() == [f"not pruned  fix {path} to resume pruning"]
+    assert await client.get(CONFIG_MAPS, name="kept", namespace="default")

@@ -277,7 +277,7 @@ def test_only_existing_cache_opens_on_full_disk(
     if not is_new:
         cache.open()
         cache.close()
-    monkeypatch.setattr(storage, "write_atomic", fail)
+    monkeypatch.setattr(storage, "replace_state_file", fail)
     with pytest.raises(CacheError, match="No space left") if is_new else nullcontext():
         cache.open()
     cache.close()
