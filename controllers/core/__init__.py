@@ -3,6 +3,8 @@
 Zones and RecordSets ("claims") are composed into ZoneUnits, and provider results are copied back to their status.
 This package never calls or imports a DNS provider.
 
+Read `zoneunit/compose.py` first, for the steps from a zone's RecordSets to its ZoneUnits.
+
 A package imports only packages in the rows below it. `make lint` enforces this.
 
     preview                                     what a change would do

@@ -1,1 +1,5 @@
-"""Sources, which generate EndpointRecordSets from Services, Ingresses, Gateways and DNSEndpoints."""
+"""Sources, which generate EndpointRecordSets from Services, Ingresses, Gateways and DNSEndpoints.
+
+Read `ingress.py` first, as an example of a source. Each source describes an object in the types of `plan.py`, and
+`controller.py` runs the same reconcile for all sources.
+"""

@@ -2,4 +2,6 @@
 
 A Provider's expressions are checked against its schemas when it is applied. Expressions that could run too long
 are rejected then, so their evaluation needs no timeout.
+
+Read `expression.py` first. It takes the types of the inputs from `shape.py`, and the estimate from `cost.py`.
 """

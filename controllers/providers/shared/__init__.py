@@ -3,6 +3,8 @@
 Each provider registers its own watches, in its `zoneunit`, `zoneclass` and `identity` packages. See
 docs/development/writing-a-provider.md.
 
+Read `view.py` first, for the inputs of a provider's reconcile, and then `status.py`, for its results.
+
 The core controller writes `ZoneUnit.spec` and the provider writes `ZoneUnit.status`, under these rules:
 
 - A provider reconciles all ZoneUnit parts of a zone together, under the key of part 0. While a part is missing, the

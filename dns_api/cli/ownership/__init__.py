@@ -1,1 +1,4 @@
-"""Commands that inspect and manage record ownership."""
+"""Commands that inspect and manage record ownership.
+
+Read `command.py` first. These commands open a zone directly, and apply the top-level package `ownership` to it.
+"""

@@ -1,1 +1,5 @@
-"""The steps that commands and the console take to change DNS: propose, review, apply, and wait for the effect."""
+"""The steps that commands and the console take to change DNS: propose, review, apply, and wait for the effect.
+
+Read `proposal.py` first, for what an operation asks for, and then `review.py`. A review runs `checks.py` on the effects
+that `predict/` has computed. `steps.py` does the writes, and `waiting.py` waits until they are served.
+"""

@@ -3,6 +3,8 @@
 A listener limits the bytes of a request, but the work that follows depends on its shape. Every format therefore
 decodes to a tree of JSON values within `DocumentLimits`, and its values are counted before they are built. YAML is in
 `lib.base.untrusted.yaml`, because its parser is slow to import.
+
+Read this file first, and then `yaml.py`.
 """
 
 from __future__ import annotations

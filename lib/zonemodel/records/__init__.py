@@ -1,6 +1,8 @@
 """The record types that a RecordSet can declare, and operations on bodies of any type.
 
 Each type implements `RecordModel` in a module of this package. See "Adding a record type" in CONTRIBUTING.md.
+
+Read `model.py` first, and then `mx.py` as an example of a type.
 """
 
 from __future__ import annotations

@@ -1,1 +1,4 @@
-"""The CloudflareIdentity resource and its controller."""
+"""The CloudflareIdentity resource and its controller.
+
+Read `resource.py` first, for how an identity refers to its API token. `controller.py` verifies that token.
+"""

@@ -1,5 +1,7 @@
 """DNSSEC signing and key management for hosted zones.
 
+Read `manager.py` first.
+
 | Module | Purpose |
 |---|---|
 | `manager` | The entry point. Takes the steps that are due for a zone and stores them. |

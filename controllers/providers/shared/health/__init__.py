@@ -4,6 +4,8 @@ Suppose that the RecordSet `www` has the address 192.0.2.1, a health check and t
 both addresses. When the first address fails, the provider is handed an ordinary item that has only the backup. The
 ZoneUnit's spec does not change, so neither the change guard nor the history sees a failover.
 
+Read `tracker.py` first, which is what a provider calls.
+
 | Module | What the module does |
 |---|---|
 | `contract` | Adds `options.routing` and its status to a Provider manifest. |

@@ -4,6 +4,8 @@ A provider describes its service with an `ApiProvider` (see `protocol.py`), and 
 `Lifecycle.reconcile`. The controller registers the watches and sends the status patches. This package decides which
 requests go to the DNS service, and what the patches contain.
 
+Read `protocol.py` first, and then `reconciler.py`.
+
 `rrset.py` has a complete codec for services that change whole record sets. `abilities.py` has the features that only
 some services offer.
 

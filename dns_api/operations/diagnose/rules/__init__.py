@@ -1,6 +1,8 @@
 """The list of rules. A rule is a pure function from an observation to findings, and is named for what should hold.
 
 Trace concludes with the first problem, so causes come before their effects.
+
+Read `delegation.py` first. Like each module here, it has the rules for one subject.
 """
 
 from __future__ import annotations

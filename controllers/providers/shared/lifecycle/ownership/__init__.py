@@ -5,6 +5,8 @@ TXT records, for other owners and for a rebuilt cluster. Suppose that `shop` cre
 written first, and then the record. If `shop` later edits `www`, the record changes at once, and the entry follows about
 30 seconds later. Only if another owner shares `www` does the edit wait for its entry.
 
+Read `tracker.py` first.
+
 See ADR 0026. The rules between owners are in the top-level package, in `ownership/policy.py`.
 
 | Module | What the module does |
