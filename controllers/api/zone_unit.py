@@ -358,7 +358,7 @@ class ZoneUnitSpec(Model):
     def has_unknown_group(self) -> bool:
         """Whether this is a hosted zone whose ZoneUnit does not record its server group.
 
-        The Go implementation and development versions of dns-api wrote such ZoneUnits. They also lack `controllerName`.
+        The Go implementation of dns-api wrote such ZoneUnits. They also lack `controllerName`.
         """
         return traits_of(self.provider.name).has_server_groups and self.zone.controller_name is None
 

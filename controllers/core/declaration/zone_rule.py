@@ -239,14 +239,13 @@ def check_zone_unit_binding(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
 def _check_group_recorded(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     """Reject a hosted zone whose ZoneUnit does not say which server group serves the zone.
 
-    The Go dns-api and development versions wrote such ZoneUnits. The hosted provider leaves the published snapshot of
-    such a zone unchanged.
+    The Go dns-api wrote such ZoneUnits. The hosted provider leaves the published snapshot of such a zone unchanged.
     """
     if not inputs.units or not inputs.units[0].spec.has_unknown_group:
         return ACCEPTED
     return condition_false(
         Reason.MANAGED_RESOURCE_MISMATCH,
-        f"ZoneUnit {inputs.units[0].key} was written by the Go dns-api or a development version, and records no server "
+        f"ZoneUnit {inputs.units[0].key} was written by the Go dns-api, and records no server "
         f"group. Copy the controllerName and any serverGroup of ZoneClass {class_key_of(zone)} to the ZoneUnit's "
         "spec.zone, or delete this Zone and then the ZoneUnit.",
     )
