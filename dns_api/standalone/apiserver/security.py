@@ -27,8 +27,9 @@ from dns_api.standalone.status import ApiError, unauthorized
 from dns_api.standalone.store.data_dir import restrict_to_owner, write_private
 from dns_api.standalone.store.errors import DataDirUnusableError
 from lib.base import system
+from lib.base.address import is_loopback
 from lib.base.files import read_key_text
-from lib.base.http_server import is_loopback, origin_error
+from lib.base.http_server import origin_error
 from lib.base.tls import load_key_pair_files, read_pem
 
 # The process is its own client, so neither a long uptime nor a clock that is unset at boot may invalidate a

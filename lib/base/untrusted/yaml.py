@@ -72,6 +72,9 @@ class YamlBudget:
 
         A syntax error is left for the loader to report.
         """
+        # An alias needs an anchor, and each level needs an indicator. So most manifests need not be parsed twice.
+        if isinstance(text, str) and "&" not in text and sum(map(text.count, "[{-:?")) <= MAX_FILE_DEPTH:
+            return
         limit = _Size(MAX_FILE_ALIASED_NODES, MAX_FILE_ALIASED_CHARS)
         added = _measure_aliases(text, _FILE_LIMITS, self._left, limit)
         self._left = _Size(self._left.nodes - added.nodes, self._left.chars - added.chars)

@@ -102,7 +102,7 @@ def test_record_list_imports_no_api_types_that_it_does_not_use() -> None:
     unused = {f"controllers.api.{name}" for name in ("endpoint", "provider", "record_set", "zone_history", "zone_unit")}
     assert unused.intersection(start("record", "list")["modules"]) == set()
     # The command imports the health checks only when it runs, so `--help` does not show what those checks import.
-    script = "import sys, cli.record.faults, operations.diagnose.health; print(*sys.modules)"
+    script = "import sys, dns_api.cli.record.faults, dns_api.operations.diagnose.health; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", script], cwd=ROOT, capture_output=True, text=True, check=True)
     assert unused.intersection(done.stdout.split()) == set()
 

@@ -25,7 +25,7 @@ from dns_api.standalone.up.console_proxy import read_proxy_secret
 from dns_api.standalone.up.kubeconfig import format_kubeconfig
 from lib.base.files import MAX_FILE_BYTES, MAX_SETTINGS_BYTES
 from lib.base.tls import MAX_KEY_PAIR_BYTES, load_key_pair_files
-from lib.base.untrusted.yaml import MAX_FILE_ALIASED_CHARS, MAX_FILE_ALIASED_NODES, MAX_FILE_DEPTH
+from lib.base.untrusted.yaml import MAX_FILE_ALIASED_CHARS, MAX_FILE_ALIASED_NODES, MAX_FILE_DEPTH, YamlBudget
 from lib.kube import documents
 from lib.kube.authentication import _read_token_file
 from lib.kube.config import KubeconfigFiles, read_context
@@ -124,6 +124,15 @@ def test_ordinary_anchors_are_far_below_the_budget(tmp_path: Path) -> None:
     others = "".join(f"- {{<<: *base, metadata: {{name: n{number}}}}}\n" for number in range(2000))
     (path := tmp_path / "list.yaml").write_text(f"kind: List\nitems:\n{first}{others}")
     assert [len(each["data"]) for each in read_manifests(path)] == [20] * 2001
+
+
+@pytest.mark.parametrize("level", ["- ", "? ", "[", "{", "[a: "])
+def test_every_form_of_nesting_counts(level: str) -> None:
+    closer = {"[": "]", "{": "}"}.get(level[0], "")
+    count = MAX_FILE_DEPTH // (2 if ":" in level else 1)
+    YamlBudget().check(f"{level * count}x{closer * count}")
+    with pytest.raises(ValueError, match=DEPTH):
+        YamlBudget().check(f"{level * (count + 1)}x{closer * (count + 1)}")
 
 
 @pytest.mark.parametrize("separate_files", [False, True])
