@@ -198,8 +198,10 @@ def _parse_names(text: str) -> tuple[str, ...]:
 
 
 def parse_ttl(text: str) -> int:
+    # external-dns ignores a TTL in days or weeks, so accepting one would change records that are published already.
     with suppress(ValueError):
-        if 1 <= (ttl_s := int(parse_duration(text))) <= MAX_TTL_S:
+        ttl_s = int(parse_duration(text))
+        if 1 <= ttl_s <= MAX_TTL_S and "d" not in text and "w" not in text:
             return ttl_s
     raise ValueError(f"must be 1 to {MAX_TTL_S} seconds, written like 60 or 1m")
 
