@@ -14,7 +14,6 @@ from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
-from controllers.providers.shared.source_zone import SkipReason
 from controllers.runtime.rbac import Permission
 from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.forms import EditForm
@@ -22,15 +21,11 @@ from dns_api.cli.console.pages import PAGE_SIZE, paginate, search_records
 from dns_api.cli.console.review import Dialog, review_change
 from dns_api.cli.console.routing import read_routing_form, routing_form
 from dns_api.cli.console.server import Page, Redirect, Request
-from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.records import ADDRESSES, Change
 from dns_api.operations.change.rejection import rephrase
 from dns_api.operations.change.steps import propose_edit
 from dns_api.operations.diagnose.doctor.rbac import is_permitted
-from dns_api.operations.imports.apply import ImportOptions, propose_import
-from dns_api.operations.imports.formats.master_file import read_pasted_text
-from dns_api.operations.imports.importer import format_problems
 from dns_api.operations.input import reach
 from dns_api.operations.input.classless import reverse_zones
 from dns_api.operations.input.routing import RoutingEdit
@@ -72,7 +67,6 @@ from lib.zonemodel.hosted_zone import validate_server_group
 from lib.zonemodel.name import APEX, Fqdn, OwnerName
 from lib.zonemodel.records import BODY_FIELDS, CORE_TYPES, RecordType
 from lib.zonemodel.zonefile.codec import single_line
-from lib.zonemodel.zonefile.reader import ZoneFileError
 
 FIELD_MANAGER: Final = "dns-api-console"
 CONNECT_WAIT_S: Final = 30
@@ -101,7 +95,7 @@ def namespace_for_records(request: Request, zone: StoredZone) -> str:
     return record_namespace(request.cluster.selected_namespace, request.cluster.namespace, zone)
 
 
-async def _require_write_access(request: Request, namespace: str) -> None:
+async def require_write_access(request: Request, namespace: str) -> None:
     """Refuse a user who cannot change records, before their text is parsed. Raises CommandError.
 
     The API server would refuse the change later, but crafted records take minutes to parse, while other users wait.
@@ -242,7 +236,7 @@ async def edit_record(request: Request) -> Page | Redirect:
     is_gone = "key" in request.form and old is None
     if form.can_save:
         with collect_errors(errors):
-            await _require_write_access(request, namespace)
+            await require_write_access(request, namespace)
     can_parse = form.can_save and not is_gone and not errors
     if can_parse and (fields := _parse_record_form(typed, zone, old or overridden, errors)):
         with collect_errors(errors):
@@ -439,34 +433,6 @@ async def _path_showing(request: Request, zone: StoredZone, record: Record) -> s
     """Return the path of the record table, with a search for `record` if that may not be on the first page."""
     has_several_pages = len(await request.cluster.records(zone)) > PAGE_SIZE
     return f"{zone_path(zone)}?q={record.fqdn}" if has_several_pages else zone_path(zone)
-
-
-async def import_records(request: Request) -> Page | Redirect:
-    zone, errors = await request.cluster.zone(request.path), dict[str, str]()
-    if request.is_post and "back" not in request.form:
-        with collect_errors(errors):
-            proposal = await _propose_import(request, zone)
-            done = Redirect(zone_path(zone), f"Saved {pluralize(len(proposal.changes), 'record set')}.")
-            return await review_change(request, proposal, Dialog(done, zone, has_form=True))
-    return Page("import", zone=zone, errors=errors)
-
-
-async def _propose_import(request: Request, zone: StoredZone) -> Proposal:
-    await _require_write_access(request, namespace_for_records(request, zone))
-    text = request.form.get("text", "")
-    if request.user and "$GENERATE" in text.upper():  # A few lines could exhaust the server's memory.
-        fix = "run `dns-api zone import` on your own machine"
-        raise InputError("text", "only the owner can use $GENERATE in the console", fix)
-    wanted = lifecycle.ZoneRequest(zone.domain, namespace_for_records(request, zone))
-    options = ImportOptions(zone=zone, field_manager=FIELD_MANAGER)
-    try:
-        source = read_pasted_text(text, zone.domain, "zone file")
-        imported = await propose_import(request.cluster, source, wanted, options)
-    except (ZoneFileError, ZoneImportError) as error:
-        raise InputError("text", str(error)) from error
-    if unreadable := [each for each in imported.result.skipped if each.reason is SkipReason.UNREADABLE]:
-        raise InputError("text", unreadable[0].detail)  # The user can correct the text at once.
-    return replace(imported.proposal, warnings=list(format_problems(imported.result)))
 
 
 async def rollback(request: Request) -> Page | Redirect:

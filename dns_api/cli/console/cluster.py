@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final
@@ -29,11 +29,12 @@ from dns_api.operations.read.objects import StoredZone, parse_conditions
 from dns_api.operations.read.orphans import tracked_places
 from dns_api.operations.read.pause import read_pause
 from dns_api.operations.read.published import secondary_status
-from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.reader import Reader, Result
 from dns_api.operations.read.selection import ListRequest, in_zones
 from dns_api.operations.read.store import ObjectStatus, Record, list_records, summarize_status
 from dns_api.operations.read.switches import describe_denied_checks, find_disabled_providers
 from dns_api.operations.read.views import list_other_views
+from dns_api.standalone.apiserver.scheduling import SerialExecutor
 from dns_api.standalone.tokens import RESERVED_NAMESPACES, Role
 from lib.kube.errors import KubeError
 from lib.kube.informer import Informer
@@ -66,6 +67,8 @@ class Cluster(Reader):
         super().__init__(connection.client, namespace or connection.namespace)
         self.connection, self.selected_namespace, self.system_namespace = connection, namespace, system_namespace
         self.traffic = Traffic()
+        self.worker = SerialExecutor()
+        """For parsing what this user sends, so that other requests are served in the meantime."""
         self._identity: Identity | None = None
         self._zone_namespaces: set[str] | None = None
         self._decoded: dict[ObjectKey, Record] = {}
@@ -73,6 +76,9 @@ class Cluster(Reader):
         self._health: tuple[object, Health] | None = None
         self._copy: dict[tuple[str, int, int], list[ApexRecord]] = {}
         self._watches: dict[ListRequest, tuple[Informer[Manifest], asyncio.Task[KubeError | None]]] = {}
+
+    async def compute(self, work: Callable[[], Result]) -> Result:
+        return await asyncio.to_thread(work)
 
     def _prefers_full_list(self, full: ListRequest, requests: Sequence[ListRequest]) -> bool:
         running = {request for request, (_, task) in self._watches.items() if not task.done()}

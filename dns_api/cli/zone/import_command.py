@@ -60,7 +60,7 @@ from dns_api.operations.zones.connection import ServerConnection, parse_connecti
 from dns_api.operations.zones.lifecycle import ZoneRequest, parse_name_server, parse_provider
 from dns_api.operations.zones.tsig import parse_primary_key
 from lib.base import system
-from lib.base.files import replace_file
+from lib.base.files import read_key_text, replace_file
 from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid
@@ -144,7 +144,7 @@ class SourceFlags:
         """Return the server and the key of a signed transfer. Raises CommandError."""
         if not self.axfr or not self.tsig_keys:
             return None
-        key = parse_primary_key(self.tsig_keys.read_text(encoding="utf-8", errors="replace"), self.tsig_key)
+        key = parse_primary_key(read_key_text(self.tsig_keys), self.tsig_key)
         return parse_connection(self.axfr, key)
 
     def _transfer(self, address: str) -> SourceZone:

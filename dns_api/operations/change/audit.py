@@ -66,7 +66,9 @@ async def find_change_warnings(
         zones_after = zones | {each.key: _limit_to_known(each, zones.get(each.key)) for each in written_zones}
         if not deleted_zones and zones_after == zones:
             listed = select_related(zones, listed, written)
-        own, others = compare_change(zones, listed, written, deleted_zones, zones_after, is_declared=is_declared)
+        own, others = await reader.compute(
+            lambda: compare_change(zones, listed, written, deleted_zones, zones_after, is_declared=is_declared)
+        )
         if after_admission:
             own = [each for each in own if not _is_found_by_admission(each, zones_after[each.zone].domain)]
     # Skip the audit. If the API server is down, the write reports that. If the user may not read the related objects,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Final
 
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
@@ -214,7 +215,7 @@ async def propose_import(
     is_own_listing = source.zone_id is not None and source.provider == zone.spec.provider.name
     if (uses_own_server(zone) or options.adopted_id) and not is_own_listing and not source.is_fragment:
         target = replace(target, listing=await read_listing(reader, zone, may_transfer=not reader.is_remote))
-    result = import_zone(source, target, options.limit)
+    result = await reader.compute(partial(import_zone, source, target, options.limit))
     adoption = result.zone_manifests[-1]["spec"].get("adoption")
     if adoption:
         destination = _adopt(destination, adoption)
@@ -233,11 +234,13 @@ async def propose_import(
     new_glue = old_glue if header.glue is None else header.glue
     editor = ZoneEditor(zone, records, request.namespace, glue=new_glue)
     if source.is_fragment:
-        result = merge_fragment(result, source.default_ttl_sets, editor)
-    result = merge_proxy_settings(result, source, editor)
-    planned = plan_records(result, editor, prune=options.prune, is_own_listing=is_own_listing)
+        result = await reader.compute(partial(merge_fragment, result, source.default_ttl_sets, editor))
+    result = await reader.compute(partial(merge_proxy_settings, result, source, editor))
+    planned = await reader.compute(
+        partial(plan_records, result, editor, prune=options.prune, is_own_listing=is_own_listing)
+    )
     overridden = _find_overridden(records, planned.changes)
-    rows = _compare_served(editor.records, planned.changes, old_glue, header, overridden)
+    rows = await reader.compute(partial(_compare_served, editor.records, planned.changes, old_glue, header, overridden))
 
     # An alias within the zone needs the zone's ID, which the provider has yet to assign.
     deferred = [each for each in result.skipped if each.reason is SkipReason.ZONE_ID] if destination.is_new else []

@@ -6,9 +6,9 @@ Partial manifests are never written or printed. Such a Zone is a SharedZone.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import aclosing, nullcontext, suppress
-from typing import Any
+from typing import Any, TypeVar
 
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.zone import parse_provider_hint
@@ -51,6 +51,9 @@ async def fetch_zones(client: Client, namespace: str = "", where: Selection = EV
     return parse_each(StoredZone.parse, await Reader(client, namespace).list_objects(ZONES, namespace, where))
 
 
+Result = TypeVar("Result")
+
+
 class Reader:
     """A reader for a user whose own namespace is `namespace`."""
 
@@ -63,6 +66,10 @@ class Reader:
         """Further namespaces of a person who is in several groups."""
         self.partial_zones: dict[ObjectKey, StoredZone] = {}
         self._can_search = True
+
+    async def compute(self, work: Callable[[], Result]) -> Result:
+        """Do work that takes seconds for a large change. The console overrides this to serve other pages meanwhile."""
+        return work()
 
     async def list_objects(
         self, ref: ResourceRef, namespace: str = "", where: Selection = EVERYTHING

@@ -81,12 +81,28 @@ if (proxy) {
   show();
 }
 
-$("#file")?.addEventListener("change", ({ target }) => {
-  // Unlike File.text(), a FileReader recognizes UTF-16 by its byte order mark.
-  const reader = new FileReader();
-  reader.addEventListener("load", () => ($("#text").value = reader.result));
-  reader.readAsText(target.files[0]);
-});
+const chooser = $("#file");
+if (chooser) {
+  const [text, content] = [$("#text"), $("[name=file]")];
+  const setContent = (encoded) => ((content.value = encoded), (text.required = !encoded), chooser.setCustomValidity(""));
+  text.addEventListener("input", () => ((chooser.value = ""), setContent("")));
+  chooser.addEventListener("change", () => {
+    const [file] = chooser.files;
+    setContent("");
+    if (!file) return;
+    text.value = "";
+    const refuse = (message) => (chooser.setCustomValidity(message), chooser.reportValidity());
+    if (file.size > chooser.dataset.maxBytes) return refuse("The file is too large. To import it, run dns-api zone import.");
+    if (!file.size) return refuse("The file is empty.");
+    // The server decodes the bytes as the command does. A browser would replace those that are not UTF-8.
+    const reader = new FileReader();
+    reader.addEventListener("error", () => refuse("The file cannot be read."));
+    reader.addEventListener("load", () => {
+      if (chooser.files[0] === file) setContent(reader.result.split(",").pop().replaceAll("+", "-").replaceAll("/", "_"));
+    });
+    reader.readAsDataURL(file);
+  });
+}
 $("[aria-invalid]")?.focus();
 
 addEventListener("submit", (event) => {

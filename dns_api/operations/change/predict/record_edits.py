@@ -48,10 +48,10 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
     except Forbidden:
         return Prediction(is_denied=True)
     stored = objects[RECORD_SETS]
-    before = parse_state(objects | {RECORD_SETS: _select_related(stored, changes)})
-    written = parse_state({RECORD_SETS: as_stored(stored, changes)}).record_sets
+    before = await reader.compute(lambda: parse_state(objects | {RECORD_SETS: _select_related(stored, changes)}))
+    written = await reader.compute(lambda: parse_state({RECORD_SETS: as_stored(stored, changes)}).record_sets)
     after = replace(before, record_sets={**before.record_sets, **written})
-    plan = make_plan(before, after, [each.new.key for each in changes if each.new])
+    plan = await reader.compute(lambda: make_plan(before, after, [each.new.key for each in changes if each.new]))
 
     prediction = summarize_plan(reject_name_server_redirects(plan, before))
     prediction = replace(prediction, rejections=_lasting_rejections(prediction.rejections, before, after, changes))

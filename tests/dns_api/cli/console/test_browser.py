@@ -122,6 +122,33 @@ async def test_edit_conflict_trace_delete_and_rollback(user: User, cli: Cli) -> 
     await user.sees("NOERROR")
 
 
+@pytest.mark.parametrize(
+    ("encoding", "served"),
+    [("cp1252", r"Gr\252\223e"), ("utf-8-sig", r"Gr\195\188\195\159e"), ("utf-16", r"Gr\195\188\195\159e")],
+)
+async def test_chosen_file_gives_the_same_records_as_the_command(
+    user: User, cli: Cli, served_zone: str, tmp_path: Path, encoding: str, served: str
+) -> None:
+    file = tmp_path / "saved on Windows.zone"
+    file.write_bytes('hello 60 TXT "Grüße"\r\nwww 60 A 192.0.2.1\r\n'.encode(encoding))
+    await user.click("Import")
+    await user.page.set_input_files("#file", file)
+    await expect(user.page.locator("[name=file]")).not_to_have_value("", timeout=TIMEOUT_MS)
+    await user.click("Preview")
+    if encoding == "cp1252":  # The form then has the file's text, which must stand for the same octets.
+        await user.click("Back")
+        await expect(user.page.locator("#text")).to_have_value(f'hello 60 TXT "{served}"\nwww 60 A 192.0.2.1\n')
+        await user.page.set_input_files("#file", file)
+        await expect(user.page.locator("[name=file]")).not_to_have_value("", timeout=TIMEOUT_MS)
+        await user.click("Preview")
+    await user.click("Apply")
+    await user.resolves("www", "192.0.2.1")
+    exported = await run(cli, "zone", "export", "zone")
+    assert f'hello 60 IN TXT "{served}"' in exported
+    await run(cli, "zone", "import", str(file), "--origin", served_zone, "--apply")
+    assert await run(cli, "zone", "export", "zone") == exported
+
+
 async def test_import_search_export_and_approval(user: User, cli: Cli) -> None:
     await user.click("Import")
     await user.fill(text="$INCLUDE /etc/passwd")
@@ -131,7 +158,8 @@ async def test_import_search_export_and_approval(user: User, cli: Cli) -> None:
         "#file",
         {"name": "db", "mimeType": "text/plain", "buffer": "$GENERATE 10-60 h$ 60 A 192.0.2.$".encode("utf-16")},
     )
-    await expect(user.page.locator("#text")).not_to_have_value("$INCLUDE /etc/passwd", timeout=TIMEOUT_MS)
+    await expect(user.page.locator("#text")).to_have_value("", timeout=TIMEOUT_MS)
+    await expect(user.page.locator("[name=file]")).not_to_have_value("", timeout=TIMEOUT_MS)
     await user.click("Preview", "Apply", "Next")
     await user.resolves("h60", "192.0.2.60")
     await user.sees("51–51 of 51")

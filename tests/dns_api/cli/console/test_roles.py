@@ -186,12 +186,14 @@ async def test_import_of_a_user_is_bounded_and_reads_no_files(site: Site, namesp
     assert (status, "What each role" in page) == (422, False)
 
 
-@pytest.mark.parametrize(("page", "parser"), [("import", "read_pasted_text"), ("record", "parse_value")])
+@pytest.mark.parametrize(
+    ("page", "parser"), [("import", "imports.read_pasted_text"), ("record", "changes.parse_value")]
+)
 async def test_records_of_a_viewer_are_not_parsed(
     site: Site, namespace: str, domain: str, monkeypatch: pytest.MonkeyPatch, page: str, parser: str
 ) -> None:
     parse = Mock()
-    monkeypatch.setattr(f"dns_api.cli.console.changes.{parser}", parse)
+    monkeypatch.setattr(f"dns_api.cli.console.{parser}", parse)
     viewer = await site.with_token(TokenRequest(f"viewing-{page}", Role.VIEW, namespace))
     form = {"text": "www 60 A 192.0.2.1", "name": "www", "values": "192.0.2.1"}
     status, text = await viewer.send(f"/zones/{namespace}/zone/{page}", form)

@@ -73,3 +73,11 @@ def test_invalid_generate_reports_line_and_cause(line: str, expected_error: str)
         parse(f"a A 192.0.2.1\n$GENERATE {line}")
     assert caught.value.line == 5
     assert expected_error in caught.value.message
+
+
+def test_generated_line_is_a_record_even_if_it_starts_like_a_directive() -> None:
+    owners = {each.owner[:4] for each in parse("$GENERATE 1-2 $$x$ TXT a").rrsets}
+    assert {b"\x03$x1", b"\x03$x2"} <= owners
+    for template in ("$$TTL 5", "$$ORIGIN other.", "($$GENERATE 1-2 h$$ A 192.0.2.1)"):
+        with pytest.raises(ZoneFileError):
+            parse(f"$GENERATE 1-1 {template}")
