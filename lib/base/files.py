@@ -115,7 +115,8 @@ def replace_state_file(
 
 def copy_file(source: Path, target: Path) -> None:
     """Make a complete copy of a file with its owner and mode, or none."""
-    _write_like(target, read_bytes(source), source.stat())
+    status = source.stat()
+    _write_like(target, read_bytes(source, status.st_size), status)
 
 
 def _write_like(file: Path, content: bytes, model: os.stat_result) -> None:

@@ -131,7 +131,7 @@ def _keep_original(path: Path, zone: ZoneData) -> None:
     """Copy the file to the first free name FILE.orig, FILE.orig2 and so on, unless rewriting it would lose nothing."""
     copies = (path.with_name(f"{path.name}.orig{number if number > 1 else ''}") for number in count(1))
     try:
-        if read_bytes(path) != format_zone_file(zone).encode():
+        if read_bytes(path, path.stat().st_size) != format_zone_file(zone).encode():
             copy_file(path, next(each for each in copies if not each.exists()))
     except OSError as error:
         raise UnavailableError(f"cannot write a copy of {path}: {error.strerror or error}") from error
