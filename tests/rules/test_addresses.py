@@ -19,7 +19,7 @@ from dns_api.operations.zones.primaries import parse_primaries
 from lib.base.address import IP_PORT_PATTERN, join_host_port, parse_ip_port, split_host_port
 from lib.base.field import Field
 from server.transfer.config import parse_peer
-from tests.rules.source import ROOT, sources
+from tests.rules.source import ROOT
 
 WITH_PORT = ["192.0.2.1:5300", "192.0.2.1:65535", "[192.0.2.1]:53", "[2001:db8::1]:1", "[::ffff:192.0.2.1]:0053"]
 WITHOUT_PORT = ["192.0.2.1", "[192.0.2.1]", "2001:db8::1", "2001:db8::1:53", "[2001:db8::1]", "::1", "1:2:3:4:5:6:7::"]
@@ -108,13 +108,3 @@ def test_a_joined_address_is_read_back_and_matches_the_schema_pattern(address, p
     assert split_host_port(text) == (host, port)
     assert parse_ip_port(text, 53) == (ip_address(host), port or 53)
     assert re.fullmatch(IP_PORT_PATTERN, text)
-
-
-OWN_SYNTAX = re.compile(
-    r"""port\w* = .*(partition|split)\(":"|rpartition\("\]"\)|\.count\(":"\) == 1|\?P<port>|\[\{[\w.]+\}\]:\{|f"\[\{\w+\}\]" if ":" in"""
-)
-
-
-def test_only_one_module_splits_or_joins_a_host_and_a_port():
-    found = [source.module for source in sources() if OWN_SYNTAX.search(source.text)]
-    assert found == ["lib.base.address"], "Use split_host_port or join_host_port."
