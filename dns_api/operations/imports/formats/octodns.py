@@ -83,7 +83,11 @@ class Entry:
 
     @property
     def type(self) -> str:
-        return str(self.data.get("type", "record"))
+        """The type in upper case. A provider's own type, such as ROUTE53_ALIAS, keeps its spelling."""
+        if "type" not in self.data:
+            return "record"
+        text = str(self.data["type"])
+        return text if "/" in text else text.upper()
 
     @property
     def values(self) -> list[Any]:

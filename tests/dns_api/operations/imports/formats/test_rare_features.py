@@ -469,3 +469,8 @@ def test_networks_are_compared_and_patched_as_networks() -> None:
     assert _canonical_address("2001:DB8:0::/32") == "2001:db8::/32"
     excluded = {"excludeNetworks": ["10.0.0.0/8"]}
     assert build_sources_patch(parsed_zone(), excluded) == {"sources": excluded}
+
+
+def test_octodns_type_in_lower_case_has_the_same_value(tmp_path: Path) -> None:
+    found = read(tmp_path, {"z.test.yaml": "www: {type: txt, ttl: 60, value: 'a b\\; c'}\n"}, "z.test.yaml")
+    assert [each.rdatas for each in found.zones[0].rrsets] == [(b"\x06a b; c",)]
