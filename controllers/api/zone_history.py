@@ -27,6 +27,10 @@ from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from lib.zonemodel.records import BODY_FIELDS
 
 ZONE_HISTORIES: Final = ResourceRef(GROUP, VERSION, "zonehistories", "ZoneHistory")
+BURST_GAP_S: Final = 3.0
+"""The longest pause between two writes of one author that count as one action, if the client does not mark its actions."""
+MAX_PENDING_CHANGES: Final = 20_000
+"""The most changes of a zone that wait in the manager's memory to be stored."""
 MAX_REVISIONS: Final = 1000
 MAX_STORED_BYTES: Final = 512 * 1024
 MAX_LOG_BYTES: Final = 8 * 1024 * 1024
@@ -45,8 +49,29 @@ Content = dict[str, Any]
 """The fields of a RecordSet's spec that the history stores, which are listed in `CONTENT_FIELDS`."""
 
 
+class Declaration(Model):
+    """What a RecordSet declares beside the records that it publishes.
+
+    Whoever can read the Zone's namespace can read its history. So `labels` and `unpublished` are kept only for the
+    RecordSets of that namespace.
+
+    Attributes:
+        notes: The annotations in NOTE_ANNOTATIONS, such as the comment.
+        unpublished: The content of a RecordSet that is disabled, or that is a fallback and waits for its name.
+    """
+
+    notes: dict[str, str] | None = None
+    labels: dict[str, str] | None = None
+    unpublished: Content | None = None
+    disabled: bool | None = None
+
+
 class RecordChange(Model):
     """A change to one RecordSet, as stored in a revision.
+
+    A change to the published records has `old`, `new` or both. If it is manual, a creation also has `after`, and a
+    deletion has `before`. A change that DNS does not show, such as a new comment, has `subject` instead. It lacks `before`
+    only if the RecordSet was created, and `after` only if the RecordSet was deleted.
 
     Attributes:
         author: The name that the client gave itself, or an empty string if that is unknown.
@@ -56,6 +81,9 @@ class RecordChange(Model):
             against the tenant's share of the log.
         disabled: Whether the records were deleted because the RecordSet was disabled, while the object was kept.
         proxied: Whether the deleted records had a proxy that the provider had chosen, so that `old` does not show it.
+        adopts: Whether the new RecordSet asked to take over records that the provider already had.
+        incidental: Whether nobody has edited the RecordSet, as when a fallback takes over or gives way.
+        subject: The name and type of the RecordSet, if `old` and `new` are both absent.
     """
 
     namespace: str
@@ -68,6 +96,15 @@ class RecordChange(Model):
     new: Content | None = None
     disabled: bool | None = None
     proxied: bool | None = None
+    adopts: bool | None = None
+    incidental: bool | None = None
+    subject: Content | None = None
+    before: Declaration | None = None
+    after: Declaration | None = None
+
+    @property
+    def is_published(self) -> bool:
+        return self.subject is None
 
     @property
     def key(self) -> ObjectKey:
@@ -75,31 +112,35 @@ class RecordChange(Model):
 
     @property
     def name(self) -> str:
-        return str((self.new or self.old or {})["name"])
+        return str((self.new or self.old or self.subject or {})["name"])
 
     @property
     def type(self) -> str:
-        return str((self.new or self.old or {})["type"])
+        return str((self.new or self.old or self.subject or {})["type"])
 
     @property
     def changed_by(self) -> str:
         return self.user or self.author or "unknown"
 
-    @property
-    def action(self) -> str:
-        return "change" if self.old and self.new else "create" if self.new else "delete"
-
 
 class Revision(Model):
-    """Changes to a zone that were accepted together.
+    """Changes to a zone that were accepted together: either automated ones, or manual ones of one action.
 
-    `incomplete` means that some of the changes were not recorded. A rollback cannot undo such a revision.
+    Attributes:
+        incomplete: Whether some of the changes were not recorded. A rollback cannot undo such a revision.
+        action: The ID that all revisions of one command, click or burst of edits share. Automated changes have none,
+            and neither have the revisions of version 0.2.0.
+        continues: Whether the action began in an earlier revision.
+        trimmed: Whether other changes of the action were dropped from the full log.
     """
 
     number: int
     time: str
     changes: tuple[RecordChange, ...]
     incomplete: bool = False
+    action: str | None = None
+    continues: bool | None = None
+    trimmed: bool | None = None
 
 
 class ZoneHistorySpec(Model):
@@ -317,6 +358,7 @@ class _Log:
         self.dropped |= {each.namespace: each.number for each in victims if not each.is_automated}
         omitted = {(each.number, position) for each in victims for position in each.positions}
         kept: list[dict[str, Any]] = []
+        shortened: set[str] = set()
         for revision in revisions:
             number = revision["number"]
             changes = [each for position, each in enumerate(revision["changes"]) if (number, position) not in omitted]
@@ -324,6 +366,9 @@ class _Log:
             stops_rollbacks = revision.get("incomplete") and kept
             if changes or stops_rollbacks:
                 kept.append(revision | {"changes": changes})
+            if len(changes) < len(revision["changes"]) and "action" in revision:
+                shortened.add(revision["action"])
+        kept = [each | {"trimmed": True} if each.get("action") in shortened else each for each in kept]
         if marker := self._mark_start(revisions, kept):
             kept.insert(0, marker)
         self._lines = [encode_canonical(revision) + b"\n" for revision in kept]
@@ -376,7 +421,7 @@ def _parse_with_sources(lines: Sequence[bytes]) -> list[dict[str, Any]]:
     sources: dict[ObjectKey, str | None] = {}
     for change in (change for revision in revisions for change in revision["changes"]):
         key = _key_of(change)
-        if not change.get("new") and sources.get(key):
+        if not change.get("new") and "subject" not in change and sources.get(key):
             change.setdefault("source", sources[key])
         sources[key] = change.get("source")
     return revisions

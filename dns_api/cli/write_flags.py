@@ -8,6 +8,7 @@ from typing import Annotated
 
 import typer
 
+from controllers.api.action import ACTION_ANNOTATION
 from dns_api.cli.connection import ConnectionFlags
 from dns_api.cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects
 from dns_api.operations.output.errors import CommandError
@@ -87,6 +88,7 @@ class WriteFlags(CommonFlags):
 def _declared_fields(obj: Manifest) -> Manifest:
     annotations = dict(obj["metadata"].get("annotations", {}))
     annotations.pop("kubectl.kubernetes.io/last-applied-configuration", None)
+    annotations.pop(ACTION_ANNOTATION, None)
     found = obj["metadata"] | {"annotations": annotations}
     metadata = {key: found[key] for key in ("name", "namespace", "labels", "annotations") if found.get(key)}
     return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": metadata, "spec": obj["spec"]}

@@ -8,6 +8,7 @@ progress callbacks. A package imports only the packages in the rows below it:
 
     imports, backup, move, plan, renumber    Tasks that span zones or installations.
     zones, access                            The life of one zone, and credentials.
+    history                                  A zone's past actions, and taking them back.
     records                                  Adding, changing and deleting records.
     change                                   Proposals, their review, and applying them.
     diagnose                                 Observations, and the rules that explain them.

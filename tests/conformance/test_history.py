@@ -25,9 +25,11 @@ from controllers.api.zone_history import (
 from dns_api.operations.change.diff import format_values
 from dns_api.operations.change.proposal import Proposal, WriteContext
 from dns_api.operations.change.review import apply, review
+from dns_api.operations.history.entries import verb_of
+from dns_api.operations.history.reading import History, read_history
+from dns_api.operations.history.rollback import propose_rollback
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.reader import Reader
-from dns_api.operations.zones.history import History, propose_rollback, read_history
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, Unavailable
 from lib.kube.objects import ObjectKey, ResourceRef
@@ -55,7 +57,7 @@ def harness(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Harness]:
     with pytest.MonkeyPatch.context() as patch, start_harness(tmp_path_factory.mktemp("history")) as harness:
         patch.setattr("controllers.core.history.controller.QUIET_S", 0.01)
         patch.setattr("controllers.core.history.controller.ARCHIVE_PAUSE_S", 0.01)
-        patch.setattr("dns_api.operations.zones.history.CATCH_UP_DELAYS_S", (0, *[0.1] * 600))
+        patch.setattr("dns_api.operations.history.reading.CATCH_UP_DELAYS_S", (0, *[0.1] * 600))
         harness.record_history = True
         harness.restart_manager()
         yield harness
@@ -79,7 +81,9 @@ class Scenario:
 
     def changes_after(self, number: int) -> list[tuple[str, str, str]]:
         revisions = [each for each in self.history().revisions if each.number > number]
-        return sorted((change.name, change.action, change.author) for each in revisions for change in each.changes)
+        return sorted(
+            (change.name, verb_of(change)[:-1], change.author) for each in revisions for change in each.changes
+        )
 
     def plan(self, to: int | None) -> Proposal:
         return self.run(propose_rollback(Reader(self.client, self.key.namespace), self.key, to))
@@ -213,7 +217,7 @@ def test_changes_wait_after_an_archive_is_written(harness: Harness, monkeypatch:
     harness.publish(record_set(OWNER, case.zone, "large", "TXT", secrets.token_urlsafe(2900)))
     assert case.history().latest == start + 1
     harness.publish(case.a("small"))
-    with mock.patch("dns_api.operations.zones.history.CATCH_UP_DELAYS_S", (0, 0.5)):
+    with mock.patch("dns_api.operations.history.reading.CATCH_UP_DELAYS_S", (0, 0.5)):
         assert not case.history().is_current
     harness.restart_manager()
     assert [name for name, *_ in case.changes_after(start)] == ["large", "small"]
@@ -232,7 +236,7 @@ def test_rollback_past_truncated_or_lost_changes_fails(harness: Harness, monkeyp
     with case.changes_lost():
         harness.publish(case.a("first", NEW))
     with pytest.raises(CommandError, match="from 4 to 4"):
-        case.plan(None)
+        case.plan(3)
 
     for each in (*map(case.a, ("first", "second", "third")), case.zone):
         case.remove(each)

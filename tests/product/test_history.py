@@ -24,7 +24,7 @@ MOVED = replace(WWW, values=("192.0.2.2",))
 async def test_rollback_needs_confirmation_and_obeys_the_guard(
     product: Up, harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("dns_api.operations.zones.history.CATCH_UP_DELAYS_S", (0, *[0.2] * 300))
+    monkeypatch.setattr("dns_api.operations.history.reading.CATCH_UP_DELAYS_S", (0, *[0.2] * 300))
     cli = Cli({"KUBECONFIG": str(product.kubeconfig)}, harness.namespace)
 
     async def run(command: str, *args: str, stdin: str = "", code: int = 0) -> Result:
@@ -39,12 +39,14 @@ async def test_rollback_needs_confirmation_and_obeys_the_guard(
     )
     await harness.until_programmed(RECORD_SETS, WWW.name)
     rows = [line.split() for line in (await run("history", "--name", "www")).stdout.splitlines()[1:]]
-    assert [(row[0], row[2], row[3], row[-1]) for row in rows] == [
-        ("1", "test", "+", "192.0.2.1"),
-        ("2", "editor", "-", "192.0.2.1"),
-        ("2", "editor", "+", "192.0.2.2"),
+    assert [" ".join(row[:1] + row[2:]) for row in rows] == [
+        "1 test Created www A",
+        "+ 60 A 192.0.2.1",
+        "2 editor Changed www A",
+        "- 60 A 192.0.2.1",
+        "+ 60 A 192.0.2.2",
     ]
-    assert "to revision 2" in (await run("rollback", "--to", rows[-1][1])).stdout
+    assert "to revision 2" in (await run("rollback", "--to", rows[2][1])).stdout
     assert "history begins after" in (await run("rollback", "--to", "24h", code=1)).stderr
     assert "1 to delete" in (await run("rollback", "--to", "0", "--dry-run", "--yes")).stdout
     assert "1 to change" in (await run("rollback", code=1)).stdout

@@ -18,7 +18,7 @@ import pytest
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, SERVICES, ZONE_UNITS, ZONES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.runtime.writes import Patch, send_patch
-from dns_api.operations.zones.history import read_history
+from dns_api.operations.history.reading import read_history
 from dns_api.standalone.store.database import FILE_NAME, Database
 from dns_api.standalone.store.errors import DataDirUnusableError
 from lib.kube.config import connect

@@ -6,7 +6,7 @@ import pytest
 
 from controllers.api.group import RECONCILE_REQUEST, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.runtime.recorder import EVENTS
-from dns_api.operations.zones.history import read_history
+from dns_api.operations.history.reading import read_history
 from lib.kube.client import Client
 from lib.kube.objects import ObjectKey
 from tests.product.claim import ZONE, claim

@@ -11,7 +11,7 @@ WITHOUT_ROW = {
         backup describe doctor get key ownership plan token trace verify wait withdrawal
         dnssec:confirm-no-ds dnssec:export dnssec:generate dnssec:import dnssec:reset dnssec:rollover dnssec:status
         name-server:list record:delete record:list record:set
-        zone:export zone:history zone:list zone:rollback zone:show
+        zone:export zone:history zone:list zone:rollback zone:show zone:undo
     """,
     "It runs a daemon.": "console manager server up update-gateway",
     "It works on manifests or backups, which `plan` and `restore --dry-run` preview.": "apply delete migrate restore",

@@ -14,8 +14,8 @@ from controllers.api.group import RECORD_SETS
 from controllers.providers.cloudflare.codec import parse_records
 from controllers.providers.cloudflare.live_zone import convert_records
 from dns_api.cli.console.command import VIEWS
+from dns_api.operations.history.reading import read_history
 from dns_api.operations.imports.formats.sources import FoundZones
-from dns_api.operations.zones.history import read_history
 from lib.kube.objects import ObjectKey
 from tests.simulation.console_pages import request
 from tests.simulator.backends import CloudflareBackend

@@ -14,8 +14,8 @@ import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS
 from dns_api.cli.console.command import VIEWS
+from dns_api.operations.history.reading import read_history
 from dns_api.operations.output.errors import CommandError
-from dns_api.operations.zones.history import read_history
 from lib.kube.objects import ObjectKey
 from tests.conformance.drivers import CloudDriver
 from tests.controllers.providers.cloudflare.harness import TOKEN

@@ -138,6 +138,7 @@ ROWS: Final = (
     Row("zone import {folder}/first.zone --apply --with-zone-class --yes"),
     Row(_IMPORT, _FILLED),
     Row("zone rollback {zone} --yes", (*_FILLED, _IMPORT)),
+    Row("zone undo {zone} --yes", (*_FILLED, _IMPORT)),
     Row("record set www.{zone} CNAME example.net. --yes", _FILLED),
     Row("record replace 192.0.2.9 192.0.2.10 --zone {zone} --yes", (_CREATE, "apply -f {folder}/records.yaml")),
     Row("apply -f {folder}/records.yaml", (_CREATE,)),

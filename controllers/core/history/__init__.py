@@ -1,5 +1,6 @@
 """The controller that records the change history of each zone.
 
-`controller.py` watches ZoneUnits, and adds their changes to ZoneHistories. Rollbacks are in
-`dns_api/operations/zones/history.py`.
+Read `controller.py` first. It watches ZoneUnits and RecordSets, and adds their changes to ZoneHistories. `observer.py`
+finds the author of a change, and `pending.py` sorts changes into actions. Undo and rollback are in
+`dns_api/operations/history/`.
 """

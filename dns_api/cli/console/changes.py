@@ -56,7 +56,6 @@ from dns_api.operations.zones import lifecycle
 from dns_api.operations.zones.approval import propose_approval
 from dns_api.operations.zones.creation import CreateZone, describe_network
 from dns_api.operations.zones.eviction import describe_eviction, evictions_of, parse_eviction, propose_eviction
-from dns_api.operations.zones.history import RollBack, propose_rollback
 from dns_api.operations.zones.orphans import propose_orphan_removal
 from dns_api.operations.zones.secondary import with_primaries
 from dns_api.operations.zones.split import with_parents_records
@@ -433,21 +432,6 @@ async def _path_showing(request: Request, zone: StoredZone, record: Record) -> s
     """Return the path of the record table, with a search for `record` if that may not be on the first page."""
     has_several_pages = len(await request.cluster.records(zone)) > PAGE_SIZE
     return f"{zone_path(zone)}?q={record.fqdn}" if has_several_pages else zone_path(zone)
-
-
-async def rollback(request: Request) -> Page | Redirect:
-    zone = await request.cluster.zone(request.path)
-    if not re.fullmatch("[0-9]{1,18}", request.field("to")):
-        raise CommandError("Select a revision on the History page.")
-    revision = int(request.field("to"))
-    proposal = await propose_rollback(request.cluster, zone.key, revision)
-    done = Redirect(zone_path(zone), f"Saved the rollback to revision {revision}.")
-    (step,) = proposal.steps_of(RollBack)
-    if step.shortfall:
-        if step.is_empty:
-            raise CommandError("\n".join([*proposal.warnings, step.shortfall.plain]))
-        done = Redirect(zone_path(zone), f"Saved the plan, but {step.shortfall.plain}.", is_warning=True)
-    return await review_change(request, proposal, Dialog(done, zone, f"Roll back to revision {revision}"))
 
 
 async def approve(request: Request) -> Page | Redirect:

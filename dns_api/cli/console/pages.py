@@ -24,7 +24,6 @@ from dns_api.operations.read.published import is_secondary_or_catalog
 from dns_api.operations.read.registrar import build_delegation
 from dns_api.operations.read.search import has_value
 from dns_api.operations.read.store import Record, get_zone, group_by_zone
-from dns_api.operations.zones.history import format_content, read_history, select_revisions
 from lib.base import system
 from lib.kube.errors import Forbidden, NotFound
 
@@ -143,14 +142,6 @@ async def export(request: Request) -> web.Response:
         raise CommandError(str(error)) from error
     text = "".join(f"; skipped: {line}\n" for line in (*notes, *result.skipped)) + result.format_file()
     return web.Response(text=text, headers={"Content-Disposition": f"attachment; filename={request.path['zone']}.zone"})
-
-
-async def history(request: Request) -> Page:
-    zone = await request.cluster.zone(request.path)
-    found = await read_history(request.cluster.client, zone.key)
-    revisions = select_revisions(found.revisions, manual="manual" in request.form)
-    rows = [(revision, change) for revision in reversed(revisions) for change in revision.changes or [None]]
-    return Page("history", zone=zone, history=found, page=paginate(request, rows), content=format_content)
 
 
 async def traffic(request: Request) -> Page:

@@ -95,6 +95,7 @@ _MODULES: Final = {
     "delete": "dns_api.cli.zone.lifecycle_command",
     "undelete": "dns_api.cli.zone.lifecycle_command",
     "history": "dns_api.cli.zone.history_command",
+    "undo": "dns_api.cli.zone.history_command",
     "rollback": "dns_api.cli.zone.history_command",
     "evict": "dns_api.cli.zone.eviction_command",
     "import": "dns_api.cli.zone.import_command",

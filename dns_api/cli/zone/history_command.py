@@ -1,37 +1,36 @@
-"""`dns-api zone history` and `dns-api zone rollback`."""
+"""`dns-api zone history`, `undo` and `rollback`."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
-from typing import Annotated
+from typing import Annotated, Final
 
 import typer
 
-from controllers.api.zone_history import RecordChange, Revision
+from controllers.api.zone_history import RecordChange
 from dns_api.cli.change import ask_always, run_change
 from dns_api.cli.connection import fail
 from dns_api.cli.flags import OutputFormat, parse_duration, print_data
 from dns_api.cli.write_flags import CommonFlags, WriteFlags, print_table
 from dns_api.cli.zone.arguments import ZoneArgument
-from dns_api.operations.change.diff import Row
 from dns_api.operations.change.proposal import Proposal
+from dns_api.operations.change.review import Plan
+from dns_api.operations.history.entries import Entry, compare_change, select_entries
+from dns_api.operations.history.reading import History, read_history, read_visible_history
+from dns_api.operations.history.rollback import RollBack, propose_rollback
+from dns_api.operations.history.undo import Undo, propose_latest_undo, propose_undo
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import get_zone, relative_name
-from dns_api.operations.zones.history import (
-    History,
-    RollBack,
-    format_content,
-    propose_rollback,
-    read_history,
-    select_revisions,
-)
 from lib.base.text import pluralize
 from lib.base.timestamp import format_micro_time, utc_now
 from lib.kube.client import Client
 from lib.zonemodel.name import OwnerName, owner_fqdn
+
+_MAX_LINES: Final = 8
+"""How much of a large action the list shows."""
 
 
 def history_command(
@@ -41,23 +40,27 @@ def history_command(
     hide_automated: Annotated[
         bool, typer.Option("--hide-automated", help="Hide the changes of sources, update keys and DNSSEC signing.")
     ] = False,
-    limit: Annotated[int, typer.Option(min=0, help="Number of revisions to show. 0 shows all.")] = 20,
+    limit: Annotated[int, typer.Option(min=0, help="Number of entries to show. 0 shows all.")] = 20,
+    revision: Annotated[int | None, typer.Option(min=1, metavar="N", help="Show only this entry, in full.")] = None,
 ) -> None:
-    """Show the recent changes to a zone's records, oldest first."""
+    """Show the recent changes to a zone's records, oldest first. One command, click or burst of edits is one entry."""
 
     async def show(client: Client, own_namespace: str) -> None:
         manifest = await get_zone(client, zone, own_namespace)
-        history = await read_history(client, manifest.key)
+        history = await read_visible_history(client, manifest.key)
         owner = relative_name(name, manifest) if name else None
-        matches = select_revisions(history.revisions, owner, manual=hide_automated)
+        matches = select_entries(history.entries, owner, manual=hide_automated)
+        matches = [each for each in matches if revision in (None, each.number)]
         shown = matches[-limit:] if limit else matches
         if flags.output is not OutputFormat.TABLE:
             revisions = [each.dump() for each in shown]
             print_data({"earliest": history.earliest, "latest": history.latest, "revisions": revisions}, flags.output)
         else:
-            print_table(list(_history_rows(shown, manifest)), if_empty="No changes found.")
+            print_table(
+                list(_history_rows(shown, manifest, is_full=revision is not None)), if_empty="No changes found."
+            )
         if len(shown) < len(matches):
-            typer.echo(f"showing {limit} of {len(matches)} revisions; see all with --limit 0", err=True)
+            typer.echo(f"showing {limit} of {len(matches)} entries; see all with --limit 0", err=True)
         for namespace, number in sorted(history.dropped.items()):
             typer.echo(f"note: namespace {namespace}'s changes up to revision {number} are no longer stored", err=True)
         if not history.is_current:
@@ -66,15 +69,41 @@ def history_command(
     flags.run(show)
 
 
-def _history_rows(revisions: Sequence[Revision], zone: StoredZone) -> Iterator[tuple[str, ...]]:
+def _history_rows(entries: Sequence[Entry], zone: StoredZone, *, is_full: bool) -> Iterator[tuple[str, ...]]:
     yield "REVISION", "TIME", "BY", "CHANGE"
-    for revision in revisions:
-        number, time = str(revision.number), f"{revision.time[:19]}Z"
-        for change in revision.changes:
-            for line in _diff(change, zone):
-                yield number, time, change.changed_by, line
-        if revision.incomplete:
-            yield number, time, "unknown", "? some changes were not recorded"
+    for entry in entries:
+        yield str(entry.number), f"{entry.time[:19]}Z", entry.changed_by, entry.summary
+        listed = entry.changes if is_full else entry.changes[:_MAX_LINES]
+        lines = [line for change in listed for line in _diff(change, zone)]
+        if omitted := len(entry.changes) - len(listed):
+            lines.append(f"... and {omitted:,} more; see them with --revision {entry.number}")
+        if entry.changes and (entry.incomplete or entry.is_trimmed):
+            lines.append("? some changes were not recorded")
+        yield from (("", "", "", line) for line in lines)
+
+
+def undo_command(
+    zone: ZoneArgument,
+    flags: WriteFlags,
+    revision: Annotated[
+        int | None, typer.Option(min=1, metavar="N", help="Entry of `zone history`. Default: the latest manual action.")
+    ] = None,
+    name: Annotated[str | None, typer.Option(help="Take back only the changes to this name.")] = None,
+) -> None:
+    """Take back one action and keep later edits, after showing a plan.
+
+    The plan warns if a later action has changed the same records. Records that an import has adopted are released,
+    and stay at the provider. The change guard applies.
+    """
+
+    async def propose(reader: Reader) -> Proposal:
+        found = await _find_zone(reader, zone, flags)
+        owner = relative_name(name, found) if name else None
+        if revision is None:
+            return await propose_latest_undo(reader, found.key, owner)
+        return await propose_undo(reader, found.key, revision, owner)
+
+    _report(run_change(flags, propose, ask=ask_always), flags)
 
 
 def rollback_command(
@@ -84,7 +113,7 @@ def rollback_command(
         str | None,
         typer.Option(
             metavar="REVISION|AGE|TIME",
-            help="State to restore, such as 12, 30m or 2026-05-01T08:00Z. Default: undo the latest revision.",
+            help="State to restore, such as 12, 30m or 2026-05-01T08:00Z. Default: before the latest manual action.",
         ),
     ] = None,
 ) -> None:
@@ -98,25 +127,37 @@ def rollback_command(
     target = None if to is None else _parse_target(to)
 
     async def propose(reader: Reader) -> Proposal:
-        found = await get_zone(reader.client, zone, reader.namespace, destructive=True)
-        flags.require_namespace(found.manifest, f"Zone {found.key}")
+        found = await _find_zone(reader, zone, flags)
+        if target is None:
+            return await propose_latest_undo(reader, found.key)
         number = (
             _revision_at(await read_history(reader.client, found.key), target) if isinstance(target, str) else target
         )
         return await propose_rollback(reader, found.key, number)
 
-    plan = run_change(flags, propose, ask=ask_always)
-    (step,) = plan.proposal.steps_of(RollBack)
+    _report(run_change(flags, propose, ask=ask_always), flags)
+
+
+async def _find_zone(reader: Reader, zone: str, flags: WriteFlags) -> StoredZone:
+    found = await get_zone(reader.client, zone, reader.namespace, destructive=True)
+    flags.require_namespace(found.manifest, f"Zone {found.key}")
+    return found
+
+
+def _report(plan: Plan, flags: WriteFlags) -> None:
+    (step,) = [*plan.proposal.steps_of(RollBack), *plan.proposal.steps_of(Undo)]
     is_applied = not flags.dry_run and not plan.is_empty
-    if step.shortfall:
+    if isinstance(step, RollBack) and step.shortfall:
         if is_applied:
             flags.report("The changes in the plan were saved.")
         raise fail(str(step.shortfall))
     if is_applied:
-        verb = "rolled" if flags.wait else "is rolling"
-        skipped = len(plan.proposal.skipped)
+        domain, skipped = step.edits[0].zone.domain, len(plan.proposal.skipped)
         rest = f", except for {pluralize(skipped, 'skipped record set')}" if skipped else ""
-        flags.report(f"{step.edits[0].zone.domain} {verb} back to revision {step.revision}{rest}")
+        if isinstance(step, Undo):
+            flags.report(f"revision {step.revision} of {domain} is {'' if flags.wait else 'being '}undone{rest}")
+        else:
+            flags.report(f"{domain} {'rolled' if flags.wait else 'is rolling'} back to revision {step.revision}{rest}")
 
 
 def _parse_target(text: str) -> int | str:
@@ -141,5 +182,5 @@ def _revision_at(history: History, time: str) -> int:
 
 def _diff(change: RecordChange, zone: StoredZone) -> list[str]:
     name = owner_fqdn(OwnerName(change.name), zone.domain)
-    row = Row(name, change.type, format_content(change.type, change.old), format_content(change.type, change.new))
+    row = compare_change(change, name)
     return row.format_lines() or [f"= {name} {change.type} (same records)"]

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from controllers.api.action import ACTION_ANNOTATION
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import (
     CHANGED_BY_ANNOTATION,
@@ -187,8 +188,8 @@ def _differs(current: Manifest, saved: Manifest) -> bool:
 
 def _restored_fields(obj: Manifest) -> object:
     metadata = obj["metadata"]
-    # The API server of `dns-api up` sets this annotation at each write, so a restore cannot reset it.
-    annotations = without(metadata.get("annotations", {}), CHANGED_BY_ANNOTATION)
+    # These annotations describe the latest write, and not the object.
+    annotations = without(metadata.get("annotations", {}), CHANGED_BY_ANNOTATION, ACTION_ANNOTATION)
     return obj["spec"], metadata.get("labels", {}), annotations, "deletionTimestamp" in metadata
 
 

@@ -23,6 +23,7 @@ from controllers.api.traits import traits_of
 from controllers.api.zone import covers_child, is_usable
 from controllers.api.zone_tree import Servers, is_cut_off, nearest_above
 from dns_api.operations.change.concern import Concern, Severity
+from dns_api.operations.change.history_size import fits_in_history
 from dns_api.operations.change.occlusion import ZoneAfterChanges, find_answered_below, find_wildcard_above
 from dns_api.operations.change.predict.result import Prediction
 from dns_api.operations.change.proposal import Effect, Fate
@@ -477,6 +478,23 @@ async def earlier_credentials(evidence: Evidence) -> AsyncIterator[Concern]:
         yield Concern(f"{problem}; if it should not, run `{each.revoke_command}`")
 
 
+async def beyond_undo(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Warn if the history will not have all that is needed to undo a change."""
+    for effect in evidence.having(Fate.KEPT, Fate.CREATED):
+        if not fits_in_history(effect.changes):
+            problem = f"this change is too large for the history of {effect.zone.domain}, so it cannot be undone"
+            yield Concern(f"{problem}; save a backup first, or make it in parts")
+        hidden = [
+            each
+            for each in effect.changes
+            if each.old and each.old.disabled and each.old.key.namespace != effect.zone.key.namespace
+            if each.new is None or (each.new.disabled and each.new.manifest != each.old.manifest)
+        ]
+        if hidden:
+            cause = "because the history does not keep disabled records outside the Zone's namespace"
+            yield Concern(f"the change to {_list_changes(hidden)} cannot be undone, {cause}")
+
+
 CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     retained_records,
     name_server_addresses,
@@ -495,6 +513,7 @@ CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     guarded_zones,
     private_data,
     earlier_credentials,
+    beyond_undo,
 )
 
 

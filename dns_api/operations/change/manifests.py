@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from itertools import groupby
 from operator import attrgetter
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from dns_api.operations.output.errors import format_api_error, parse_causes
 from dns_api.operations.read.warning_headers import defer_warnings, report_warnings
@@ -26,6 +26,9 @@ from lib.kube.errors import (
     Unavailable,
 )
 from lib.kube.objects import ObjectKey, ResourceRef
+
+if TYPE_CHECKING:
+    from dns_api.operations.change.action import Action
 
 FIELD_MANAGER: Final = "dns-api-apply"
 MAX_CONCURRENT_APPLIES: Final = 16
@@ -130,6 +133,7 @@ class _Applier:
         self._discovery_lock = asyncio.Lock()
         self._locations: dict[tuple[ResourceRef, ObjectKey], str] = {}
         self._defined: set[tuple[str, str]] = set()
+        self._action: Action | None = None
 
     async def apply(self, document: Document) -> ApplyResult | DocumentError:
         try:
@@ -165,6 +169,8 @@ class _Applier:
             before = await self._client.get(ref, namespace=key.namespace, name=key.name)
         if before is not None and before.get("kind") == "RecordSet":
             content = _keep_core_finalizer(before, content)
+        if ref.kind == "RecordSet":
+            content = self._stamp(before, content)
         try:
             after = await self._client.apply(
                 ref,
@@ -180,6 +186,30 @@ class _Applier:
         if ref.kind == _CRD_KIND and not self._settings.dry_run:
             self._defined.add((content["spec"]["group"], content["spec"]["names"]["kind"]))
         return ApplyResult(name, _verb(before, after, content), Write(ref, before, dict(after)))
+
+    def _stamp(self, live: Mapping[str, Any] | None, content: dict[str, Any]) -> dict[str, Any]:
+        """Mark a RecordSet's manifest as part of this run, so that the history shows the run as one entry."""
+        # Imported lazily to keep CLI startup fast.
+        from controllers.api.action import ACTION_ANNOTATION, notes_in
+        from dns_api.operations.change.action import current_action
+
+        spec, given = content.get("spec"), content["metadata"].get("annotations") or {}
+        if not isinstance(spec, dict) or not isinstance(given, dict):
+            return content  # The API server reports the mistake.
+        stored = (live["metadata"].get("annotations") or {}) if live else {}
+        # An exported manifest can have the annotation of an earlier action.
+        annotations = {name: value for name, value in given.items() if name != ACTION_ANNOTATION}
+        # Setting an annotation that another command has written would be a conflict. Omitting ours would remove it.
+        if live is None or ACTION_ANNOTATION not in stored or _owns(live, "annotations", f"f:{ACTION_ANNOTATION}"):
+            self._action = self._action or current_action()
+            metadata = {"annotations": notes_in(stored) | notes_in(given)}
+            result = {"metadata": metadata, "spec": live["spec"] | spec if live else spec}
+            stamped = self._action.stamp(result, live, FIELD_MANAGER)["metadata"]["annotations"]
+            if stamp := stamped.get(ACTION_ANNOTATION) or stored.get(ACTION_ANNOTATION):
+                annotations[ACTION_ANNOTATION] = stamp
+        if annotations == given:
+            return content
+        return content | {"metadata": content["metadata"] | {"annotations": annotations}}
 
     async def _collect_errors(self, ref: ResourceRef, content: Mapping[str, Any], error: KubeError) -> list[str]:
         """Return all errors for a manifest that the API server has rejected.
@@ -211,10 +241,17 @@ def _keep_core_finalizer(live: Mapping[str, Any], content: dict[str, Any]) -> di
 
     listed = content["metadata"].get("finalizers") or []
     is_well_formed = isinstance(listed, list) and all(isinstance(each, str) for each in listed)
-    own = (each for each in live["metadata"].get("managedFields") or () if each.get("manager") == FIELD_MANAGER)
-    owned = (each.get("fieldsV1", {}).get("f:metadata", {}).get("f:finalizers", {}) for each in own)
-    owns_finalizer = any(f'v:"{CORE_FINALIZER}"' in finalizers for finalizers in owned)
+    owns_finalizer = _owns(live, "finalizers", f'v:"{CORE_FINALIZER}"')
     return with_core_finalizer(content) if is_well_formed and owns_finalizer else content
+
+
+def _owns(live: Mapping[str, Any], section: str, entry: str) -> bool:
+    """Return whether an earlier apply has set an entry in a section of an object's metadata."""
+    return any(
+        entry in each.get("fieldsV1", {}).get("f:metadata", {}).get(f"f:{section}", {})
+        for each in live["metadata"].get("managedFields") or ()
+        if (each.get("manager"), each.get("operation")) == (FIELD_MANAGER, "Apply")
+    )
 
 
 def _raise_if_fatal(error: KubeError) -> None:

@@ -137,6 +137,7 @@ class Proposal:
         changing_notes: Those of `notes` that change by themselves, such as an age. A confirmation does not cover them.
         delay_s: How long the change is known to need before it takes effect, because records must first expire from
             resolvers' caches.
+        action_prefix: Hexadecimal digits for the start of the action's ID, by which the history can recognize it.
     """
 
     steps: Sequence[Step] = ()
@@ -148,6 +149,7 @@ class Proposal:
     scope: str = ""
     changing_notes: Sequence[str] = ()
     delay_s: int = 0
+    action_prefix: str = ""
 
     @property
     def effects(self) -> list[Effect]:

@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
+from controllers.api.action import DELETION
 from controllers.api.condition import Reason
 from controllers.api.group import (
     DELETED_BY_ANNOTATION,
@@ -21,6 +22,7 @@ from controllers.api.group import (
 )
 from controllers.api.include import COPY_PREFIX, overrides
 from controllers.api.reverse import PtrChoice
+from dns_api.operations.change.action import as_one_action, current_action
 from dns_api.operations.change.manifests import FIELD_MANAGER as APPLY_MANAGER
 from dns_api.operations.change.rejection import explain_rejection
 from dns_api.operations.input.values import InputError
@@ -125,10 +127,13 @@ async def _write(client: Client, change: Change, manager: str | None = None, *, 
             if change.new is None:
                 await _delete(client, record, manager, dry_run=dry_run)
                 return change
+            manifest = record.manifest
+            if manager and not dry_run:
+                manifest = current_action().stamp(manifest, change.old.manifest if change.old else None, manager)
             if change.old:
-                stored = await client.update(RECORD_SETS, record.manifest, dry_run=dry_run, field_manager=manager)
+                stored = await client.update(RECORD_SETS, manifest, dry_run=dry_run, field_manager=manager)
             else:
-                stored = await _create(client, record.manifest, manager, dry_run=dry_run)
+                stored = await _create(client, manifest, manager, dry_run=dry_run)
             return replace(change, new=replace(record, manifest=stored))
         except Invalid as error:
             raise explain_rejection(error, record) from error
@@ -165,12 +170,27 @@ async def _rebase(client: Client, record: Record, old: Record) -> Record | None:
 async def _delete(client: Client, record: Record, manager: str | None, *, dry_run: bool) -> None:
     key, version = record.key._asdict(), record.meta.resource_version
     if manager and not dry_run:
-        patch = {"metadata": {"resourceVersion": version, "annotations": {DELETED_BY_ANNOTATION: manager}}}
-        # The annotation only names the author in the zone's history. If it cannot be set, delete anyway.
+        # The annotations only serve the zone's history. If they cannot be set, delete anyway.
         with suppress(Forbidden, Invalid, NotFound):
-            version = parse_meta(await client.patch_merge(RECORD_SETS, patch, **key)).resource_version
+            version = parse_meta(await _announce_deletion(client, record, manager)).resource_version
     with suppress(NotFound):
         await client.delete(RECORD_SETS, **key, resource_version=version, dry_run=dry_run)
+
+
+async def _announce_deletion(client: Client, record: Record, manager: str) -> Manifest:
+    """Note who is about to delete a RecordSet, and in which action. Kubernetes records neither."""
+
+    async def annotate(annotations: dict[str, str]) -> Manifest:
+        patch = {"metadata": {"resourceVersion": record.meta.resource_version, "annotations": annotations}}
+        return await client.patch_merge(RECORD_SETS, patch, **record.key._asdict())
+
+    action = current_action()
+    stamp = action.annotation(manager, DELETION)
+    if action.may_name_remover:
+        with suppress(Forbidden):
+            return await annotate(stamp | {DELETED_BY_ANNOTATION: manager})
+        action.may_name_remover = False
+    return await annotate(stamp)
 
 
 async def _create(client: Client, manifest: Manifest, manager: str | None, *, dry_run: bool) -> Manifest:
@@ -210,9 +230,10 @@ async def apply_changes(
     changes = split_replacements(changes)
     writes = [each for each in changes if each.new]
     write = counted(partial(_write, client, manager=manager), "record sets saved", len(writes), on_progress)
-    written = await map_concurrently(write, writes, MAX_CONCURRENT_WRITES)
     deletions = [each for each in changes if not each.new]
-    await _delete_predecessors(client, deletions, [each.record for each in written if not each.old], manager)
+    with as_one_action():
+        written = await map_concurrently(write, writes, MAX_CONCURRENT_WRITES)
+        await _delete_predecessors(client, deletions, [each.record for each in written if not each.old], manager)
     return written + deletions
 
 

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property, partial
 
+from dns_api.operations.change.action import as_one_action
 from dns_api.operations.change.checks import Evidence, run_checks
 from dns_api.operations.change.concern import Concern, Severity
 from dns_api.operations.change.diff import Section
@@ -117,6 +118,8 @@ class Outcome:
 
     plan: Plan
     waits: Sequence[Wait]
+    action: str
+    """The ID under which the history has the changes to records."""
 
     async def wait(self, timeout_s: float) -> None:
         """Wait until every step of the applied plan is in effect.
@@ -143,8 +146,8 @@ async def apply(context: WriteContext, plan: Plan, confirmed: str | None = None)
         raise StalePlanError("something changed after the plan was made, so nothing was saved", "review the new plan")
     plan.require_acceptable()
     waits = []
-    with omit_repeats(plan.warnings):
+    with omit_repeats(plan.warnings), as_one_action(plan.proposal.action_prefix) as action:
         for step in plan.proposal.steps:
             if wait := await step.write(context):
                 waits.append(wait)
-    return Outcome(plan, waits)
+    return Outcome(plan, waits, action.id)

@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from functools import cache
 from typing import Final
 
+from controllers.api.action import ACTION_ANNOTATION
 from controllers.api.crd import KINDS, build_crd
 from controllers.api.group import NAMESPACES, PROVIDERS, ZONES
 from controllers.api.meta import ApiObject
@@ -184,7 +185,7 @@ class DryRun:
         """
         schema, hook = _load_schema(ref), self._hooks.get(ref)
         try:
-            obj = self._apply(ref, content, live, schema)
+            obj = self._apply(ref, _with_stored_action(content, live), live, schema)
         except ApplyConflictError as conflict:
             causes = tuple(StatusCause(cause["field"], cause["reason"], cause["message"]) for cause in conflict.causes)
             return list(format_api_error(Conflict(conflict.message, causes=causes))), None
@@ -230,6 +231,15 @@ class DryRun:
             parsed = replace(parsed, meta=ObjectMeta.parse(obj, all_annotations=True))
         self._parsed.by_resource[ref][key] = parsed
         return True
+
+
+def _with_stored_action(content: Manifest, live: Manifest | None) -> Manifest:
+    """Keep the annotation that names a RecordSet's latest action. `dns-api apply` maintains it, so it is no difference."""
+    stamp = (live["metadata"].get("annotations") or {}).get(ACTION_ANNOTATION) if live else None
+    given = content["metadata"].get("annotations") or {}
+    if stamp is None or not isinstance(given, dict):
+        return content
+    return content | {"metadata": content["metadata"] | {"annotations": given | {ACTION_ANNOTATION: stamp}}}
 
 
 def _diff(live: Manifest, obj: Manifest) -> Iterator[FieldChange]:

@@ -395,8 +395,8 @@ class Record(StoredRecordSet):
     def with_comment(self, text: str) -> Record:
         """Return the record with another local comment. Empty text removes it, and so does the published comment."""
         if text == self.options.get("comment"):
-            return self._with_annotation(DESCRIPTION, "")
-        return self if text == self.comment else self._with_annotation(DESCRIPTION, text)
+            return self.with_annotation(DESCRIPTION, "")
+        return self if text == self.comment else self.with_annotation(DESCRIPTION, text)
 
     @property
     def ptr_choice(self) -> str:
@@ -406,7 +406,7 @@ class Record(StoredRecordSet):
     def with_ptr_choice(self, choice: str) -> Record:
         if choice == self.ptr_choice:
             return self
-        return self._with_annotation(PTR_ANNOTATION, "" if choice == PtrChoice.AUTO else str(choice))
+        return self.with_annotation(PTR_ANNOTATION, "" if choice == PtrChoice.AUTO else str(choice))
 
     @property
     def is_fallback(self) -> bool:
@@ -414,9 +414,9 @@ class Record(StoredRecordSet):
         return self.meta.annotations.get(FALLBACK_ANNOTATION) == "true"
 
     def as_fallback(self) -> Record:
-        return self._with_annotation(FALLBACK_ANNOTATION, "true")
+        return self.with_annotation(FALLBACK_ANNOTATION, "true")
 
-    def _with_annotation(self, name: str, text: str) -> Record:
+    def with_annotation(self, name: str, text: str) -> Record:
         annotations = {**(self.manifest["metadata"].get("annotations") or {}), name: text}
         if not text:
             del annotations[name]

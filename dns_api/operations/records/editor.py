@@ -12,6 +12,7 @@ from dataclasses import replace
 from itertools import count
 from typing import Any, Final
 
+from controllers.api.action import ACTION_ANNOTATION
 from controllers.api.derived import competes_with
 from controllers.api.group import (
     CHANGED_BY_ANNOTATION,
@@ -42,6 +43,7 @@ from lib.zonemodel.records.rdata import canonical_rdata
 from lib.zonemodel.zonefile.codec import single_line
 
 _UNCOPIED_ANNOTATIONS: Final = (
+    ACTION_ANNOTATION,
     FALLBACK_ANNOTATION,
     CHANGED_BY_ANNOTATION,
     DELETED_BY_ANNOTATION,

@@ -14,12 +14,12 @@ from dns_api.operations.change.diff import Row, Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Fate, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change, wait_for_changes
 from dns_api.operations.change.waiting import as_wait
+from dns_api.operations.history.entries import format_content
 from dns_api.operations.read.conditions import WaitState
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import is_partial
 from dns_api.operations.read.store import ObjectStatus, Record, has_frozen_names, list_units
 from dns_api.operations.read.waiting import wait_for
-from dns_api.operations.zones.history import format_content
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, Invalid, NotFound
 from lib.kube.objects import Manifest

@@ -21,12 +21,12 @@ from controllers.api.condition import ConditionType
 from controllers.api.group import API_VERSION, RECORD_SETS, REMOVED_RECORDS_ANNOTATION, ZONES
 from controllers.api.proxy import declare_proxy
 from controllers.api.zone_history import ZONE_HISTORIES, RecordChange
+from dns_api.operations.history.reading import read_history
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.manifests import without, zone_ref_key
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import get_optional, is_partial
 from dns_api.operations.read.store import Record
-from dns_api.operations.zones.history import read_history
 from lib.base.timestamp import parse_time
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, Invalid, NotFound, ResourceNotServed
@@ -124,7 +124,7 @@ async def _read_deletions(client: Client, zone: StoredZone, began: datetime) -> 
     except (CommandError, Forbidden, ResourceNotServed):
         return [], False
     later = [each for each in history.revisions if (parse_time(each.time) or began) >= began]
-    last_changes = {change.key: change for each in later for change in each.changes}
+    last_changes = {change.key: change for each in later for change in each.changes if change.is_published}
     sources = history.sources_at(history.latest)
     deletions = [each for key, each in last_changes.items() if each.old and not each.new and key not in sources]
     before = max((each.number for each in history.revisions if each not in later), default=0)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
+from controllers.api.action import ACTION_ANNOTATION
 from controllers.api.condition import ConditionType, Reason
 from controllers.api.delegation import DELEGATION_EXPIRES_ANNOTATION, DELEGATION_TTL_ANNOTATION
 from controllers.api.group import (
@@ -42,6 +43,7 @@ from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 
 _DELETION_ANNOTATIONS: Final = frozenset(
     {
+        ACTION_ANNOTATION,
         CONFIRM_CHANGE,
         DELEGATION_EXPIRES_ANNOTATION,
         DELEGATION_TTL_ANNOTATION,

@@ -6,6 +6,7 @@ import logging
 
 import structlog
 
+from controllers.api.action import notes_in
 from controllers.api.group import CHANGED_BY_ANNOTATION, RECORD_SETS
 from dns_api.standalone.apiserver.request import RequestTarget, UserInfo
 from dns_api.standalone.resource import JsonObject
@@ -26,14 +27,14 @@ def log_change(verb: str, target: RequestTarget, user: UserInfo) -> None:
 
 
 def record_author(target: RequestTarget, new: JsonObject, old: JsonObject | None, user: UserInfo) -> None:
-    """Make a RecordSet's annotation name the user behind its generation, whatever the request has set it to.
+    """Make a RecordSet's annotation name the user behind its spec and comment, whatever the request has set it to.
 
     It is absent if that was the owner or a controller. `new` must have its own `metadata`, which is changed in place.
     """
     if target.resource.storage_key != (RECORD_SETS.group, RECORD_SETS.plural):
         return
     metadata = new["metadata"]
-    if old is not None and old["metadata"].get("generation") == metadata.get("generation"):
+    if old is not None and _edited_fields(old["metadata"]) == _edited_fields(metadata):
         author = old["metadata"].get("annotations", {}).get(CHANGED_BY_ANNOTATION)
     else:
         author = user.name if user.is_limited else None
@@ -43,6 +44,10 @@ def record_author(target: RequestTarget, new: JsonObject, old: JsonObject | None
         annotations[CHANGED_BY_ANNOTATION] = author
     if annotations:
         metadata["annotations"] = annotations
+
+
+def _edited_fields(metadata: JsonObject) -> object:
+    return metadata.get("generation"), notes_in(metadata.get("annotations") or {})
 
 
 def keep_finalizers(new: JsonObject, old: JsonObject, user: UserInfo) -> None:

@@ -35,7 +35,7 @@ from dns_api.cli.main import main
 try:
     main(["--help-all"])
 finally:
-    print(sorted(name for name in sys.modules if name.startswith("cli.")))
+    print(sorted(name for name in sys.modules if name.startswith("dns_api.cli.")))
 """
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     for name in COMMANDS:
@@ -61,7 +61,7 @@ def listed_subcommands(text: str) -> list[str]:
 @pytest.mark.parametrize(
     ("group", "everyday"),
     [
-        ("zone", ["create", "list", "show", "set", "delete", "history", "rollback", "import", "export"]),
+        ("zone", ["create", "list", "show", "set", "delete", "history", "undo", "rollback", "import", "export"]),
         ("dnssec", ["enable", "disable", "status", "rollover"]),
     ],
 )

@@ -98,7 +98,7 @@ def test_shell_completion_offers_commands_flags_and_types(
         (["server", "--udp-sockets", "many"], "must be an integer, got 'many'"),
         (
             ["wait", "zones", "--timeout", "-1s"],
-            "Invalid value for --timeout: must be a duration, such as 30s, 5m or 1h30m, got '-1s'",
+            "Invalid value for --timeout: must be a duration, such as 30s, 5m, 1h30m or 7d, got '-1s'",
         ),
     ],
 )

@@ -19,7 +19,7 @@ def sign_in(owner: Cli, folder: Path, name: str, *options: str) -> Cli:
 
 
 def authors(cli: Cli, domain: str) -> list[str]:
-    return [line.split()[2] for line in cli.ok("zone", "history", domain).splitlines()[1:]]
+    return [line.split()[2] for line in cli.ok("zone", "history", domain).splitlines()[1:] if line[0] != " "]
 
 
 def test_token_for_a_zone(cluster_cli: Cli, cli: Cli, served_zone: str, namespace: str, tmp_path: Path) -> None:

@@ -12,16 +12,18 @@ from controllers.api.derived import INCLUDED
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.group import ZONES
 from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION
-from controllers.core.history.controller import _find_source
+from controllers.core.history.observer import _find_source
 from dns_api.cli.zone.import_command import TargetFlags
 from dns_api.operations.change.diff import compare_changes
+from dns_api.operations.history.planner import Planner
+from dns_api.operations.history.reading import History
+from dns_api.operations.history.targets import Target
 from dns_api.operations.imports.convergence import Convergence, plan_records
 from dns_api.operations.imports.importer import ZoneImport
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import Record, find_owner
 from dns_api.operations.records.editor import ZoneEditor
 from dns_api.operations.zones.deletion import Deletion, propose_deletion
-from dns_api.operations.zones.history import History, _Planner
 from dns_api.operations.zones.lifecycle import find_zone
 from lib.kube.errors import NotFound
 from lib.kube.objects import ObjectKey, ObjectMeta
@@ -86,17 +88,17 @@ def test_rollback_restores_an_override(metadata: dict[str, Any], steps: int) -> 
     holder, item = ObjectKey("n", "a"), Mock(type="A", deletion_requested=False)
     item.name = "www"
     records = {holder: Record(www("A", metadata), DOMAIN)}
-    planner = _Planner(StoredZone.parse(ZONE), records, History([], 1, {holder: item}, True), 1, {})
-    planner.restore(ObjectKey("n", "override"), {"name": "www", "type": "A", "ttl": 60, "a": BODIES["A"]})
+    planner = Planner(StoredZone.parse(ZONE), records, History([], 1, {holder: item}, True), 1, {})
+    planner.restore(ObjectKey("n", "override"), Target({"name": "www", "type": "A", "ttl": 60, "a": BODIES["A"]}))
     assert len(planner.finish()) == steps
 
 
 @pytest.mark.parametrize(("zone_name", "replaced"), [("zone", ["60 192.0.2.1"]), ("other", [])])
 def test_rollback_shows_the_copy_that_its_override_replaces(zone_name: str, replaced: list[str]) -> None:
     records = {ObjectKey("n", "a"): Record(www("A", COPY, ttl=60, zoneRef={"name": zone_name}), DOMAIN)}
-    planner = _Planner(StoredZone.parse(ZONE), records, History([], 1, {}, True), 1, {})
+    planner = Planner(StoredZone.parse(ZONE), records, History([], 1, {}, True), 1, {})
     planner.restore(
-        ObjectKey("n", "override"), {"name": "www", "type": "A", "ttl": 60, "a": {"addresses": ["10.0.0.1"]}}
+        ObjectKey("n", "override"), Target({"name": "www", "type": "A", "ttl": 60, "a": {"addresses": ["10.0.0.1"]}})
     )
     (row,) = compare_changes(planner.finish())
     assert (list(row.old), list(row.new)) == (replaced, ["60 10.0.0.1"])

@@ -105,7 +105,7 @@ def test_json_from_a_proxy_is_not_taken_for_a_status() -> None:
 def test_connection_error_names_its_cause(
     error_class: type[aiohttp.ClientConnectorError], cause: OSError, text: str
 ) -> None:
-    assert text in from_transport(error_class(Mock(), cause), "GET /").message
+    assert text in from_transport(error_class(Mock(host="api.example", port=443), cause), "GET /").message
 
 
 def test_unused_annotations_count_only_on_request() -> None:

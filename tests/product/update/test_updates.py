@@ -15,7 +15,7 @@ import pytest
 from controllers.api.group import RECORD_SETS, SECRETS, ZONE_CLASSES, ZONES
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, UPDATE_KEYS
 from controllers.apps.update.future_signatures import REPLAY_LEASE_NAME
-from dns_api.operations.zones.history import read_history
+from dns_api.operations.history.reading import read_history
 from dns_api.standalone.up.config import SYSTEM_NAMESPACE
 from lib.base import system
 from lib.kube.leader_election import LEASES

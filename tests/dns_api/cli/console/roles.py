@@ -56,6 +56,7 @@ TABLE: Final = {
     "ZONE/import": Row(changes="edit", form={"text": "imported 60 A 192.0.2.4"}),
     "ZONE/selection": Row(changes="edit", form={"all": "1", "ttl": "120"}),
     "ZONE/rollback": Row("edit", changes="edit", form={"to": "1"}),
+    "ZONE/undo": Row("edit", changes="edit", form={"revision": "1"}),
     "ZONE/evictions": Row(changes="admin", form={"namespace": "default"}),
     "ZONE/withdrawals": Row(changes="admin", form={"name": "old", "address": "192.0.2.9"}),
     "ZONE/sources": Row(changes="namespace", form={"excludeNetworks": "private"}),

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from dns_api.cli.console.routing import read_routing_form, routing_form
+from dns_api.operations.history.entries import format_content
 from dns_api.operations.input.routing import NO_EDIT, RoutingEdit, edit_routing, format_health, possible_answers
 from dns_api.operations.input.values import InputError
-from dns_api.operations.zones.history import format_content
 from lib.zonemodel.records import RecordType
 from tests.dns_api.operations.record_editing import WWW, editor, lines
 from tests.dns_api.operations.zone_files import import_files

@@ -269,7 +269,7 @@ def roll_back(run: Run, dice: Dice) -> None:
     mistakes = _make_mistakes(run, dice, chosen)
     result = run.command("zone", "rollback", f"{OWNER}/{run.main}", "--to", checkpoint, "--yes")
     _check_shown(result, _lines(run, mistakes), before)
-    _undo_in_model(run, chosen, mistakes, keeps_annotations=False)
+    _undo_in_model(run, chosen, mistakes, keeps_annotations=True)
     _check_served_at_once(run, [each.key for each in chosen])
 
 
@@ -328,7 +328,7 @@ def _make_mistakes(run: Run, dice: Dice, chosen: list[Claim]) -> list[Claim]:
 
 
 def _undo_in_model(run: Run, chosen: list[Claim], mistakes: list[Claim], *, keeps_annotations: bool) -> None:
-    """Tell the model that the RecordSets are back. The history and a zone file lack the annotation for PTR records."""
+    """Tell the model that the RecordSets are back. A zone file lacks the annotation for PTR records."""
     tenancy = run.main.tenancy
     added, *edited = mistakes
     tenancy.remove(added)

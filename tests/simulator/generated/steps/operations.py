@@ -56,6 +56,18 @@ def roll_back(run: Run, dice: Dice) -> None:
         run.expect_done("zone rollback", [each for each in run.probes_of(record.zone, record) if each.kind == "record"])
 
 
+@step(1, "zone undo")
+def undo(run: Run, dice: Dice) -> None:
+    record = _own_record(run, dice)
+    run.settle()
+    run.world.sleep(HISTORY_DELAY_S)
+    before = _make_a_mistake(run, dice, record)
+    run.world.sleep(HISTORY_DELAY_S)
+    record.history.declare(before)
+    if run.insist(record.zone, "zone undo", "--name", record.label, "--yes"):
+        run.expect_done("zone undo", [each for each in run.probes_of(record.zone, record) if each.kind == "record"])
+
+
 @step(1.5, "restore")
 def restore_zone(run: Run, dice: Dice) -> None:
     record = _own_record(run, dice)

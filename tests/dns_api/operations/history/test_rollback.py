@@ -13,17 +13,13 @@ from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_history import RecordChange
 from dns_api.operations.change.predict.result import Prediction
 from dns_api.operations.change.proposal import Proposal
+from dns_api.operations.history import reading, rollback
+from dns_api.operations.history.entries import format_content, group_entries, select_entries
+from dns_api.operations.history.reading import History, read_history
+from dns_api.operations.history.rollback import RollBack, propose_rollback
+from dns_api.operations.history.undo import propose_latest_undo
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.reader import Reader
-from dns_api.operations.zones import history
-from dns_api.operations.zones.history import (
-    History,
-    RollBack,
-    format_content,
-    propose_rollback,
-    read_history,
-    select_revisions,
-)
 from lib.kube.client import Client
 from lib.kube.objects import Manifest, ObjectKey
 from tests.dns_api.operations.objects import (
@@ -58,7 +54,7 @@ TEXT = content("www", "hello", "TXT")
 
 @pytest.fixture(autouse=True)
 def _no_catch_up_delay(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(history, "CATCH_UP_DELAYS_S", (0,) * 5)
+    monkeypatch.setattr(reading, "CATCH_UP_DELAYS_S", (0,) * 5)
 
 
 def describe(proposal: Proposal) -> list[str]:
@@ -154,7 +150,7 @@ async def test_value_of_an_update_key_does_not_replace_an_edit(
 async def test_record_set_that_is_being_withdrawn_does_not_hold_its_name(api: FakeApi, client: Client) -> None:
     publish(api, unit(record_set("b", NEW), deletionRequested=True), revision(1, DELETION))
     store(api, unit(record_set("c", NEW), zone_name="y"))
-    (write,) = (await propose_rollback(Reader(client, "own"), KEY, None)).changes
+    (write,) = (await propose_latest_undo(Reader(client, "own"), KEY)).changes
     assert write.record.manifest["spec"]["zoneRef"] == {"name": "z"}
 
 
@@ -179,14 +175,27 @@ async def test_missing_history_is_an_error(
     publish(api, unit(record_set("a", before)), revision(1), revision(2, EDIT), dropped={"trimmed": 2})
     store(api, record_set("a", before))
     refuse(api, "GET", "namespaces/trimmed")  # A namespace that cannot be read may still exist.
-    assert "error: the rollback to revision 1 is incomplete" in await run(f"zone rollback z {flag}", 1)
+    assert "error: the rollback to revision 1 is incomplete" in await run(f"zone rollback z --to 1 {flag}", 1)
     assert stored(api, "RecordSet")["a"]["spec"]["a"] == after["a"]
+
+
+async def test_undo_says_so_if_the_history_lacks_the_action_or_a_part(api: FakeApi, client: Client) -> None:
+    api.put(NAMESPACES.path(), {"metadata": {"name": "trimmed"}})
+    store(api, record_set("a", NEW))
+    publish(api, unit(record_set("a", NEW)), revision(1), revision(2, EDIT), dropped={"trimmed": 2})
+    assert describe(await propose_latest_undo(Reader(client, "own"), KEY)) == [
+        "change own/a",
+        "skip the history lacks some changes of revision 2; restore those records from a backup",
+    ]
+    publish(api, unit(record_set("a", NEW)), revision(2, EDIT), revision(3), dropped={"trimmed": 3})
+    with pytest.raises(CommandError, match="the latest action, revision 3, is no longer in the history"):
+        await propose_latest_undo(Reader(client, "own"), KEY)
 
 
 async def test_blocked_edit_is_undone_instead_of_the_last_revision(api: FakeApi, client: Client) -> None:
     publish(api, unit(record_set("a", OLD)), revision(1, change("a", None, OLD)))
     store(api, zone(state=blocked()), record_set("a", NEW, {"generation": 2}))
-    plan = await propose_rollback(Reader(client, "own"), KEY, None)
+    plan = await propose_latest_undo(Reader(client, "own"), KEY)
     assert (plan.steps_of(RollBack)[0].revision, describe(plan), plan.changes[0].record.values) == (
         1,
         ["change own/a"],
@@ -271,7 +280,8 @@ async def test_history_is_filtered_and_limited(api: FakeApi, run: Run) -> None:
     other = change("b", None, content("api"))
     publish(api, unit(), revision(1, change("a", None, OLD)), revision(2, other), revision(3, EDIT, incomplete=True))
     output = await run("zone history z --limit 1")
-    assert [line.split(maxsplit=3)[3] for line in output.splitlines()[1:4]] == [
+    assert output.splitlines()[1].endswith("Changed www A")
+    assert [line.strip() for line in output.splitlines()[2:5]] == [
         "- www.z.test 60 A 192.0.2.1",
         "+ www.z.test 60 A 192.0.2.2",
         "? some changes were not recorded",
@@ -283,7 +293,7 @@ async def test_history_is_filtered_and_limited(api: FakeApi, run: Run) -> None:
 
 def test_incomplete_revision_matches_any_name() -> None:
     revisions = [revision(1, EDIT), revision(2, incomplete=True)]
-    assert [each.number for each in select_revisions(revisions, "api")] == [2]
+    assert [each.number for each in select_entries(group_entries(revisions), "api")] == [2]
 
 
 def test_record_set_loses_its_source_only_when_it_is_written_by_hand() -> None:
@@ -309,5 +319,5 @@ async def test_step_that_the_manager_would_reject_is_skipped(
     api.put(NAMESPACES.path(), {"metadata": {"name": "shop"}})
     publish(api, unit(), revision(1, change("shop/a", OLD, None)))
     predicted = Prediction({ObjectKey("shop", "a"): "taken"})
-    monkeypatch.setattr(history, "predict_changes", AsyncMock(return_value=predicted))
-    assert describe(await propose_rollback(Reader(client, "own"), KEY, None)) == ["skip taken"]
+    monkeypatch.setattr(rollback, "predict_changes", AsyncMock(return_value=predicted))
+    assert describe(await propose_latest_undo(Reader(client, "own"), KEY)) == ["skip taken"]

@@ -1,0 +1,65 @@
+"""The History page, and its two ways back: undoing one action, and a rollback."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from dns_api.cli.console.pages import paginate
+from dns_api.cli.console.review import Dialog, review_change
+from dns_api.cli.console.server import Page, Redirect, Request, zone_path
+from dns_api.operations.history.entries import compare_change, select_entries
+from dns_api.operations.history.reading import read_visible_history
+from dns_api.operations.history.rollback import RollBack, propose_rollback
+from dns_api.operations.history.undo import propose_undo, propose_undo_of_action
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.store import relative_name
+
+_MAX_LISTED: Final = 5
+"""How many record sets of a large action the list shows."""
+
+
+async def history(request: Request) -> Page:
+    zone = await request.cluster.zone(request.path)
+    found = await read_visible_history(request.cluster.client, zone.key)
+    entries = select_entries(found.entries, manual="manual" in request.form)[::-1]
+    if "revision" in request.form:
+        number = _read_revision(request, "revision")
+        page = paginate(
+            request, [(each, change) for each in entries if each.number == number for change in each.changes]
+        )
+    else:
+        page = paginate(request, entries)
+        page["rows"] = [(each, change) for each in page["rows"] for change in each.changes[:_MAX_LISTED] or [None]]
+    return Page("history", zone=zone, history=found, page=page, compare=compare_change, max_listed=_MAX_LISTED)
+
+
+async def undo(request: Request) -> Page | Redirect:
+    """Undo an entry of the history, or the `action` that a success message is about."""
+    zone = await request.cluster.zone(request.path)
+    if action := request.field("action"):
+        proposal = await propose_undo_of_action(request.cluster, zone.key, action)
+    else:
+        name = relative_name(request.field("name"), zone) if request.field("name") else None
+        proposal = await propose_undo(request.cluster, zone.key, _read_revision(request, "revision"), name)
+    dialog = Dialog(Redirect(zone_path(zone), "Saved the undo."), zone, proposal.title, "Undo")
+    return await review_change(request, proposal, dialog)
+
+
+async def rollback(request: Request) -> Page | Redirect:
+    zone = await request.cluster.zone(request.path)
+    revision = _read_revision(request, "to")
+    proposal = await propose_rollback(request.cluster, zone.key, revision)
+    done = Redirect(zone_path(zone), f"Saved the rollback to revision {revision}.")
+    (step,) = proposal.steps_of(RollBack)
+    if step.shortfall:
+        if step.is_empty:
+            raise CommandError("\n".join([*proposal.warnings, step.shortfall.plain]))
+        done = Redirect(zone_path(zone), f"Saved the plan, but {step.shortfall.plain}.", is_warning=True)
+    return await review_change(request, proposal, Dialog(done, zone, f"Roll back to revision {revision}"))
+
+
+def _read_revision(request: Request, field: str) -> int:
+    if not re.fullmatch("[0-9]{1,18}", request.field(field)):
+        raise CommandError("Select a revision on the History page.")
+    return int(request.field(field))

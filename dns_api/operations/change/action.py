@@ -1,0 +1,57 @@
+"""The identity of the command or click whose writes are being made. See `controllers.api.action`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from typing import Any
+
+from controllers.api.action import ACTION_ANNOTATION, NOTES, Stamp, notes_in
+from lib.base import system
+from lib.kube.objects import Manifest
+
+
+@dataclass(slots=True)
+class Action:
+    """`may_name_remover` turns false once the API server has refused the annotation deleted-by, as it does for tokens."""
+
+    id: str = field(default_factory=lambda: system.token_hex(6))
+    may_name_remover: bool = True
+
+    def annotation(self, manager: str, write: str) -> dict[str, str]:
+        return {ACTION_ANNOTATION: str(Stamp(manager, self.id, write))}
+
+    def stamp(self, manifest: Manifest, old: Mapping[str, Any] | None, manager: str) -> Manifest:
+        """Return a RecordSet that is marked as written by this action, unless the write changes nothing."""
+        metadata = manifest["metadata"]
+        annotations = metadata.get("annotations") or {}
+        if old is None:
+            write = "1"
+        elif manifest["spec"] != old["spec"]:
+            write = str(old["metadata"].get("generation", 0) + 1)
+        elif notes_in(annotations) != notes_in(old["metadata"].get("annotations") or {}):
+            write = NOTES
+        else:
+            return manifest
+        return manifest | {"metadata": metadata | {"annotations": annotations | self.annotation(manager, write)}}
+
+
+_CURRENT: ContextVar[Action | None] = ContextVar("action", default=None)
+
+
+@contextmanager
+def as_one_action(id_prefix: str = "") -> Iterator[Action]:
+    """Make all writes of RecordSets in the block one entry of the history. An inner block joins the outer one."""
+    action = _CURRENT.get() or Action(id_prefix + Action().id[len(id_prefix) :])
+    token = _CURRENT.set(action)
+    try:
+        yield action
+    finally:
+        _CURRENT.reset(token)
+
+
+def current_action() -> Action:
+    """Return the action of the enclosing `as_one_action`, or else a new one."""
+    return _CURRENT.get() or Action()

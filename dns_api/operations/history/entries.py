@@ -1,0 +1,201 @@
+"""The history as people read it: one entry for each action, however many revisions the manager needed for it.
+
+Suppose that `alice` deletes 300 records while `bob` adds one. The stored revisions are then 7, 8 and 10 for `alice`, and
+9 for `bob`. The entries are 9, "Created www A", and 10, "Deleted 300 record sets". Nothing here does I/O.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from functools import cached_property
+from typing import Any
+
+from controllers.api.group import DESCRIPTION, FALLBACK_ANNOTATION
+from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
+from controllers.api.zone_history import BURST_GAP_S, Content, Declaration, RecordChange, Revision
+from dns_api.operations.change.diff import Row, format_values
+from dns_api.operations.read.store import Record
+from lib.base.text import pluralize
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import Fqdn
+
+
+@dataclass(frozen=True)
+class Entry:
+    """One action of one author.
+
+    Attributes:
+        first: The first revision of the action.
+        number: Its last revision, by which users name the entry. `time` is the time of that revision.
+        steps: The stored changes in their order. A RecordSet can have several.
+        incomplete: Whether the manager has missed changes at that time.
+        is_trimmed: Whether some of the action's changes were dropped from the full history.
+    """
+
+    first: int
+    number: int
+    time: str
+    steps: Sequence[RecordChange] = ()
+    action: str | None = None
+    incomplete: bool = False
+    is_trimmed: bool = False
+
+    @property
+    def is_manual(self) -> bool:
+        return any(not (each.source or each.incidental) for each in self.steps)
+
+    @property
+    def changed_by(self) -> str:
+        return next((each.changed_by for each in self.steps if each.user or each.author), "unknown")
+
+    @cached_property
+    def changes(self) -> list[RecordChange]:
+        """One change for each RecordSet, from its state before the action to that after it."""
+        merged: dict[ObjectKey, RecordChange] = {}
+        for step in self.steps:
+            merged[step.key] = _merge(merged[step.key], step) if step.key in merged else step
+        return list(merged.values())
+
+    @property
+    def summary(self) -> str:
+        """A sentence such as "Deleted 293 record sets" or "Created www CNAME, deleted www A"."""
+        if not self.changes:
+            return "Some changes were not recorded"
+        if len(self.changes) <= 2:
+            parts = [f"{verb_of(each)} {each.name} {each.type}" for each in self.changes]
+        else:
+            counts = Counter(map(verb_of, self.changes))
+            parts = [f"{verb} {pluralize(count, 'record set')}" for verb, count in sorted(counts.items())]
+        text = ", ".join(parts)
+        return text[0].upper() + text[1:]
+
+    def dump(self) -> dict[str, Any]:
+        return {
+            "number": self.number,
+            "first": self.first,
+            "time": self.time,
+            "by": self.changed_by,
+            "summary": self.summary,
+            "changes": [each.dump() for each in self.changes],
+            "incomplete": self.incomplete or self.is_trimmed,
+        }
+
+
+def _merge(first: RecordChange, second: RecordChange) -> RecordChange:
+    published = [each for each in (first, second) if each.is_published]
+    update: dict[str, Any] = {"before": first.before or second.before, "after": second.after or first.after}
+    if published:
+        update |= {"old": published[0].old, "new": published[-1].new}
+    main = published[-1] if published else second
+    if published and update["old"] is None and update["new"] is None:
+        update["subject"] = {"name": main.name, "type": main.type}
+    return main.model_copy(update=update)
+
+
+def verb_of(change: RecordChange) -> str:
+    if not change.is_published:
+        return "created" if change.before is None else "deleted" if change.after is None else "changed"
+    if change.new is None:
+        return "disabled" if change.disabled else "deleted"
+    if change.old is not None:
+        return "changed"
+    return "enabled" if change.before and change.before.disabled else "created"
+
+
+@dataclass(slots=True)
+class _Group:
+    revisions: list[Revision] = field(default_factory=list)
+    steps: list[RecordChange] = field(default_factory=list)
+    keys: set[ObjectKey] = field(default_factory=set)
+    created: set[ObjectKey] = field(default_factory=set)
+
+    def accepts(self, revision: Revision, changes: Sequence[RecordChange], *, is_automated: bool) -> bool:
+        if is_automated:
+            gap = datetime.fromisoformat(revision.time) - datetime.fromisoformat(self.revisions[-1].time)
+            return gap.total_seconds() <= BURST_GAP_S and self.keys.isdisjoint(each.key for each in changes)
+        # A RecordSet that is created again, from a backup or an exported manifest, has the ID of its first creation.
+        return revision.action is not None and self.created.isdisjoint(_created(changes))
+
+    def add(self, revision: Revision, changes: Sequence[RecordChange]) -> None:
+        self.revisions.append(revision)
+        self.steps += changes
+        self.keys.update(each.key for each in changes)
+        self.created.update(_created(changes))
+
+    def as_entry(self) -> Entry:
+        first, last = self.revisions[0], self.revisions[-1]
+        incomplete = any(each.incomplete for each in self.revisions)
+        is_trimmed = bool(first.continues) or any(each.trimmed for each in self.revisions)
+        return Entry(first.number, last.number, last.time, self.steps, first.action, incomplete, is_trimmed)
+
+
+def _created(changes: Iterable[RecordChange]) -> Iterator[ObjectKey]:
+    return (each.key for each in changes if each.is_published and each.old is None)
+
+
+def group_entries(revisions: Sequence[Revision]) -> list[Entry]:
+    """Group revisions into entries. Automated changes and those that version 0.2.0 has stored can share a number."""
+    groups: list[_Group] = []
+    latest: dict[object, _Group] = {}
+    sources: dict[ObjectKey, str | None] = {}
+    for revision in revisions:
+        by_author: dict[tuple[str | None, ...], list[RecordChange]] = {}
+        for change in revision.changes:
+            # A generated RecordSet may be gone before its deletion is recorded, which then seems to be manual.
+            if change.is_published and change.new is None and change.before is None and sources.get(change.key):
+                change = change.model_copy(update={"source": change.source or sources[change.key]})
+            sources[change.key] = change.source
+            author = (change.user, revision.action) if revision.action else (change.changed_by,)
+            by_author.setdefault((change.source,) if change.source else (None, *author), []).append(change)
+        if not by_author and revision.incomplete:
+            by_author[None,] = []
+        for key, changes in by_author.items():
+            group = latest.get(key)
+            if group is None or not group.accepts(revision, changes, is_automated=key[0] is not None):
+                group = latest[key] = _Group()
+                groups.append(group)
+            group.add(revision, changes)
+    return sorted((each.as_entry() for each in groups), key=lambda each: each.number)
+
+
+def select_entries(entries: Sequence[Entry], name: str | None = None, *, manual: bool = False) -> list[Entry]:
+    """Return the entries with only their changes to `name` and, if `manual`, without those of sources and keys.
+
+    An incomplete entry is kept, since it may have had such changes.
+    """
+    selected = []
+    for entry in entries:
+        steps = [each for each in entry.steps if name in (None, each.name) and (entry.is_manual or not manual)]
+        if steps or entry.incomplete:
+            selected.append(replace(entry, steps=steps))
+    return selected
+
+
+def format_content(kind: str, content: Content | None, *, disabled: bool | None = None) -> list[str]:
+    """Like `format_values`, for the content of a revision or a ZoneUnit item."""
+    if content is None:
+        return []
+    return format_values(Record({"spec": content | {"type": kind, "disabled": disabled}}, Fqdn("")))
+
+
+def compare_change(change: RecordChange, name: str) -> Row:
+    """Return what a change has done to the record set `name`, in the form in which a plan shows it."""
+    before, after = change.before or Declaration(), change.after or Declaration()
+    old = format_content(change.type, change.old or before.unpublished, disabled=not change.old and before.disabled)
+    new = format_content(change.type, change.new or after.unpublished, disabled=not change.new and after.disabled)
+    if change.disabled:
+        new = format_content(change.type, change.old, disabled=True)
+    return Row(name, change.type, old, new, list(_remarks(before, after) if change.after else ()))
+
+
+def _remarks(before: Declaration, after: Declaration) -> Iterator[str]:
+    old, new = before.notes or {}, after.notes or {}
+    if old.get(DESCRIPTION) != new.get(DESCRIPTION):
+        yield f"; {new[DESCRIPTION]}" if DESCRIPTION in new else "has no comment"
+    if old.get(PTR_ANNOTATION) != new.get(PTR_ANNOTATION):
+        yield f"automatic PTR: {new.get(PTR_ANNOTATION, PtrChoice.AUTO)}"
+    if old.get(FALLBACK_ANNOTATION) != new.get(FALLBACK_ANNOTATION):
+        yield "is a fallback" if FALLBACK_ANNOTATION in new else "is no fallback"

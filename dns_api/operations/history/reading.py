@@ -1,0 +1,132 @@
+"""Reading a zone's stored revisions."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Container, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import cached_property, reduce
+from operator import xor
+from typing import Final
+
+from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.zone_history import (
+    ZONE_HISTORIES,
+    RecordChange,
+    Revision,
+    ZoneHistorySpec,
+    archive_name,
+    content_of,
+    parse_history,
+    record_checksum,
+)
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
+from dns_api.operations.history.entries import Entry, group_entries
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.store import list_units
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, NotFound
+from lib.kube.objects import ObjectKey, ObjectMeta
+
+CATCH_UP_DELAYS_S: Final = (0, 0.2, 0.2, 0.5, 1, 1, 2, 3)
+
+
+@dataclass(frozen=True)
+class History:
+    """The stored revisions, oldest first. `is_current` is false if they lack the latest changes to `items`.
+
+    `dropped` has the latest revision that lacks a namespace's manual changes because the history was full.
+    """
+
+    revisions: Sequence[Revision]
+    latest: int
+    items: Mapping[ObjectKey, UnitRecordSet]
+    is_current: bool
+    dropped: Mapping[str, int] = field(default_factory=dict)
+
+    @property
+    def earliest(self) -> int:
+        """The oldest revision that a rollback can reach."""
+        start = self.revisions[0].number - 1 if self.revisions else self.latest
+        return max([start, *(each.number for each in self.revisions if each.incomplete)])
+
+    @cached_property
+    def entries(self) -> list[Entry]:
+        """The actions, in the order in which they ended."""
+        return group_entries(self.revisions)
+
+    def disabled_at(self, revision: int) -> set[ObjectKey]:
+        """Return the RecordSets whose last change up to `revision` disabled them."""
+        changes = (change for each in self.revisions if each.number <= revision for change in each.changes)
+        last = {change.key: change for change in changes if change.is_published}
+        return {key for key, change in last.items() if change.disabled}
+
+    def sources_at(self, revision: int) -> dict[ObjectKey, str]:
+        """Return the source or update key of each RecordSet that had one after `revision`, even if it was deleted."""
+        # If a RecordSet's oldest stored change is automated and is no creation, the source's earlier changes may have
+        # been dropped. The old content of that change is then the source's, and may be newer than `revision`.
+        oldest = {change.key: change for each in reversed(self.revisions) for change in each.changes}
+        sources = {key: change.source for key, change in oldest.items() if change.source and change.old}
+        for change in (change for each in self.revisions if each.number <= revision for change in each.changes):
+            if change.source:
+                sources[change.key] = change.source
+            elif change.new is not None:
+                # It is written by hand again, for example after a restore. A deletion may just not know its source.
+                sources.pop(change.key, None)
+        return sources
+
+
+async def read_history(client: Client, zone: ObjectKey) -> History:
+    """Read a Zone's history, waiting a few seconds for changes that are not recorded yet."""
+    meta = ObjectMeta.parse(await client.get(ZONES, **zone._asdict()))
+    parts = [ZoneUnitSpec.model_validate(each["spec"]) for each in await list_units(client, zone)]
+    items = {item.key: item for part in parts for item in part.record_sets}
+    checksum = reduce(xor, (record_checksum(key, content_of(item)) for key, item in items.items()), 0)
+    spec, seen = ZoneHistorySpec(), set()
+    for delay_s in CATCH_UP_DELAYS_S:
+        await asyncio.sleep(delay_s)
+        with suppress(NotFound):
+            spec = parse_history(await client.get(ZONE_HISTORIES, **zone._asdict()), meta) or spec
+        seen.add(spec.revision)
+        if spec.checksum == checksum or len(seen) > 2:  # A busy zone may never match.
+            break
+    is_current = spec.checksum == checksum or len(seen) > 1
+    if spec.archived is not None:
+        with suppress(NotFound):
+            archive = await client.get(ZONE_HISTORIES, namespace=zone.namespace, name=archive_name(zone.name))
+            spec = spec.with_archive(parse_history(archive, meta))
+    try:
+        return History(spec.decode(), spec.revision, items, is_current, spec.dropped or {})
+    except ValueError as error:
+        raise CommandError(f"ZoneHistory {zone} is corrupt; it starts again with the next change") from error
+
+
+async def read_visible_history(client: Client, zone: ObjectKey) -> History:
+    """Like `read_history`, but without the comments in namespaces whose RecordSets the user cannot read."""
+    history = await read_history(client, zone)
+    changes = (change for each in history.revisions for change in each.changes)
+    hidden = set[str]()
+    for namespace in sorted({each.namespace for each in changes if _has_notes(each)} - {zone.namespace}):
+        try:
+            await client.get(RECORD_SETS, namespace=namespace, name=zone.name)
+        except NotFound:
+            pass
+        except Forbidden:
+            hidden.add(namespace)
+    if not hidden:
+        return history
+    return replace(history, revisions=[_without_notes(each, hidden) for each in history.revisions])
+
+
+def _has_notes(change: RecordChange) -> bool:
+    return any(each and each.notes for each in (change.before, change.after))
+
+
+def _without_notes(revision: Revision, namespaces: Container[str]) -> Revision:
+    changes = tuple(
+        each.model_copy(update={"before": None, "after": None}) if each.namespace in namespaces else each
+        for each in revision.changes
+        if each.is_published or each.namespace not in namespaces
+    )
+    return revision.model_copy(update={"changes": changes})

@@ -1,0 +1,185 @@
+"""Proposing a return of a zone's records to an earlier state, for a rollback and for the undoing of one action."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Final
+
+from controllers.api.group import NAMESPACES, RECORD_SETS
+from controllers.api.zone_history import (
+    Content,
+    content_of,
+)
+from dns_api.operations.change.predict.record_edits import predict_changes
+from dns_api.operations.change.proposal import Effect, Proposal, Wait, WriteContext
+from dns_api.operations.change.records import Change, check_changes
+from dns_api.operations.change.steps import WriteRecords, split_phases
+from dns_api.operations.history.planner import Planner
+from dns_api.operations.history.reading import History, read_history
+from dns_api.operations.history.targets import Target, rewind
+from dns_api.operations.output.errors import CommandError, StalePlanError
+from dns_api.operations.read.glue import read_glue
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.store import Record, find_owner
+from lib.base.text import pluralize
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, NotFound
+from lib.kube.objects import ObjectKey
+
+FIELD_MANAGER: Final = "dns-api-rollback"
+
+
+@dataclass(frozen=True)
+class RollBack(WriteRecords):
+    """Restore the records of `revision`, except in the namespaces `trimmed`, whose history no longer reaches it."""
+
+    revision: int = 0
+    trimmed: Sequence[str] = ()
+
+    @property
+    def shortfall(self) -> CommandError | None:
+        """The error to report after the writes, if missing history prevents a part of the rollback."""
+        if not self.trimmed:
+            return None
+        namespaces = pluralize(len(self.trimmed), "namespace")
+        return CommandError(
+            f"the rollback to revision {self.revision} is incomplete, because the history lacks changes of {namespaces}",
+            "choose a later revision, or restore those records from a backup",
+        )
+
+    async def write(self, context: WriteContext) -> Wait:
+        try:
+            return await super().write(context)
+        except StalePlanError as error:  # Some writes may have made a revision, which the default would undo.
+            raise StalePlanError(error.problem, "try again", cli_fix=f"retry with --to {self.revision}") from error
+
+
+async def read_current_history(client: Client, key: ObjectKey) -> History:
+    """Raise CommandError if the history lacks the latest changes, because a plan would then miss them."""
+    history = await read_history(client, key)
+    if not history.is_current:
+        raise CommandError(f"the history of Zone {key} lacks the latest changes; retry, or run `dns-api doctor`")
+    return history
+
+
+async def propose_rollback(reader: Reader, key: ObjectKey, to: int | None) -> Proposal:
+    """Propose a return to the records after revision `to`. None takes back only the edits that are not published."""
+    client = reader.client
+    history = await read_current_history(client, key)
+    zone = await reader.read_zone(key)
+    revision = history.latest if to is None else _require_reachable(history, zone, to)
+    targets = rewind([change for each in history.revisions if each.number > revision for change in each.changes])
+    present = await Present.read(client, zone, {each.namespace for each in (*targets, *history.items)})
+    for name, published in find_unpublished_edits(history, present.records).items():
+        if name not in targets or targets[name].keeps_content:
+            targets[name] = replace(targets.get(name, Target()), content=published, keeps_content=False)
+
+    # Undoing only the changes that are left would restore a state that the user did not ask for.
+    trimmed = await find_trimmed(client, history, revision)
+    targets = {name: each for name, each in targets.items() if history.dropped.get(name.namespace, 0) <= revision}
+    changes, skipped = await plan_restoration(reader, history, present, targets, revision)
+    step = RollBack([Effect(zone, changes)], FIELD_MANAGER, True, revision=revision, trimmed=tuple(trimmed))
+    return Proposal(
+        [step],
+        title=f"Rollback of {zone.domain} to revision {revision}",
+        skipped=skipped,
+        warnings=[
+            f"namespace {namespace} is not rolled back, because its changes up to revision {number} are no longer stored"
+            for namespace, number in trimmed.items()
+        ],
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class Present:
+    """A Zone, and the RecordSets of all zones in `namespaces`, as far as those are `readable`."""
+
+    zone: StoredZone
+    records: Mapping[ObjectKey, Record]
+    namespaces: set[str]
+    readable: set[str]
+
+    @classmethod
+    async def read(cls, client: Client, zone: StoredZone, namespaces: set[str]) -> Present:
+        records, readable = dict[ObjectKey, Record](), set[str]()
+        for namespace in sorted(namespaces):
+            with suppress(Forbidden):
+                listed = (await client.list(RECORD_SETS, namespace=namespace)).items
+                records |= {ObjectKey.parse(each): Record(each, zone.domain, find_owner(each)) for each in listed}
+                readable.add(namespace)
+        return cls(zone, records, namespaces, readable)
+
+
+async def plan_restoration(
+    reader: Reader, history: History, present: Present, targets: Mapping[ObjectKey, Target], revision: int
+) -> tuple[list[Change], list[CommandError]]:
+    """Return the changes that give RecordSets the state that they had after `revision`, and why some cannot have it."""
+    client, zone = reader.client, present.zone
+    planner = Planner(zone, present.records, history, revision, await read_glue(client, zone))
+    # A namespace that contains the Zone or a RecordSet exists, so only the other namespaces need a request.
+    empty = present.readable - {each.namespace for each in (zone.key, *present.records)}
+    deleted = {namespace for namespace in sorted(empty) if await _is_deleted(client, namespace)}
+    for name, target in sorted(targets.items(), key=lambda each: each[0]):
+        if name.namespace in deleted:
+            planner.skip(None, target.content, f"namespace {name.namespace} is deleted")
+        elif name.namespace in present.readable:
+            planner.restore(name, target)
+        else:
+            reason = f"you cannot read RecordSets in namespace {name.namespace}"
+            planner.skip(content_of(history.items.get(name)), target.content, reason)
+    changes = planner.finish()
+
+    is_shared = bool(present.namespaces - {zone.key.namespace})
+    rejections = await _find_rejections(reader, changes) if is_shared else {}
+    accepted = [each for each in changes if each.record.key not in rejections]
+    return accepted, [*planner.skipped, *map(CommandError, rejections.values())]
+
+
+async def find_trimmed(client: Client, history: History, revision: int) -> dict[str, int]:
+    """Return the existing namespaces that have lost changes after `revision`, each with the latest such revision."""
+    dropped = ((namespace, number) for namespace, number in sorted(history.dropped.items()) if number > revision)
+    return {namespace: number for namespace, number in dropped if not await _is_deleted(client, namespace)}
+
+
+async def _is_deleted(client: Client, namespace: str) -> bool:
+    """Return whether a namespace is known to be deleted. Even a complete history could not restore its records.
+
+    A list of namespaces cannot tell, because the embedded API server lists only those that the user has access to.
+    """
+    try:
+        with suppress(Forbidden):
+            await client.get(NAMESPACES, name=namespace)
+    except NotFound:
+        return True
+    return False
+
+
+def find_unpublished_edits(history: History, records: Mapping[ObjectKey, Record]) -> dict[ObjectKey, Content | None]:
+    """Return the published content of the RecordSets with a blocked or rejected edit. The history lacks such edits."""
+    return {
+        key: content_of(item)
+        for key, item in history.items.items()
+        if key in records and records[key].meta.generation != item.observed_generation
+    }
+
+
+async def _find_rejections(reader: Reader, changes: Sequence[Change]) -> dict[ObjectKey, str]:
+    """Return why the manager would reject some writes, for example because another tenant now has the hostname."""
+    first, _ = split_phases(changes)
+    try:
+        prediction = await predict_changes(reader, await check_changes(reader.client, first))
+    except Forbidden:
+        return {}
+    written = {each.new.key for each in first if each.new}
+    return {key: text for key, text in prediction.rejections.items() if key in written}
+
+
+def _require_reachable(history: History, zone: StoredZone, revision: int) -> int:
+    if history.earliest <= revision <= history.latest:
+        return revision
+    problem = "does not exist" if revision > history.latest else "is out of reach because later changes are not stored"
+    choices = f"choose one from {history.earliest} to {history.latest}"
+    raise CommandError(f"revision {revision} of Zone {zone.key} {problem}; {choices}")

@@ -1,0 +1,77 @@
+"""The state that each RecordSet had before some changes of the history. Nothing here does I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from controllers.api.action import NOTE_ANNOTATIONS
+from controllers.api.zone_history import Content, Declaration, RecordChange
+from lib.kube.objects import ObjectKey
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """The state to return a RecordSet to.
+
+    Attributes:
+        content: Its name, type and values, or None if it published nothing.
+        keeps_content: Whether only `notes` are to be changed.
+        is_absent: Whether the RecordSet is known not to have existed, as opposed to having been disabled.
+        is_waiting: Whether it was a fallback that published nothing, and so needs no free name.
+        notes: The annotations to set, such as the comment. Empty text removes one.
+        proxied: Whether the provider had put the records behind its proxy, although `content` does not ask for that.
+        first_content: What the RecordSet published when it was created, if `content` is None for that reason.
+        adopts: Whether that creation asked to take over existing records.
+    """
+
+    content: Content | None = None
+    keeps_content: bool = False
+    is_absent: bool = False
+    is_waiting: bool = False
+    disabled: bool = False
+    notes: Mapping[str, str] = field(default_factory=dict)
+    labels: Mapping[str, str] = field(default_factory=dict)
+    proxied: bool = False
+    first_content: Content | None = None
+    adopts: bool = False
+
+
+def rewind(changes: Sequence[RecordChange]) -> dict[ObjectKey, Target]:
+    """Return the state before `changes`, which are in their order, for each RecordSet that they have changed."""
+    targets: dict[ObjectKey, Target] = {}
+    for change in reversed(changes):
+        if not change.incidental:
+            later = targets.get(change.key, Target(keeps_content=True))
+            targets[change.key] = (_before_published if change.is_published else _before_unpublished)(change, later)
+    return targets
+
+
+def _before_published(change: RecordChange, later: Target) -> Target:
+    target = Target(change.old, notes=later.notes, labels=later.labels, proxied=later.proxied)
+    if change.old is None:
+        # The enabling of a RecordSet looks like its creation. In the Zone's namespace, another change tells them apart.
+        return replace(target, is_absent=change.after is not None, first_content=change.new, adopts=bool(change.adopts))
+    if change.new is None:
+        target = replace(target, proxied=bool(change.proxied))
+    return target if change.before is None else _as_declared(target, change.before)
+
+
+def _before_unpublished(change: RecordChange, later: Target) -> Target:
+    before, after = change.before, change.after
+    if before is None:
+        return Target(is_absent=True, first_content=later.first_content, adopts=later.adopts)
+    target = later
+    if before.unpublished is not None:
+        disabled = bool(before.disabled)
+        target = Target(before.unpublished, is_waiting=not disabled, disabled=disabled, notes=later.notes)
+    if after is None:
+        return _as_declared(target, before)
+    old, new = before.notes or {}, after.notes or {}
+    changed = {name: old.get(name, "") for name in NOTE_ANNOTATIONS if old.get(name) != new.get(name)}
+    return replace(target, notes={**target.notes, **changed}, labels=later.labels)
+
+
+def _as_declared(target: Target, deleted: Declaration) -> Target:
+    notes = dict.fromkeys(NOTE_ANNOTATIONS, "") | (deleted.notes or {})
+    return replace(target, notes=notes, labels=deleted.labels or {})
