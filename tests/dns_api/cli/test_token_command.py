@@ -41,7 +41,6 @@ def test_token_for_a_zone(cluster_cli: Cli, cli: Cli, served_zone: str, namespac
         "token:alice",
         "token:alice",
         "dns-api-record",
-        "dns-api-record",
         "token:alice",
     ]
     for name, author in {"spaced": " token:bob", "lookalike": "token\ua789bob"}.items():

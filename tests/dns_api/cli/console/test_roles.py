@@ -86,7 +86,7 @@ async def test_each_role_can_do_exactly_what_the_table_says(
         form = {name: text.format(domain=domain, namespace=namespace) for name, text in row.form.items()}
         opens, changes = list[str](), None
         for name, session in {"stranger": stranger, **users}.items():
-            status, page = await session.send(f"{path}?to=0&value=192.0.2.1")
+            status, page = await session.send(f"{path}?to=0&revision=1&value=192.0.2.1")
             assert status < 500, (name, route)
             assert name in ("namespace", "owner") or other_zone not in page, (name, route)
             assert name != "stranger" or "classified" not in page, route

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from base64 import b64encode
 from pathlib import Path
 from typing import Any, Final, cast
@@ -39,7 +40,7 @@ def _elsewhere(run: Run, record: Record) -> list[Record]:
     return [each for each in edits.editable(run) if each.zone.domain != record.zone.domain]
 
 
-@step(2, "zone rollback")
+@step(2, "zone rollback", "zone undo")
 def roll_back(run: Run, dice: Dice) -> None:
     record = _own_record(run, dice)
     run.settle()
@@ -48,24 +49,23 @@ def roll_back(run: Run, dice: Dice) -> None:
     run.world.sleep(2.0)
     record.history.declare(_make_a_mistake(run, dice, record))
     interruption = edits.draw_interruption(run, dice, _elsewhere(run, record), 2)
-    if not run.insist(record.zone, "zone rollback", "--to", checkpoint, "--yes", interruption=interruption):
+    command, arguments = "zone rollback", ("--to", checkpoint)
+    if dice.chance("undo", 0.4) and (revision := _find_revision(run, record, checkpoint)):
+        command, arguments = "zone undo", ("--revision", str(revision))
+    if not run.insist(record.zone, command, *arguments, "--yes", interruption=interruption):
         return
     # If a killed attempt has saved everything, the next has an empty plan. It neither waits nor reports a rollback.
     has_empty_plan = "Plan: 0 to create, 0 to change, 0 to delete" in run.last_output
     if not has_empty_plan:
-        run.expect_done("zone rollback", [each for each in run.probes_of(record.zone, record) if each.kind == "record"])
+        run.expect_done(command, [each for each in run.probes_of(record.zone, record) if each.kind == "record"])
 
 
-@step(1, "zone undo")
-def undo(run: Run, dice: Dice) -> None:
-    record = _own_record(run, dice)
-    run.settle()
-    run.world.sleep(HISTORY_DELAY_S)
-    before = _make_a_mistake(run, dice, record)
-    run.world.sleep(HISTORY_DELAY_S)
-    record.history.declare(before)
-    if run.insist(record.zone, "zone undo", "--name", record.label, "--yes"):
-        run.expect_done("zone undo", [each for each in run.probes_of(record.zone, record) if each.kind == "record"])
+def _find_revision(run: Run, record: Record, since: str) -> int | None:
+    """Return the entry of the history that has changed a record after a time, if there is exactly one."""
+    result = run.zone_command(record.zone, "zone history", "--name", record.label, "--hide-automated", "-o", "json")
+    entries = json.loads(result.stdout)["revisions"] if result.code == 0 else []
+    later = [each for each in entries if each["time"][:19] > since[:19]]
+    return later[0]["number"] if len(later) == 1 and not later[0]["incomplete"] else None
 
 
 @step(1.5, "restore")
