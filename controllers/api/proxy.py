@@ -12,6 +12,7 @@ from typing import Annotated, Any, Final, assert_never
 
 from pydantic import Field, ValidationError
 
+from controllers.api.meta import as_list, as_mapping
 from controllers.api.traits import traits_of
 from lib.base.model import Model
 from lib.zonemodel.records import RecordType
@@ -83,6 +84,17 @@ def is_proxied(options: Mapping[str, Any] | None, decision: ProxyDecision | None
     if declared is not None:
         return declared is True
     return decision is not None and decision.proxied
+
+
+def turns_proxy_on(name: str, value: str) -> bool:
+    """Return whether a property of the webhook protocol asks for the proxy, as it does if Cloudflare is behind a webhook."""
+    return name.endswith("proxied") and value.lower() in ("1", "t", "true")  # What Go parses as true.
+
+
+def has_proxied_property(options: Mapping[str, Any]) -> bool:
+    """Return whether the `spec.options` of a webhook RecordSet ask for the proxy."""
+    properties = map(as_mapping, as_list(options.get("providerSpecific")))
+    return any(turns_proxy_on(str(each.get("name")), str(each.get("value"))) for each in properties)
 
 
 def declare_proxy(spec: Mapping[str, Any]) -> dict[str, Any]:

@@ -60,7 +60,6 @@ from controllers.providers.shared.ownership import (
 from controllers.providers.shared.record_style import AliasRequest, RecordStyle
 from controllers.providers.shared.rules import RECORD_DELETION_RULE
 from lib.base.model import Model
-from lib.zonemodel.name import APEX
 from lib.zonemodel.records import CORE_TYPES, RecordType
 
 ID_PATTERN: Final = "^[0-9a-f]{32}$"
@@ -290,18 +289,12 @@ def build_alias(request: AliasRequest) -> dict[str, Any]:
     return {"type": RecordType.CNAME.value, **ttl, "cname": {"target": request.target}}
 
 
-def rewrites_answers(spec: Mapping[str, Any]) -> bool:
-    is_flattened = (spec["name"], spec["type"]) == (APEX, RecordType.CNAME)
-    return is_flattened or bool(spec.get("options", {}).get("proxied"))
-
-
 RECORD_STYLE: Final = RecordStyle(
     build_alias,
     min_ttl_s=MIN_TTL_S,
     max_ttl_s=MAX_TTL_S,
     automatic_ttl_options={"ttl": AutoTtl.AUTO.value},
     automatic_ttl_s=AUTO_TTL,
-    rewrites_answers=rewrites_answers,
 )
 
 

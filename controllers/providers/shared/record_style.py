@@ -52,8 +52,6 @@ class RecordStyle:
         automatic_ttl_options: The `options` that let the provider choose the TTL. A RecordSet with these options must
             not have `spec.ttl`.
         automatic_ttl_s: The number that means an automatic TTL in the provider's zone files.
-        rewrites_answers: Returns whether DNS answers differ from the values in a RecordSet's spec, as they do for a
-            record that Cloudflare proxies.
     """
 
     build_alias: Callable[[AliasRequest], dict[str, Any]] = _reject_alias
@@ -61,7 +59,6 @@ class RecordStyle:
     max_ttl_s: int = MAX_TTL_S
     automatic_ttl_options: Mapping[str, Any] = field(default_factory=dict)
     automatic_ttl_s: int | None = None
-    rewrites_answers: Callable[[Mapping[str, Any]], bool] = lambda _: False
 
     def without_automatic_ttl(self, options: Mapping[str, Any]) -> dict[str, Any]:
         """Return `options` without the options that select an automatic TTL, for a RecordSet that gets `spec.ttl`."""

@@ -11,6 +11,7 @@ import dns.name
 from pydantic import BeforeValidator, Field
 
 from controllers.api.pattern import Pattern, PatternError
+from controllers.api.proxy import turns_proxy_on
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.api import parse_payload
 from controllers.providers.shared.lifecycle.rrset import Edit, RRset, RRsetCodec
@@ -89,16 +90,12 @@ def _is_covered(name: str, entry: str) -> bool:
     return name.endswith(entry) if entry.startswith(".") else is_at_or_below(name, entry)
 
 
-_TRUE: Final = frozenset({"1", "t", "true"})
-"""What Go parses as true, in lowercase."""
-
-
 def _is_proxied(records: RRset) -> bool:
     """Recognize Cloudflare behind a webhook. A listed record set also has properties that the endpoint does not allow."""
     properties = dict(records.properties)
     if isinstance(records.raw, WireRecordSet):
         properties |= {each.name: each.value for each in records.raw.provider_specific}
-    return any(name.endswith("proxied") and value.lower() in _TRUE for name, value in properties.items())
+    return any(turns_proxy_on(name, value) for name, value in properties.items())
 
 
 class WebhookCodec(RRsetCodec):

@@ -27,12 +27,10 @@ from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import Notice, listen, omit_repeats, warn
 from dns_api.operations.output.progress import ProgressCallback
 from dns_api.operations.read.apex import is_hosted
-from dns_api.operations.read.providers import record_style
 from dns_api.operations.read.reader import CachingReader, Reader
 from dns_api.operations.read.warning_headers import defer_warnings, report_warnings
 from dns_api.operations.zones.lifecycle import ZoneRequest
 from lib.kube.client import Client
-from lib.zonemodel.name import owner_fqdn
 
 EXIT_SKIPPED: Final = 3
 MAX_PLAN_LINES: Final = 50
@@ -216,17 +214,8 @@ async def _apply_and_wait(context: WriteContext, plan: Plan, confirmed: str | No
 
 
 def _report_comparison(comparison: Comparison, imported: ProposedImport) -> int:
-    result, style = imported.result, record_style(imported.zone.spec.provider.name)
-    rewritten = {
-        (owner_fqdn(spec["name"], result.domain), spec["type"])
-        for spec in (each["spec"] for each in result.record_sets)
-        if style.rewrites_answers(spec)
-    }
-    notes = [f"{name} {kind} is not verified: the provider rewrites its answers" for name, kind in sorted(rewritten)]
-    for warning in (*comparison.warnings, *notes):
+    for warning in comparison.warnings:
         warn(warning)
-    rows = [row for row in comparison.rows if (row.desired.owner, row.desired.type) not in rewritten]
-    comparison = replace(comparison, rows=rows)
     for line in comparison.format_lines(differences=True):
         typer.echo(line)
     if comparison.is_sample:

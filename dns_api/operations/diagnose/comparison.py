@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from controllers.api.condition import PROGRAMMED, ConditionResult
+from controllers.api.observed import read_observed
 from controllers.api.record_set import RecordSet
-from controllers.api.traits import traits_of
 from controllers.core.state.parts import build_item
 from controllers.probe.answer import Answer, AnswerKind, build_question
 from controllers.probe.round import ProbeRound
@@ -20,6 +20,7 @@ from controllers.providers.external.comparison import (
     format_answer,
     format_values,
 )
+from dns_api.operations.diagnose.expectation import Match
 from dns_api.operations.input.routing import possible_answers
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
@@ -143,21 +144,25 @@ class Comparison:
 
 
 def compare(
-    probe_round: ProbeRound, claims: Sequence[RecordSet], desired: Sequence[DesiredRecordSet]
+    probe_round: ProbeRound, records: Iterable[tuple[RecordSet, DesiredRecordSet, Match]]
 ) -> Iterator[ComparisonRow]:
     """Yield a row for each record set and server."""
-    for claim, declared in zip(claims, desired, strict=True):
+    for claim, declared, match in records:
         question = build_question(claim.spec.name, claim.spec.type.code, Fqdn(probe_round.zone), probe_round.label)
         for server, received in probe_round.answers_for(question):
-            yield compare_answer(server, claim, declared, received)
+            yield compare_answer(server, claim, declared, received, match)
 
 
-def compare_answer(server: str, claim: RecordSet, declared: DesiredRecordSet, received: Answer) -> ComparisonRow:
+def compare_answer(
+    server: str, claim: RecordSet, declared: DesiredRecordSet, received: Answer, match: Match
+) -> ComparisonRow:
     expected = _expect_routed(claim, declared, received)
     answer = expected.comparable(received)
     condition = compare_records(expected, [(server, answer)], require_all=True).programmed
     is_omitted = bool(declared.values) and not expected.values
     if is_omitted and answer.outcome is AnswerKind.NO_DATA:
+        condition = PROGRAMMED
+    if match is Match.SUPERSET and answer.outcome is AnswerKind.DATA and answer.values >= expected.values:
         condition = PROGRAMMED
     return ComparisonRow(
         server,
@@ -192,7 +197,7 @@ def desired_record_set(claim: RecordSet, zone: StoredZone) -> DesiredRecordSet:
         item = build_item(claim)
         if claim.status.ttl is not None and claim.status.observed_generation == claim.meta.generation:
             item = item.model_copy(update={"ttl": claim.status.ttl})
-        traits = traits_of(zone.spec.provider.name)
-        return build_desired(item, zone.domain, joins_txt_strings=traits.joins_txt_strings)
+        observed = read_observed(claim.status.provider.data if claim.status.provider else None)
+        return build_desired(item, zone.domain, joins_txt_strings=bool(observed.split_differently))
     except ValueError as error:
         raise CommandError(f"RecordSet {claim.key}: {error}") from error

@@ -13,8 +13,7 @@ import dns.rdatatype
 
 from controllers.api.condition import ConditionResult
 from controllers.api.group import ZONE_CLASSES
-from controllers.api.proxy import is_proxied
-from controllers.api.record_set import RecordSet, is_active, parse_record_set, proxy_decision_of
+from controllers.api.record_set import RecordSet, is_active, parse_record_set
 from controllers.api.server_group import is_private
 from controllers.api.zone_class import parse_zone_class
 from controllers.probe.address import Address, ServerName
@@ -26,20 +25,21 @@ from controllers.providers.external.config import PROVIDER_NAME as EXTERNAL
 from controllers.providers.external.config import ExternalConfig
 from controllers.providers.external.parameters import ProbeSettings, evaluate_parameters
 from dns_api.operations.diagnose.comparison import Comparison, compare, desired_record_set
+from dns_api.operations.diagnose.directory import ZoneRecords
+from dns_api.operations.diagnose.expectation import Expectation, Match, expect_answers
 from dns_api.operations.diagnose.finding import Status
 from dns_api.operations.diagnose.observation import ZoneObservation
 from dns_api.operations.diagnose.observer import Observer
 from dns_api.operations.diagnose.rules import evaluate
 from dns_api.operations.diagnose.rules.servers import CHECK as SERVERS
 from dns_api.operations.diagnose.zone_servers import Target, Verdict, ZoneServers
-from dns_api.operations.input.routing import members_of, routing_of
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.notices import warn
 from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.connection import RFC2136
 from dns_api.operations.read.objects import StoredZone, parse_each
 from dns_api.operations.read.reader import Reader, fetch_zone
-from dns_api.operations.read.store import list_records
+from dns_api.operations.read.store import Record, list_records
 from dns_api.operations.read.switches import explain_disabled_provider
 from lib.base.text import format_list
 from lib.kube.client import Client
@@ -47,9 +47,9 @@ from lib.kube.errors import NotFound
 from lib.kube.objects import Manifest, ObjectKey
 from lib.zonemodel.hosted_zone import GROUP as HOSTED
 from lib.zonemodel.name import Fqdn
-from lib.zonemodel.records import RecordBodies
 
 MAX_LISTED_SERVERS: Final = 16
+MAX_LISTED_RECORDS: Final = 5
 IMPORT_SAMPLE_SIZE: Final = 100
 
 
@@ -85,24 +85,13 @@ class _CountingClient:
         return reply
 
 
-def _has_chosen_proxy(claim: RecordSet) -> bool:
-    """Return whether the provider proxies a RecordSet that does not ask for it, so that answers differ from its values."""
-    return is_proxied(None, proxy_decision_of(claim))
-
-
-def _warn_about_unknown_values(zone: StoredZone, claims: Sequence[RecordSet]) -> Iterator[str]:
-    if proxied := [str(claim.key) for claim in claims if _has_chosen_proxy(claim)]:
-        yield f"not verified, because the proxy answers with its own addresses: {format_list(proxied, 3)}"
-    if unknown := [str(claim.key) for claim in claims if not has_body(claim)]:
-        subject = f"RecordSet {unknown[0]} is" if len(unknown) == 1 else f"RecordSets {format_list(unknown, 3)} are"
-        reason = "the provider derives its records from spec.options, so the expected values are unknown"
-        yield f"{subject} not verified: {reason}"
-    if zone.spec.provider.name == HOSTED:
-        return
-    for claim in filter(has_body, claims):
-        if members_of(routing_of(claim.spec.dump())):
-            consequence = "answers from aliases and other writers' members differ"
-            yield f"RecordSet {claim.key} has a Route 53 routing policy, so {consequence}"
+def _warn_about_uncompared(expectations: Sequence[tuple[Record, Expectation]]) -> Iterator[str]:
+    by_reason: dict[str, list[str]] = {}
+    for record, expectation in expectations:
+        if expectation.match is Match.NONE:
+            by_reason.setdefault(expectation.reason, []).append(str(record))
+    for reason, names in by_reason.items():
+        yield f"not verified, because {reason}: {format_list(names, MAX_LISTED_RECORDS)}"
 
 
 async def verify_zone(
@@ -114,10 +103,16 @@ async def verify_zone(
         warn(f"changes are not published, because {problem}")
     listed = await reader.list_record_sets([zone.key], complete=True)
     selected = sample_record_sets(listed, request.written) if request.is_import else listed
-    published = _select_published(selected)
-    claims = [each for each in published if has_body(each) and not _has_chosen_proxy(each)]
-    desired = [desired_record_set(claim, zone) for claim in claims]
     records = await list_records(reader.client, [zone], reader.namespace, listed)
+    zone_records, by_key = ZoneRecords(zone, records), {each.key: each for each in records}
+    published = _select_published(selected)
+    expectations = [(by_key[each.key], expect_answers(by_key[each.key], zone_records)) for each in published]
+    compared = [
+        (claim, desired_record_set(claim, zone), expectation.match)
+        for claim, (_, expectation) in zip(published, expectations, strict=True)
+        if expectation.match is not Match.NONE
+    ]
+    claims = [claim for claim, _, _ in compared]
     observer = await Observer.open(reader, request.system_namespace, [zone], records)
 
     plan = await _build_probe_plan(reader.client, zone, claims, request)
@@ -132,10 +127,8 @@ async def verify_zone(
         message = f"no name servers found for {zone.domain}; specify one with --server"
         raise CommandError("\n  ".join([message, *map(str, servers.unasked), *found.errors]))
 
-    warnings = [*_warn_about_unknown_values(zone, published), *_warn_about_unasked(servers, found)]
-    comparison = Comparison(
-        found, list(compare(found, claims, desired)), warnings, is_sample=len(selected) < len(listed)
-    )
+    warnings = [*_warn_about_uncompared(expectations), *_warn_about_unasked(servers, found)]
+    comparison = Comparison(found, list(compare(found, compared)), warnings, is_sample=len(selected) < len(listed))
     if request.servers:  # They need not have the same primary, as when a zone is about to move.
         return comparison
     if not servers.targets:
@@ -245,8 +238,3 @@ async def _get_class_settings(client: Client, zone: StoredZone) -> ProbeSettings
     if isinstance(settings, ConditionResult):
         raise CommandError(f"ZoneClass {key}: {settings.message}")
     return settings
-
-
-def has_body(claim: RecordSet) -> bool:
-    """Return whether the RecordSet has record data. Provider aliases do not."""
-    return any(getattr(claim.spec, name) is not None for name in RecordBodies.model_fields)

@@ -17,6 +17,7 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABE
 from controllers.api.group import DESCRIPTION, FALLBACK_ANNOTATION, HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.managed_by import find_tool
 from controllers.api.meta import as_mapping
+from controllers.api.observed import Observed, read_observed
 from controllers.api.proxy import ProxyDecision, declare_proxy, is_proxied, read_proxy_decision
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
@@ -356,7 +357,15 @@ class Record(StoredRecordSet):
     @property
     def proxy_decision(self) -> ProxyDecision | None:
         """The proxy setting that the provider has chosen, because `spec.options` has none."""
-        return read_proxy_decision(as_mapping(as_mapping(self.manifest.get("status")).get("provider")).get("data"))
+        return read_proxy_decision(self._provider_data)
+
+    @property
+    def observed(self) -> Observed:
+        return read_observed(self._provider_data)
+
+    @property
+    def _provider_data(self) -> Mapping[str, Any]:
+        return as_mapping(as_mapping(as_mapping(self.manifest.get("status")).get("provider")).get("data"))
 
     def with_declared_proxy(self) -> Record:
         """Return a record that stays proxied if it is created again, without the status that has the decision."""

@@ -136,18 +136,15 @@ def test_route53_alias_is_skipped_with_a_warning(cli: Cli, up: Up, domain: str) 
     )
     result = cli.run("verify", "alias-zone", "-s", address(up), "--timeout", "1")
     assert result.code == 1
-    message = "the provider derives its records from spec.options, so the expected values are unknown"
+    warning = f"warning: not verified, because the provider derives the records from spec.options: {domain} A"
     provider_off, skipped = result.stderr.splitlines()
     assert "dns-api up --route53" in provider_off
-    assert skipped == f"warning: RecordSet {cli.namespace}/aliased is not verified: {message}"
+    assert skipped == warning
     assert rows(result.stdout)[1] == [address(up), f"www.{domain}", "A", "lame", "192.0.2.7", "REFUSED"]
     assert result.stdout.splitlines()[-1] == "1 answer from 1 server: 0 matched, 1 failed"
     cli.ok("delete", "rrset/plain")
     result = cli.run("verify", "alias-zone", "-s", address(up), "--timeout", "1")
-    assert (result.code, result.stderr) == (
-        0,
-        f"{provider_off}\nwarning: RecordSet {cli.namespace}/aliased is not verified: {message}\n",
-    )
+    assert (result.code, result.stderr) == (0, f"{provider_off}\n{warning}\n")
 
 
 def test_verify_and_withdrawal_commands_are_registered() -> None:

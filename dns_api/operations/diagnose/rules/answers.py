@@ -12,6 +12,7 @@ from controllers.api.traits import traits_of
 from controllers.providers.external.comparison import format_answer, format_values
 from dns_api.operations.diagnose.comparison import compare_answer, desired_record_set
 from dns_api.operations.diagnose.directory import ZoneRecords, advise, owner_of
+from dns_api.operations.diagnose.expectation import Match, expect_answers
 from dns_api.operations.diagnose.finding import Finding, Status
 from dns_api.operations.diagnose.observation import NEGATIVE, Answers, Chain, Lookup, data_of, is_usable
 from dns_api.operations.diagnose.runbook import explain_status
@@ -85,13 +86,18 @@ def answers_match_records(lookup: Lookup) -> Iterator[Finding]:
 def _find_drift(lookup: Lookup, record: Record, by_server: Mapping[str, Answers]) -> Finding | None:
     """Report the first server whose answer is not that of a live record."""
     zone = lookup.zone
-    if zone is None or record.status is not ObjectStatus.LIVE or not _is_predictable(zone, record, lookup.name):
+    if zone is None or record.status is not ObjectStatus.LIVE or not _answers_for(zone, record, lookup.name):
+        return None
+    match = expect_answers(record, zone).match
+    if match is Match.NONE:
         return None
     claim = record.parsed
     declared = desired_record_set(claim, zone.zone)
     for server, answers in by_server.items():
         answer = answers.get(record.type)
-        if answer is None or not answer.outcome.is_answer or compare_answer(server, claim, declared, answer).matches:
+        if answer is None or not answer.outcome.is_answer:
+            continue
+        if compare_answer(server, claim, declared, answer, match).matches:
             continue
         message = f"{server} answers {format_answer(answer)} for {lookup.name} {record.type}"
         message += f" instead of {format_values(declared.values)}"
@@ -169,17 +175,9 @@ def format_data(data: Mapping[str, frozenset[str]]) -> str:
     return " and ".join(f"{kind} {format_values(values)}" for kind, values in data.items())
 
 
-def has_fixed_values(record: Record) -> bool:
-    return bool(record.values) and not record.options and not record.is_proxied
-
-
-def _is_predictable(zone: ZoneRecords, record: Record, name: str) -> bool:
-    """Return whether the RecordSet says what servers answer for a name."""
-    if not record.values or (record.fqdn != name and (record.type == "DNAME" or not zone.is_complete)):
-        return False
-    # Other providers can proxy a name, flatten a CNAME at the apex, or mix in the members of other writers.
-    is_flattened = record.type == "CNAME" and record.fqdn == zone.domain
-    return is_hosted(zone.zone) or (has_fixed_values(record) and not is_flattened)
+def _answers_for(zone: ZoneRecords, record: Record, name: str) -> bool:
+    """Return whether a record certainly answers for a name. A record that dns-api does not know can hide a wildcard."""
+    return record.fqdn == name or (record.type != "DNAME" and zone.is_complete)
 
 
 def _advise_drift(zone: ZoneRecords) -> str:

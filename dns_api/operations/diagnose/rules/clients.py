@@ -9,9 +9,11 @@ from controllers.probe.address import Address
 from controllers.probe.answer import Answer, AnswerKind
 from controllers.providers.external.comparison import format_values
 from dns_api.operations.diagnose.directory import advise
+from dns_api.operations.diagnose.expectation import Match, expect_answers
 from dns_api.operations.diagnose.finding import Finding, Status
 from dns_api.operations.diagnose.observation import ClientAnswers, Lookup
-from dns_api.operations.diagnose.rules.answers import has_fixed_values, summarize
+from dns_api.operations.diagnose.rules.answers import summarize
+from dns_api.operations.input.routing import routing_of
 from dns_api.operations.read.apex import is_hosted
 from lib.zonemodel.chain import ADDRESS_TYPES
 
@@ -57,8 +59,16 @@ def needs_forwarding(seen: ClientAnswers) -> bool:
 
 
 def _is_expected(seen: ClientAnswers, answer: Answer) -> bool:
-    is_fixed = all(each.records and all(map(has_fixed_values, each.records)) for each in seen.chain.lookups)
+    is_fixed = all(map(_has_fixed_values, seen.chain.lookups))
     return answer.values == seen.chain.end.data[seen.kind] if is_fixed else bool(answer.values)
+
+
+def _has_fixed_values(lookup: Lookup) -> bool:
+    """Return whether every client gets the same answer for a name. With routing, each may get other values."""
+    zone = lookup.zone
+    if zone is None or not lookup.records or any(routing_of(each.manifest["spec"]) for each in lookup.records):
+        return False
+    return all(expect_answers(each, zone).match is not Match.NONE for each in lookup.records)
 
 
 def _advise_resolver(seen: ClientAnswers, answer: Answer) -> str:

@@ -504,8 +504,9 @@ async def test_without_strict_the_importable_records_are_written(api: FakeApi, r
     assert len(stored(api, "RecordSet")) == 1
 
 
-@pytest.mark.parametrize(("provider", "expected"), [("route53", '"a" "b"'), ("cloudflare", "ab")])
-def test_verification_expects_joined_text_only_where_the_provider_joins_it(provider: str, expected: str) -> None:
-    claim = parse_record_set(record_set("key", {"name": "key", "type": "TXT", "ttl": 60, "rdata": ['"a" "b"']}))
-    at_provider = parsed_zone(provider={"name": f"{provider}.dns.appthrust.io", "version": "v1alpha1"})
+@pytest.mark.parametrize(("observed", "expected"), [({}, '"a" "b"'), ({"splitDifferently": True}, "ab")])
+def test_verification_expects_joined_text_only_where_the_provider_kept_it(observed: object, expected: str) -> None:
+    manifest = record_set("key", {"name": "key", "type": "TXT", "ttl": 60, "rdata": ['"a" "b"']})
+    claim = parse_record_set(manifest | {"status": {"provider": {"data": {"observed": observed}}}})
+    at_provider = parsed_zone(provider={"name": "cloudflare.dns.appthrust.io", "version": "v1alpha1"})
     assert desired_record_set(claim, at_provider).values == {expected}
