@@ -81,6 +81,8 @@ KEEP_RECORDS: Final = f"{GROUP}/keep-records"
 The value must be the Zone's UID. Set the annotation before deleting the Zone, or the deletion of the records may begin.
 The Zone then disappears without waiting for hand-written RecordSets to be deleted. A hosted zone is no longer served
 afterwards, even with this annotation.
+
+On a RecordSet, with its UID, the annotation does the same for that RecordSet's records. See `controllers.api.release`.
 """
 DELETED_BY_ANNOTATION: Final = f"{GROUP}/deleted-by"
 """The annotation in which a client names itself just before it deletes a RecordSet.

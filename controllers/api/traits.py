@@ -62,6 +62,7 @@ class ProviderTraits:
         has_only_declared_records: Whether a primary zone has no records except those that dns-api objects declare.
         is_written_by_hand: Whether the provider only observes a zone, and an operator makes each change.
         reports_owned_records: Whether an item's status shows if the provider has records for that item.
+        releases_records: Whether the provider honors `declared.kept`, and so can give up records without deleting them.
         confirms_serving: Whether the Programmed condition says when the name servers serve a change.
         has_automatic_ttl: Whether `options.ttl: Auto` lets the provider choose the TTL.
         has_proxy: Whether `options.proxied` puts a proxy in front of a name, or None if that is unknown.
@@ -83,6 +84,7 @@ class ProviderTraits:
     has_only_declared_records: bool = False
     is_written_by_hand: bool = False
     reports_owned_records: bool = True
+    releases_records: bool = False
     confirms_serving: bool = False
     has_automatic_ttl: bool = False
     has_proxy: bool | None = None
@@ -110,6 +112,7 @@ TRAITS: Final[Mapping[str, ProviderTraits]] = MappingProxyType(
             setting_scopes=frozenset({SettingScope.ALIASES, SettingScope.WEIGHTS}),
         ),
         f"route53.{GROUP}": ProviderTraits(
+            releases_records=True,
             creates_zones=True,
             is_cloud=True,
             has_proxy=False,
@@ -117,6 +120,7 @@ TRAITS: Final[Mapping[str, ProviderTraits]] = MappingProxyType(
             setting_scopes=_ALL_FEATURES | {SettingScope.ROUTE53},
         ),
         f"cloudflare.{GROUP}": ProviderTraits(
+            releases_records=True,
             creates_zones=True,
             is_cloud=True,
             has_automatic_ttl=True,
@@ -127,6 +131,7 @@ TRAITS: Final[Mapping[str, ProviderTraits]] = MappingProxyType(
             setting_scopes=frozenset({SettingScope.CLOUDFLARE}),
         ),
         f"rfc2136.{GROUP}": ProviderTraits(
+            releases_records=True,
             creates_zones=False,
             may_shadow_delegation=True,
             reports_glue=True,
@@ -136,6 +141,7 @@ TRAITS: Final[Mapping[str, ProviderTraits]] = MappingProxyType(
             setting_scopes=frozenset(),
         ),
         f"webhook.{GROUP}": ProviderTraits(
+            releases_records=True,
             creates_zones=False,
             has_proxy=False,
             aliases=Aliases.NONE,

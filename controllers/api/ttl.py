@@ -10,6 +10,7 @@ from typing import Annotated, Any, Final
 
 from pydantic import Field, ValidationError
 
+from controllers.api.release import AdoptionData
 from controllers.api.zone_class import ZoneClass
 from lib.base.model import Model
 from lib.zonemodel.records import MAX_TTL_S
@@ -48,7 +49,7 @@ class TtlAdjustment(Model):
     ] = None
 
 
-class TtlData(Model):
+class ObservedRecords(AdoptionData):
     """Observed state of the records."""
 
     ttl_adjustment: Annotated[TtlAdjustment | None, Field(description="Set if the service has changed the TTL.")] = None

@@ -82,6 +82,7 @@ class RecordChange(Model):
         disabled: Whether the records were deleted because the RecordSet was disabled, while the object was kept.
         proxied: Whether the deleted records had a proxy that the provider had chosen, so that `old` does not show it.
         adopts: Whether the new RecordSet asked to take over records that the provider already had.
+        released: Whether the deleted RecordSet has left its records at the provider.
         incidental: Whether nobody has edited the RecordSet, as when a fallback takes over or gives way.
         subject: The name and type of the RecordSet, if `old` and `new` are both absent.
     """
@@ -97,6 +98,7 @@ class RecordChange(Model):
     disabled: bool | None = None
     proxied: bool | None = None
     adopts: bool | None = None
+    released: bool | None = None
     incidental: bool | None = None
     subject: Content | None = None
     before: Declaration | None = None

@@ -33,6 +33,7 @@ from controllers.api.ownership import OwnershipStatus
 from controllers.api.proxy import PROXY, ProxyDecision, read_proxy_decision
 from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
+from controllers.api.release import ADOPTION_OUTCOME
 from controllers.api.routing import HEALTH
 from controllers.api.server_group import PRIVATE_GROUP, group_of_class, is_private
 from controllers.api.traits import traits_of
@@ -218,6 +219,10 @@ class Declared(Model):
         bool | None,
         Field(description="Whether the source gave up the name, so that any tenant may take over retained records."),
     ] = None
+    kept: Annotated[
+        bool | None,
+        Field(description="Whether a deletion leaves the records at the provider, which then no longer owns them."),
+    ] = None
     http: Annotated[
         bool | None,
         Field(description="Whether the source serves HTTP, so that a new name inherits a wildcard's proxy."),
@@ -278,6 +283,10 @@ class UnitRecordSet(RecordBodies):
     @property
     def released(self) -> bool:
         return self.declared is not None and bool(self.declared.released)
+
+    @property
+    def kept(self) -> bool:
+        return self.declared is not None and bool(self.declared.kept)
 
     @property
     def is_http(self) -> bool:
@@ -428,7 +437,7 @@ class UnitRecordSetStatus(CompactModel):
         if self.provider is None:
             return False
         # A provider can report health checks, a TTL adjustment and a proxy setting for an item that has no records.
-        about_records = (self.provider.data or {}).keys() - {HEALTH, TTL_ADJUSTMENT, PROXY}
+        about_records = (self.provider.data or {}).keys() - {HEALTH, TTL_ADJUSTMENT, PROXY, ADOPTION_OUTCOME}
         return bool(self.provider.state or about_records)
 
     @property

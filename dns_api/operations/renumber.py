@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -39,8 +40,14 @@ from lib.kube.objects import Manifest, ObjectKey
 from lib.zonemodel.name import is_at_or_below
 from lib.zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
 from lib.zonemodel.records.address import format_address
+from lib.zonemodel.records.rdata import format_rdata, parse_rdata
+from lib.zonemodel.records.txt import TEXT_TYPES, encode_text, join_strings
 
 FIELD_MANAGER: Final = "dns-api-replace"
+_SPF_VERSION: Final = re.compile(rb"v=spf1(?: |$)", re.IGNORECASE)
+_SPF_NETWORK: Final = re.compile(rb"(?<= )([-+?~]?ip[46]:)([0-9a-f:.]+)(/[0-9]{1,3})?(?= |$)", re.IGNORECASE)
+_HINT: Final = re.compile(r'"(?:[^"\\]|\\.)*"|(?<= )(ipv[46]hint)="([^"]*)"')
+"""Matches other quoted values too, so that text inside them is not taken for a hint."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -204,11 +211,24 @@ class _Planner:
         if address is not None and address in self._mapping.old:
             return self._move_pointer(record, self._mapping.move(address))
         if record.type not in ADDRESSES:
-            raise _needs_manual_edit("the address is part of a longer value")
+            return [Change(record, self._renumber_within(record))]
         spec = _renumber_spec(record, self._mapping)
         if spec == record.manifest["spec"]:
             raise _needs_manual_edit("the address is in its health check")
         return [Change(record, Record(record.manifest | {"spec": spec}, record.domain, record.owner))]
+
+    def _renumber_within(self, record: Record) -> Record:
+        """Replace the addresses in SPF policies or address hints. Any other mention of one is left to the user."""
+        rdatas = [_renumber_rdata(record.type, each, self._mapping) for each in record.rdatas]
+        leftover = _needs_manual_edit("the address is part of a wider network or a longer value")
+        if rdatas == list(record.rdatas) or routing_of(record.manifest["spec"]):
+            raise leftover
+        new = Record(
+            record.manifest | {"spec": _with_rdatas(record.manifest["spec"], rdatas)}, record.domain, record.owner
+        )
+        if self._mapping.affects(networks_of(new)):
+            self._skip(record, leftover)
+        return new
 
     def _move_pointer(self, record: Record, address: Address) -> list[Change]:
         if record.type is not RecordType.PTR:
@@ -347,8 +367,45 @@ def _renumber_spec(record: Record, mapping: Renumbering) -> Manifest:
     moved = list(dict.fromkeys(map(mapping.move, addresses)))
     if moved == addresses:
         return spec
+    return _with_rdatas(spec, [each.packed for each in moved])
+
+
+def _with_rdatas(spec: Manifest, rdatas: Sequence[bytes]) -> Manifest:
     others = {name: value for name, value in spec.items() if name not in BODY_FIELDS}
-    return others | dict(decode_rrset(record.type, [each.packed for each in moved]))
+    return others | dict(decode_rrset(RecordType(spec["type"]), rdatas))
+
+
+def _renumber_rdata(kind: RecordType, rdata: bytes, mapping: Renumbering) -> bytes:
+    def move_hints(match: re.Match[str]) -> str:
+        return (
+            f'{match[1]}="{",".join(dict.fromkeys(map(mapping.move_text, match[2].split(","))))}"'
+            if match[1]
+            else match[0]
+        )
+
+    if kind in TEXT_TYPES:
+        return _renumber_spf(rdata, mapping)
+    if kind not in ("HTTPS", "SVCB"):
+        return rdata
+    text = format_rdata(kind.code, rdata)
+    moved = _HINT.sub(move_hints, text)
+    return rdata if moved == text else parse_rdata(kind.code, moved)
+
+
+def _renumber_spf(rdata: bytes, mapping: Renumbering) -> bytes:
+    """Replace the ip4 and ip6 mechanisms that lie within the old network. A wider one may cover other senders."""
+
+    def move(match: re.Match[bytes]) -> bytes:
+        address, length = match[2].decode(), (match[3] or b"").decode()
+        with suppress(ValueError):
+            if ip_network(address + length, strict=False).prefixlen >= mapping.old.prefixlen:
+                return match[1] + (mapping.move_text(address) + length).encode()
+        return match[0]
+
+    policy = join_strings(rdata)
+    moved = _SPF_NETWORK.sub(move, policy) if _SPF_VERSION.match(policy) else policy
+    # SPF reads the strings of a record as one text (RFC 7208 section 3.3), so they can be divided anew.
+    return rdata if moved == policy else encode_text(moved)
 
 
 def _renumber_routing(routing: Mapping[str, Any], mapping: Renumbering) -> Manifest:

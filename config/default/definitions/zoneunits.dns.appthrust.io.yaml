@@ -730,6 +730,9 @@ spec:
                         released:
                           type: boolean
                           description: Whether the source gave up the name, so that any tenant may take over retained records.
+                        kept:
+                          type: boolean
+                          description: Whether a deletion leaves the records at the provider, which then no longer owns them.
                         http:
                           type: boolean
                           description: Whether the source serves HTTP, so that a new name inherits a wildcard's proxy.

@@ -102,6 +102,7 @@ class Observer:
             disabled=is_disabled or None,
             proxied=(new is None and _has_chosen_proxy(claim)) or None,
             adopts=bool(old is None and not source and item and item.adoption) or None,
+            released=bool(new is None and item and item.kept) or None,
             incidental=is_incidental or None,
             before=_declare(meta, has_labels=is_local) if not (source or new or is_disabled) and meta.uid else None,
             after=_declare(meta) if not (source or old) else None,
@@ -128,8 +129,8 @@ class Observer:
         if not (has_content or has_notes):
             return None
 
-        before = old and _declare(old.meta, has_labels=new is None, hidden=old if has_content else None)
-        after = new and _declare(new.meta, hidden=new if has_content and is_hidden else None)
+        before = _declare(old.meta, has_labels=new is None, hidden=old if has_content else None) if old else None
+        after = _declare(new.meta, hidden=new if has_content and is_hidden else None) if new else None
         write = DELETION if new is None else str(new.meta.generation) if is_edited else NOTES
         stamp = read_stamp(latest.meta.annotations)
         is_stale = write == NOTES and old is not None and stamp == read_stamp(old.meta.annotations)
@@ -190,12 +191,14 @@ def _notes(claim: RecordSet) -> dict[str, str]:
 
 
 def _declare(meta: ObjectMeta, *, has_labels: bool = False, hidden: RecordSet | None = None) -> Declaration:
-    content = hidden and hidden.spec.model_dump(mode="json", by_alias=True, exclude_none=True, include=CONTENT_FIELDS)
+    content = None
+    if hidden is not None:
+        content = hidden.spec.model_dump(mode="json", by_alias=True, exclude_none=True, include=CONTENT_FIELDS)
     return Declaration(
         notes=notes_in(meta.annotations) or None,
         labels=dict(meta.labels) if has_labels and meta.labels else None,
         unpublished=content,
-        disabled=(hidden and hidden.spec.disabled) or None,
+        disabled=(hidden is not None and hidden.spec.disabled) or None,
     )
 
 

@@ -37,6 +37,7 @@ from controllers.core.state.parts import (
     with_minimum_ttl,
 )
 from controllers.core.state.places import find_failure
+from controllers.core.state.release import with_release_request
 from lib.kube.objects import ObjectKey, ObjectMeta
 from lib.zonemodel.name import APEX
 from lib.zonemodel.records import RecordBodies, RecordType
@@ -219,6 +220,8 @@ def plan_items(
         if stored.is_deleted(key):
             continue
         followed = _follow(item, copies.get(key), stored, adoption)
+        if followed.deletion_requested and not item.deletion_requested and (claim := find_claim(key)):
+            followed = with_release_request(followed, claim, claim.spec.provider.name)
         items[key] = _mark_disabled(followed, find_claim(key)) if followed.deletion_requested else followed
     for key, copy in copies.items():
         if key in stored.items or isinstance(copy, ConditionResult):

@@ -28,6 +28,7 @@ from controllers.core.providercontract.conversion import ConversionOutcome, Conv
 from controllers.core.state.inputs import ZoneInputs, contracts_of, place_revision
 from controllers.core.state.name_servers import name_server_names
 from controllers.core.state.parts import ClaimResult, MergedZoneUnit, build_item, with_minimum_ttl
+from controllers.core.state.release import asks_to_keep_records, with_release_request
 from controllers.core.zoneunit.progress import WriteProgress
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import ancestors
@@ -210,6 +211,7 @@ class CompositionCache:
             if isinstance(resolved, Converted):
                 item = build_item(in_terms_of(zone, claim), resolved.payloads, inputs.tenant_of(claim))
                 item = with_adoption_right(item, claim, zone, inputs)
+                item = with_release_request(item, claim, zone.spec.provider.name)
                 entry.result = with_minimum_ttl(item, minimum_ttl_s(inputs.zone_class))
             else:
                 entry.result = resolved
@@ -342,6 +344,7 @@ def _affected_by_delegations(
 def _is_entry_valid(entry: _CacheEntry, claim: RecordSet, labels: _Labels, tenant_labels: _Labels) -> bool:
     same = entry.claim is claim or _same_spec_and_labels(entry.claim, claim)
     same = same and (HTTP_ANNOTATION in entry.claim.meta.annotations) == (HTTP_ANNOTATION in claim.meta.annotations)
+    same = same and asks_to_keep_records(entry.claim) == asks_to_keep_records(claim)
     return same and (entry.labels, entry.tenant_labels) == (labels, tenant_labels)
 
 

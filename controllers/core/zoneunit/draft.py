@@ -16,6 +16,7 @@ from controllers.core.declaration.refused import RefusedItems
 from controllers.core.providercontract.conversion import Converted
 from controllers.core.state.inputs import ZoneInputs
 from controllers.core.state.parts import MergedZoneUnit
+from controllers.core.state.release import with_release_request
 from controllers.core.withdrawal.inventory import EMPTY_INVENTORY, WithdrawalInventory
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.guard import GuardedChangeSet
@@ -136,6 +137,8 @@ class Draft:
         requested = with_deletion_request(self.items[key], self.stored.results.get(key))
         if claim is not None and self._is_given_up(claim):
             requested = with_released(requested, released=True)
+        if claim is not None and self.inputs.zone is not None and not self.items[key].deletion_requested:
+            requested = with_release_request(requested, claim, self.inputs.zone.spec.provider.name)
         self.items[key] = with_disabled(requested, disabled=is_disabled)
 
     def _is_given_up(self, claim: RecordSet) -> bool:

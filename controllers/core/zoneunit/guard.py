@@ -156,7 +156,7 @@ def find_changes(
     changes = []
     for key in keys_to_compare(current.items, desired):
         old, new = current.items[key], desired.get(key)
-        if new is old or old.deletion_requested:
+        if new is old or old.deletion_requested or (new is not None and new.deletion_requested and new.kept):
             continue
         if new is None or new.deletion_requested:
             action = GuardedAction.DELETE

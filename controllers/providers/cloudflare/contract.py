@@ -38,6 +38,7 @@ from controllers.api.provider import (
     payload_schema,
 )
 from controllers.api.proxy import PROXIABLE_TYPES, ProxyDecision
+from controllers.api.release import AdoptionData
 from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.cloudflare.codec import AUTO_TTL, CODECS, is_valid_id, normalize_tag
@@ -188,7 +189,7 @@ class RecordInfo(Model):
     id: Annotated[str, Field(pattern=ID_PATTERN, description="Identifier of the record, to be used in spec.adoption.")]
 
 
-class RecordSetData(Model):
+class RecordSetData(AdoptionData):
     """Observed state of the Cloudflare records."""
 
     records: Annotated[

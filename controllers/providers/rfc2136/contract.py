@@ -26,7 +26,7 @@ from controllers.api.provider import (
     empty_payload_schema,
     payload_schema,
 )
-from controllers.api.ttl import TtlData
+from controllers.api.ttl import ObservedRecords
 from controllers.probe.address import parse_server
 from controllers.providers.rfc2136.config import BINDING, GROUP
 from controllers.providers.rfc2136.identity.resource import RFC2136_IDENTITIES
@@ -101,7 +101,7 @@ def provider_manifest() -> dict[str, Any]:
                 extended_types=(ALL_TYPES,),
                 schemas=RecordSetSchemas(
                     adoption=payload_schema(RecordAdoption, "Adoption of an existing record set."),
-                    status_provider_data=payload_schema(TtlData, "Observed state of the records."),
+                    status_provider_data=payload_schema(ObservedRecords, "Observed state of the records."),
                 ),
             )
         ),

@@ -39,7 +39,7 @@ from controllers.api.provider import (
     payload_schema,
 )
 from controllers.api.routing import ROUTING
-from controllers.api.ttl import TtlData
+from controllers.api.ttl import ObservedRecords
 from controllers.api.zone_unit import UnitZone
 from controllers.core.providercontract.field import format_errors
 from controllers.providers.route53.codec import CODECS
@@ -557,7 +557,7 @@ def provider_manifest() -> dict[str, Any]:
                 schemas=RecordSetSchemas(
                     options=payload_schema(Options, "Route 53 settings of the record set."),
                     adoption=payload_schema(RecordAdoption, "Adoption of an existing record set."),
-                    status_provider_data=payload_schema(TtlData, "Observed state of the records."),
+                    status_provider_data=payload_schema(ObservedRecords, "Observed state of the records."),
                 ),
                 validation_rules=RECORD_SET_RULES,
                 disable_validations=tuple(

@@ -31,7 +31,7 @@ from controllers.api.provider import (
     empty_payload_schema,
     payload_schema,
 )
-from controllers.api.ttl import TtlData
+from controllers.api.ttl import ObservedRecords
 from controllers.providers.shared.api import ExistingZoneParameters, Payload, RecordAdoption, parse_payload
 from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.ownership import (
@@ -124,7 +124,7 @@ def provider_manifest() -> dict[str, Any]:
                 schemas=RecordSetSchemas(
                     options=payload_schema(Options, "Settings of a RecordSet at a webhook."),
                     adoption=payload_schema(RecordAdoption, "Adoption of an existing record set."),
-                    status_provider_data=payload_schema(TtlData, "Observed state of the records."),
+                    status_provider_data=payload_schema(ObservedRecords, "Observed state of the records."),
                 ),
             )
         ),

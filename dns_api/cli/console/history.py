@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.pages import paginate
 from dns_api.cli.console.review import Dialog, review_change
-from dns_api.cli.console.server import Page, Redirect, Request, zone_path
+from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.history.entries import compare_change, select_entries
 from dns_api.operations.history.reading import read_visible_history
 from dns_api.operations.history.rollback import RollBack, propose_rollback

@@ -17,6 +17,7 @@ from controllers.api.action import DELETION
 from controllers.api.condition import Reason
 from controllers.api.group import (
     DELETED_BY_ANNOTATION,
+    KEEP_RECORDS,
     RECORD_SETS,
     with_core_finalizer,
 )
@@ -169,15 +170,19 @@ async def _rebase(client: Client, record: Record, old: Record) -> Record | None:
 
 async def _delete(client: Client, record: Record, manager: str | None, *, dry_run: bool) -> None:
     key, version = record.key._asdict(), record.meta.resource_version
+    if KEEP_RECORDS in record.meta.annotations and not dry_run:  # An undo was interrupted before it could release them.
+        patch = {"metadata": {"resourceVersion": version, "annotations": {KEEP_RECORDS: None}}}
+        record = replace(record, manifest=await client.patch_merge(RECORD_SETS, patch, **key))
+        version = record.meta.resource_version
     if manager and not dry_run:
         # The annotations only serve the zone's history. If they cannot be set, delete anyway.
         with suppress(Forbidden, Invalid, NotFound):
-            version = parse_meta(await _announce_deletion(client, record, manager)).resource_version
+            version = parse_meta(await announce_deletion(client, record, manager)).resource_version
     with suppress(NotFound):
         await client.delete(RECORD_SETS, **key, resource_version=version, dry_run=dry_run)
 
 
-async def _announce_deletion(client: Client, record: Record, manager: str) -> Manifest:
+async def announce_deletion(client: Client, record: Record, manager: str) -> Manifest:
     """Note who is about to delete a RecordSet, and in which action. Kubernetes records neither."""
 
     async def annotate(annotations: dict[str, str]) -> Manifest:

@@ -99,7 +99,7 @@ def verb_of(change: RecordChange) -> str:
     if not change.is_published:
         return "created" if change.before is None else "deleted" if change.after is None else "changed"
     if change.new is None:
-        return "disabled" if change.disabled else "deleted"
+        return "disabled" if change.disabled else "released" if change.released else "deleted"
     if change.old is not None:
         return "changed"
     return "enabled" if change.before and change.before.disabled else "created"

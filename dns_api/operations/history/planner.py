@@ -157,6 +157,8 @@ class Planner:
             key = key._replace(name=f"{key.name}-{self._revision}")
         ref = {"name": zone.key.name} if key.namespace == zone.key.namespace else zone.key._asdict()
         spec = {"zoneRef": ref, "provider": zone.spec.provider.dump(), **target}
+        if state.is_released:
+            spec["adoption"] = {"enabled": True, "match": "Any" if state.was_edited else "Exact"}
         metadata = key._asdict() | ({"labels": dict(state.labels)} if state.labels else {})
         manifest = {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": spec}
         record = _with_notes(Record(manifest, zone.domain), state.notes).with_disabled(state.disabled)

@@ -56,6 +56,12 @@ class History:
         """The actions, in the order in which they ended."""
         return group_entries(self.revisions)
 
+    @cached_property
+    def released(self) -> set[ObjectKey]:
+        """The RecordSets whose latest change has released their records."""
+        last = {change.key: change for each in self.revisions for change in each.changes if change.is_published}
+        return {key for key, change in last.items() if change.released}
+
     def disabled_at(self, revision: int) -> set[ObjectKey]:
         """Return the RecordSets whose last change up to `revision` disabled them."""
         changes = (change for each in self.revisions if each.number <= revision for change in each.changes)

@@ -18,6 +18,7 @@ from dns_api.operations.change.records import Change, check_changes
 from dns_api.operations.change.steps import WriteRecords, split_phases
 from dns_api.operations.history.planner import Planner
 from dns_api.operations.history.reading import History, read_history
+from dns_api.operations.history.release import ReleaseRecords, find_adoptions
 from dns_api.operations.history.targets import Target, rewind
 from dns_api.operations.output.errors import CommandError, StalePlanError
 from dns_api.operations.read.glue import read_glue
@@ -33,7 +34,17 @@ FIELD_MANAGER: Final = "dns-api-rollback"
 
 
 @dataclass(frozen=True)
-class RollBack(WriteRecords):
+class Restore(WriteRecords):
+    """Write earlier records. The next step waits for the RecordSets in `released` itself, and then deletes them."""
+
+    released: frozenset[ObjectKey] = frozenset()
+
+    async def _wait(self, client: Client, written: Sequence[Change], timeout_s: float) -> None:
+        await super()._wait(client, [each for each in written if each.record.key not in self.released], timeout_s)
+
+
+@dataclass(frozen=True)
+class RollBack(Restore):
     """Restore the records of `revision`, except in the namespaces `trimmed`, whose history no longer reaches it."""
 
     revision: int = 0
@@ -80,12 +91,13 @@ async def propose_rollback(reader: Reader, key: ObjectKey, to: int | None) -> Pr
     # Undoing only the changes that are left would restore a state that the user did not ask for.
     trimmed = await find_trimmed(client, history, revision)
     targets = {name: each for name, each in targets.items() if history.dropped.get(name.namespace, 0) <= revision}
-    changes, skipped = await plan_restoration(reader, history, present, targets, revision)
-    step = RollBack([Effect(zone, changes)], FIELD_MANAGER, True, revision=revision, trimmed=tuple(trimmed))
+    planned = await plan_restoration(reader, history, present, targets, revision)
+    step = RollBack([Effect(zone, planned.changes)], FIELD_MANAGER, True, planned.released, revision, tuple(trimmed))
     return Proposal(
-        [step],
+        [step, *planned.releases],
         title=f"Rollback of {zone.domain} to revision {revision}",
-        skipped=skipped,
+        notes=planned.notes,
+        skipped=planned.skipped,
         warnings=[
             f"namespace {namespace} is not rolled back, because its changes up to revision {number} are no longer stored"
             for namespace, number in trimmed.items()
@@ -113,16 +125,40 @@ class Present:
         return cls(zone, records, namespaces, readable)
 
 
+@dataclass(frozen=True, slots=True)
+class Restoration:
+    """The changes to RecordSets, the step that then releases adopted records if there are any, and what is left out."""
+
+    changes: list[Change]
+    releases: list[ReleaseRecords]
+    skipped: list[CommandError]
+
+    @property
+    def released(self) -> frozenset[ObjectKey]:
+        return frozenset(record.key for each in self.releases for record in each.restored)
+
+    @property
+    def notes(self) -> list[str]:
+        counts = (pluralize(len(each.records), "adopted record set") for each in self.releases)
+        return [f"Releases {count}. The provider keeps serving the records." for count in counts]
+
+
 async def plan_restoration(
     reader: Reader, history: History, present: Present, targets: Mapping[ObjectKey, Target], revision: int
-) -> tuple[list[Change], list[CommandError]]:
-    """Return the changes that give RecordSets the state that they had after `revision`, and why some cannot have it."""
+) -> Restoration:
+    """Plan to give RecordSets the state that they had after `revision`."""
     client, zone = reader.client, present.zone
     planner = Planner(zone, present.records, history, revision, await read_glue(client, zone))
     # A namespace that contains the Zone or a RecordSet exists, so only the other namespaces need a request.
     empty = present.readable - {each.namespace for each in (zone.key, *present.records)}
     deleted = {namespace for namespace in sorted(empty) if await _is_deleted(client, namespace)}
-    for name, target in sorted(targets.items(), key=lambda each: each[0]):
+    own = {name: each for name, each in present.records.items() if each.zone_key == zone.key and not each.meta.deleting}
+    adoptions = find_adoptions(zone, targets, own, history.items)
+    # A RecordSet that is gone has either been released already, or has taken its records with it.
+    adoptions.targets.update(dict.fromkeys(history.released.intersection(adoptions.targets).difference(own)))
+    for name, target in sorted({**targets, **adoptions.targets}.items(), key=lambda each: each[0]):
+        if target is None:
+            continue
         if name.namespace in deleted:
             planner.skip(None, target.content, f"namespace {name.namespace} is deleted")
         elif name.namespace in present.readable:
@@ -135,7 +171,15 @@ async def plan_restoration(
     is_shared = bool(present.namespaces - {zone.key.namespace})
     rejections = await _find_rejections(reader, changes) if is_shared else {}
     accepted = [each for each in changes if each.record.key not in rejections]
-    return accepted, [*planner.skipped, *map(CommandError, rejections.values())]
+    skipped = [*adoptions.skipped, *planner.skipped, *map(CommandError, rejections.values())]
+
+    adopted = {name: each.content for name, each in adoptions.targets.items() if each and each.content}
+    subjects = {(each["name"], each["type"]) for each in adopted.values()}
+    restored = [each.new for each in accepted if each.new and (each.new.name, each.new.type) in subjects]
+    written = {each.record.key for each in changes}
+    unchanged = [own[name] for name in adopted if name in own and name not in written]
+    release = ReleaseRecords(zone, unchanged, restored, FIELD_MANAGER)
+    return Restoration(accepted, [] if release.is_empty else [release], skipped)
 
 
 async def find_trimmed(client: Client, history: History, revision: int) -> dict[str, int]:

@@ -23,6 +23,8 @@ class Target:
         proxied: Whether the provider had put the records behind its proxy, although `content` does not ask for that.
         first_content: What the RecordSet published when it was created, if `content` is None for that reason.
         adopts: Whether that creation asked to take over existing records.
+        is_released: Whether the records have stayed at the provider, so that a new RecordSet must adopt them.
+        was_edited: Whether they were changed between `content` and their release.
     """
 
     content: Content | None = None
@@ -35,6 +37,8 @@ class Target:
     proxied: bool = False
     first_content: Content | None = None
     adopts: bool = False
+    is_released: bool = False
+    was_edited: bool = False
 
 
 def rewind(changes: Sequence[RecordChange]) -> dict[ObjectKey, Target]:
@@ -49,6 +53,8 @@ def rewind(changes: Sequence[RecordChange]) -> dict[ObjectKey, Target]:
 
 def _before_published(change: RecordChange, later: Target) -> Target:
     target = Target(change.old, notes=later.notes, labels=later.labels, proxied=later.proxied)
+    is_released = later.is_released or (bool(change.released) and later.keeps_content)
+    target = replace(target, is_released=is_released, was_edited=later.is_released)
     if change.old is None:
         # The enabling of a RecordSet looks like its creation. In the Zone's namespace, another change tells them apart.
         return replace(target, is_absent=change.after is not None, first_content=change.new, adopts=bool(change.adopts))

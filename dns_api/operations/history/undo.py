@@ -15,12 +15,12 @@ from controllers.api.action import read_stamp
 from controllers.api.zone_history import RecordChange
 from dns_api.operations.change.proposal import Effect, Proposal, Wait, WriteContext
 from dns_api.operations.change.records import Change
-from dns_api.operations.change.steps import WriteRecords
 from dns_api.operations.history.entries import Entry
 from dns_api.operations.history.reading import History
 from dns_api.operations.history.rollback import (
     FIELD_MANAGER,
     Present,
+    Restore,
     find_trimmed,
     find_unpublished_edits,
     plan_restoration,
@@ -43,7 +43,7 @@ _MAX_LISTED: Final = 10
 
 
 @dataclass(frozen=True)
-class Undo(WriteRecords):
+class Undo(Restore):
     """Take back the entry `revision` of the history. It is 0 for an action that is blocked, and so has no entry yet."""
 
     revision: int = 0
@@ -74,7 +74,8 @@ async def propose_latest_undo(reader: Reader, key: ObjectKey, name: OwnerName | 
     (latest,) = select(history)
     if name is None and latest.action and any(each.author == FIELD_MANAGER or each.user for each in latest.steps):
         undone = [each for each in history.entries if each.is_manual and latest.action.startswith(_prefix(each.number))]
-        if undone and (rest := await propose_undo(reader, key, undone[0].number)).changes:
+        rest = await propose_undo(reader, key, undone[0].number) if undone else Proposal()
+        if not all(step.is_empty for step in rest.steps):
             return rest
     return await _propose(reader, key, select, name, is_latest=True)
 
@@ -136,7 +137,8 @@ async def _propose(
     targets = {each: target for each, target in blocked.items() if name in (None, present.records[each].name)}
     targets |= rewind(steps)
     before = min((each.first for each in entries), default=history.latest + 1) - 1
-    changes, skipped = await plan_restoration(reader, history, present, targets, before)
+    planned = await plan_restoration(reader, history, present, targets, before)
+    changes, skipped = planned.changes, planned.skipped
     # Version 0.2.0 did not note which revisions have lost changes.
     is_unmarked = any(each.action is None for each in entries) and await find_trimmed(reader.client, history, before)
     if is_unmarked or any(each.is_trimmed or each.incomplete for each in entries):
@@ -144,9 +146,9 @@ async def _propose(
         skipped.append(CommandError(problem, "restore those records from a backup"))
     subject = f"revision {number}" if entries else "the blocked change"
     return Proposal(
-        [Undo([Effect(zone, changes)], FIELD_MANAGER, discards_rejected=True, revision=number)],
+        [Undo([Effect(zone, changes)], FIELD_MANAGER, True, planned.released, number), *planned.releases],
         title=f"Undo of {subject} of {zone.domain}",
-        notes=[f"Revision {each.number}, by {each.changed_by}: {each.summary}" for each in entries],
+        notes=[*(f"Revision {each.number}, by {each.changed_by}: {each.summary}" for each in entries), *planned.notes],
         warnings=list(_warn_of_later_edits(history, entries, zone, steps, changes)),
         skipped=skipped,
         action_prefix=_prefix(number) if name is None else "",
@@ -172,7 +174,7 @@ async def _read_settled(
         written = {name: each for name, each in present.records.items() if _action_of(each, key) in actions}
         unrecorded = [each for each in written.values() if _is_unrecorded(each, history)]
         is_blocked = blocks_record_changes(zone.manifest)
-        is_busy = not is_blocked and (unrecorded or any(each.meta.deleting for each in written.values()))
+        is_busy = not is_blocked and (unrecorded or any(map(_awaits_provider, written.values())))
         if is_busy and (delay_s := next(delays_s, None)):
             await asyncio.sleep(delay_s)
         elif unrecorded and not is_blocked:
@@ -186,6 +188,12 @@ async def _read_settled(
 def _action_of(record: Record, zone: ObjectKey) -> str:
     stamp = read_stamp(record.meta.annotations)
     return stamp.action if stamp and record.zone_key == zone else ""
+
+
+def _awaits_provider(record: Record) -> bool:
+    """Return whether the provider has yet to finish a deletion, or to report whether it had records to adopt."""
+    is_adopting = record.adoption is not None and record.meta.generation == 1 and not record.is_rejected
+    return record.meta.deleting or (is_adopting and record.status is not ObjectStatus.LIVE)
 
 
 def _is_unrecorded(record: Record, history: History) -> bool:

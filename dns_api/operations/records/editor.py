@@ -18,6 +18,7 @@ from controllers.api.group import (
     CHANGED_BY_ANNOTATION,
     DELETED_BY_ANNOTATION,
     FALLBACK_ANNOTATION,
+    KEEP_RECORDS,
 )
 from controllers.api.include import overrides
 from controllers.api.proxy import PROXIABLE_TYPES
@@ -44,6 +45,7 @@ from lib.zonemodel.zonefile.codec import single_line
 
 _UNCOPIED_ANNOTATIONS: Final = (
     ACTION_ANNOTATION,
+    KEEP_RECORDS,
     FALLBACK_ANNOTATION,
     CHANGED_BY_ANNOTATION,
     DELETED_BY_ANNOTATION,

@@ -19,6 +19,7 @@ from controllers.api.group import (
     CORE_FINALIZER,
     DESCRIPTION,
     GROUP,
+    KEEP_RECORDS,
     LEASES,
     RECONCILE_REQUEST,
     REMOVE_ORPHANS,
@@ -138,7 +139,7 @@ _UPDATE_KEYS: Final = (GROUP, "updatekeys")
 
 RULES: Final[Mapping[tuple[str, str], Rule]] = {
     # Without the annotation deleted-by, which would choose the name under which the history shows the owner's deletion.
-    _RECORD_SETS: Rule(_EDIT, _refers_to, metadata=_NOTES | {PTR_ANNOTATION, ACTION_ANNOTATION}),
+    _RECORD_SETS: Rule(_EDIT, _refers_to, metadata=_NOTES | {PTR_ANNOTATION, ACTION_ANNOTATION, KEEP_RECORDS}),
     (ENDPOINT_GROUP, "endpointrecordsets"): Rule(_EDIT, metadata=_NOTES | {PTR_ANNOTATION}),
     # A new Zone could have any domain, so it would not be the zone that the scope was meant for.
     _ZONES: Rule(_ADMIN, _is_zone, frozenset({"create", "delete", "deletecollection"}), _NOTES | _CONFIRMATIONS),

@@ -248,6 +248,23 @@ spec:
             type: object
             description: Observed state of the records.
             properties:
+              adoptionOutcome:
+                type: object
+                description: Set if the adoption has created or changed records.
+                properties:
+                  created:
+                    type: boolean
+                    description: Whether there were no records to adopt.
+                    default: false
+                  ttl:
+                    type: integer
+                    description: TTL in seconds before the adoption changed the records.
+                    minimum: 0
+                  values:
+                    type: array
+                    description: Values before that change, if the provider can report them.
+                    items:
+                      type: string
               ttlAdjustment:
                 type: object
                 description: Set if the service has changed the TTL.

@@ -6,7 +6,9 @@ import pytest
 
 from dns_api.operations.input.networks import address_of_name, networks_in
 from dns_api.operations.input.values import InputError
-from dns_api.operations.renumber import Renumbering
+from dns_api.operations.renumber import Renumbering, _renumber_rdata
+from lib.zonemodel.records import RecordType
+from lib.zonemodel.records.rdata import parse_rdata
 
 
 @pytest.mark.parametrize(
@@ -32,3 +34,34 @@ def test_reverse_names_have_an_address() -> None:
 def test_network_is_replaced_only_by_another_of_its_size(new: str) -> None:
     with pytest.raises(InputError):
         Renumbering.parse("10.0.0.0/24", new)
+
+
+@pytest.mark.parametrize(
+    ("old", "kind", "before", "after"),
+    [
+        (
+            "10.0.0.25",
+            "TXT",
+            '"v=spf1 ip4:10.0.0.25 -IP4:10.0.0.25/32 -all"',
+            '"v=spf1 ip4:10.1.0.25 -IP4:10.1.0.25/32 -all"',
+        ),
+        ("10.0.0.25", "TXT", '"v=spf1 ip4:10.0." "0.25"', '"v=spf1 ip4:10.1.0.25"'),
+        ("10.0.0.25", "TXT", '"v=spf1 ip4:10.0.0.250 ip4:10.0.0.25/24 exists:10.0.0.25.example"', None),
+        ("10.0.0.25", "TXT", '"note ip4:10.0.0.25"', None),
+        (
+            "10.0.0.0/24",
+            "TXT",
+            '"v=spf1 ip4:10.0.0.128/25 ip4:10.0.0.0/16"',
+            '"v=spf1 ip4:10.1.0.128/25 ip4:10.0.0.0/16"',
+        ),
+        ("2001:db8::25", "SPF", '"v=spf1 ~ip6:2001:DB8:0::25"', '"v=spf1 ~ip6:2001:db9::25"'),
+        ("10.0.0.25", "HTTPS", "1 . alpn=h2 ipv4hint=10.0.0.25,10.0.0.2", "1 . alpn=h2 ipv4hint=10.1.0.25,10.0.0.2"),
+        ("10.0.0.25", "SVCB", "1 . ipv4hint=10.0.0.25,10.1.0.25", "1 . ipv4hint=10.1.0.25"),
+        ("2001:db8::25", "HTTPS", "1 . ipv6hint=2001:db8::25", "1 . ipv6hint=2001:db9::25"),
+        ("10.0.0.25", "HTTPS", "1 . key65000=10.0.0.25", None),
+    ],
+)
+def test_exact_addresses_in_spf_policies_and_hints_are_replaced(old, kind, before, after):
+    mapping = Renumbering.parse(old, old.replace("10.0.", "10.1.").replace("db8", "db9"))
+    code = RecordType(kind).code
+    assert _renumber_rdata(RecordType(kind), parse_rdata(code, before), mapping) == parse_rdata(code, after or before)

@@ -46,7 +46,7 @@ class RoutingPeers(Protocol):
         """Return a valid item with the TTL of `peers`, if the service requires one TTL for a whole routing policy.
 
         `peers` are the policy's other record sets. The result has their TTL as its `adjusted_ttl_s`. The lifecycle
-        reports that TTL in the RecordSet's status, so the provider's schema for the status must include `TtlData`.
+        reports that TTL in the RecordSet's status, so the provider's schema for the status must include `ObservedRecords`.
         """
 
 
@@ -64,7 +64,7 @@ class Alterations(Protocol):
         """Return a valid item with the TTL of the listed `records`, if only the TTL differs. Otherwise return None.
 
         The result has that TTL as its `adjusted_ttl_s`. The lifecycle reports the TTL in the RecordSet's status, so the
-        provider's schema for the status must include `TtlData`.
+        provider's schema for the status must include `ObservedRecords`.
         """
 
 

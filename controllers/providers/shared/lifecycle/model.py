@@ -81,6 +81,11 @@ class Item:
         return self.source.deletion_requested
 
     @property
+    def is_released(self) -> bool:
+        """Whether the RecordSet is being deleted, but its records are to stay without an owner."""
+        return self.deleting and self.source.kept
+
+    @property
     def removes_records(self) -> bool:
         return self.deleting or self.is_omitted
 

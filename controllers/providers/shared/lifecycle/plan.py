@@ -446,6 +446,8 @@ class Planner:
 
     def _plan_deletion(self, plan: Plan, foreign: Sequence[RemoteRecord], listing: Listing) -> Plan:
         item = plan.item
+        if item.is_released:
+            return replace(plan, owned=(), foreign=[*plan.owned, *foreign])
         if not listing.unverified_ids.isdisjoint(plan.state.ids):
             return plan.block(UNVERIFIED)
         owned = plan.owned

@@ -191,6 +191,7 @@ class RecordSetSyncer:
         plans = list(map(self._with_pending_change, await self._plan(planner, holders, tracker)))
         self.store.observe_ttls(plan.item for plan in plans)
         self._observe_proxy(plans)
+        self.store.observe_adoptions(plans)
         self._emit_plan_events(plans)
         self._observe_tracking(tracker)
 
@@ -410,6 +411,8 @@ class RecordSetSyncer:
                     "recordDeletionPolicy is Retain" if self.retains_records else "another cluster has this owner ID"
                 )
                 cause = kept_for if was_ours else "dns-api did not create or adopt them"
+                if plan.item.is_released:
+                    cause = "the RecordSet was released"
                 self.events.on_record_set(plan.key, RETAINED, f"Retained {description} because {cause}.")
 
     async def _check_served(self, plans: Sequence[Plan], results: Results) -> Results:

@@ -456,7 +456,7 @@ class Steps:
         sources = [] if self.main.deleting else [item.source for item in self.store.items]
         replaced = find_handed_over(sources, self.main.meta.namespace, self.provider.codec.abilities.types_conflict)
         for item in self.store.items:
-            if not item.deleting or item.key in replaced:
+            if not item.deleting or item.is_released or item.key in replaced:
                 continue
             if item.source.disabled and not self.main.deleting:
                 # Leave a disabled RecordSet to the planner, which keeps the records and reports that they are still

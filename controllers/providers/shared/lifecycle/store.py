@@ -20,19 +20,24 @@ from controllers.api.condition import (
 )
 from controllers.api.ownership import OwnershipStatus
 from controllers.api.proxy import PROXY, ProxyDecision, read_proxy_decision
+from controllers.api.release import ADOPTION_OUTCOME, AdoptionOutcome, read_adoption_outcome
 from controllers.api.routing import read_health
 from controllers.api.server_group import PRIVATE_GROUP, ZONE_TYPE_FIELD
+from controllers.api.traits import traits_of
 from controllers.api.ttl import TTL_ADJUSTMENT, TtlAdjustment, read_ttl_adjustment
 from controllers.api.zone_unit import ERASED_STATE, PrivateProviderData, ZoneUnitStatus, is_pruned
 from controllers.providers.shared.lifecycle.access import ZONE_PROPAGATED_REASONS, SavedClass
 from controllers.providers.shared.lifecycle.model import Item, RemoteZone
+from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.registry_import import DUE, NO_IMPORT, ImportState
+from controllers.providers.shared.lifecycle.rrset import RRset
 from controllers.providers.shared.lifecycle.state import RecordSetState, StateFormat, Stored, StoredZone, ZoneState
 from controllers.providers.shared.reporter import StatusReporter
 from controllers.providers.shared.status import ItemHealth, ItemResult, ProviderFields, ZoneResult, invalid_item_result
 from controllers.providers.shared.view import ZoneUnitView
 from controllers.runtime.writes import PatchSequence
 from lib.kube.objects import ObjectKey
+from lib.zonemodel.records.rdata import format_rdata
 from ownership.naming import OwnerID
 
 SendPatches = Callable[[Iterable[PatchSequence]], Awaitable[None]]
@@ -99,6 +104,7 @@ class StatusStore:
         record_sets: The state of each item when the reconcile began.
         ttl_adjustments: For each item whose TTL differs at the service, the requested and the published TTL.
         proxy_decisions: For each item that has had records, the proxy setting that the provider chose, if any.
+        adoption_outcomes: For each item that asked to adopt records, how the provider changed or created them.
         saved_class: The ZoneClass settings to save with the zone's state.
         ownership: The state of ownership tracking, to write with the next `report`.
         owner_ids: The current and earlier owner IDs that may have ownership entries for the records. The IDs are kept
@@ -146,6 +152,26 @@ class StatusStore:
             decision = read_proxy_decision(self._stored(item).data)
             if decision is not None or self.record_sets[item.key].has_had_records:
                 self.proxy_decisions[item.key] = decision
+        self.adoption_outcomes = {
+            item.key: outcome for item in self.items if (outcome := read_adoption_outcome(self._stored(item).data))
+        }
+
+    def observe_adoptions(self, plans: Iterable[Plan]) -> None:
+        """Note what the first records of an adopting item replace, so that a user can undo the adoption."""
+        if not traits_of(self._view.parts[0].spec.provider.name).releases_records:
+            return  # The status schema of another provider may lack the field.
+        for plan in plans:
+            if plan.is_orphan or plan.item.adoption is None or self.record_sets[plan.key].has_had_records:
+                continue
+            if plan.change is None or plan.item.deleting or (plan.owned and not plan.adopts):
+                self.adoption_outcomes.pop(plan.key, None)
+            elif not plan.adopts:
+                self.adoption_outcomes[plan.key] = AdoptionOutcome(created=True)
+            elif isinstance(found := plan.owned[0], RRset):
+                values = tuple(format_rdata(found.type.code, each) for each in found.rdatas)
+                self.adoption_outcomes[plan.key] = AdoptionOutcome(ttl=found.ttl_s, values=values)
+            else:
+                self.adoption_outcomes[plan.key] = AdoptionOutcome()
 
     def last_condition(self, item: Item) -> Condition | None:
         """Return the Programmed condition that was last reported for the item's current generation."""
@@ -292,6 +318,8 @@ class StatusStore:
         stored = self._dump_record_set(item, result.state)
         if (adjustment := self.ttl_adjustments.get(item.key)) is not None:
             stored = replace(stored, data={**stored.data, TTL_ADJUSTMENT: adjustment.dump()})
+        if result.state.has_had_records and (outcome := self.adoption_outcomes.get(item.key)) is not None:
+            stored = replace(stored, data={**stored.data, ADOPTION_OUTCOME: outcome.dump()})
         # A choice becomes final with the first records. It outlasts their deletion, for a RecordSet that is disabled.
         is_final = result.state.has_had_records or item.deleting or item.source.earlier_proxy is not None
         if is_final and (decision := self.proxy_decisions.get(item.key)) is not None:

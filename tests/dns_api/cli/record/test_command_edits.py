@@ -80,7 +80,7 @@ def test_network_is_renumbered(up: Up, cli: Cli, run: Callable[[str], str], doma
     run("zone create 10.91.0.0/24")
     run(f"record add nas.{domain} A 10.91.0.5 10.91.1.5")
     run(f"record add www.{domain} A 10.91.0.50 --weight 10.91.0.50=80 --health-check tcp://:80 --backup 10.91.0.9")
-    run(f"record add {domain} TXT v=spf1 ip4:10.91.0.5 -all")
+    run(f"record add {domain} TXT v=spf1 ip4:10.91.0.5 ip4:10.91.0.0/23 -all")
     run(f"record add 10.91.0.5 PTR nas.{domain} --comment basement")
     assert find("10.91.0.5").keys() == {f"nas.{domain} A", f"{domain} TXT", "5.0.91.10.in-addr.arpa PTR"}
 
@@ -92,6 +92,7 @@ def test_network_is_renumbered(up: Up, cli: Cli, run: Callable[[str], str], doma
     result = cli.run(*command, "--yes")
     assert (result.code, f"skipped {domain} TXT" in result.stdout) == (3, True), result
     assert find("10.91.0.0/24").keys() == {f"{domain} TXT"}
+    assert resolve(up, domain, "TXT") == ['300 "v=spf1 ip4:10.92.0.5 ip4:10.91.0.0/23 -all"']
     assert resolve(up, f"nas.{domain}", "A") == ["300 10.91.1.5", "300 10.92.0.5"]
     assert resolve(up, f"ns.{domain}", "A")[0].endswith(" 10.92.0.53")
     assert resolve(up, "5.0.92.10.in-addr.arpa", "PTR") == [f"300 nas.{domain}."]

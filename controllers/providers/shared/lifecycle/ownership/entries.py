@@ -7,7 +7,7 @@ cluster does not mistake that address for its own.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 
 from controllers.providers.shared.lifecycle.ownership.context import OwnershipContext, merge
@@ -32,7 +32,7 @@ def compute_entries(review: Review, key: RecordKey, plans: Sequence[Plan]) -> fr
     for plan in sorted(plans, key=lambda plan: not plan.item.deleting):
         if plan.item.deleting:
             entries |= _keep_held(review.ownership, plan)
-            left = review.left.get(plan.key, ())
+            left = {*review.left.get(plan.key, ()), *_released_members(review.ownership, plan)}
             entries = {member: entry for member, entry in entries.items() if member not in left}
         else:
             entries |= _follow_item(review, plan)
@@ -82,6 +82,13 @@ def _keep_unowned(ownership: OwnershipContext, key: RecordKey, plans: Sequence[P
     own_ids = policy.find_own(units)
     kept = merge({each: members for each, members in units.items() if each in own_ids or not policy.owners_of(members)})
     return {entry.member: entry for entry in policy.own if entry.member in kept}
+
+
+def _released_members(ownership: OwnershipContext, plan: Plan) -> Iterable[Member]:
+    if not plan.item.is_released:
+        return ()
+    released = [record for record in plan.foreign if record.id in plan.state.ids]
+    return merge(ownership.units(plan.item.name_and_type, released))
 
 
 def _keep_held(ownership: OwnershipContext, plan: Plan) -> dict[Member, Entry]:

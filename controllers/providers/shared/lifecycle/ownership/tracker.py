@@ -367,7 +367,8 @@ class OwnershipTracker:
         published = self._memory.get_published(item.name_and_type)
         if entries == published:
             return False
-        if _may_be_shared(ownership, plans, entries):
+        # If the entries of released records outlasted the RecordSet, the records would be offered for removal as orphans.
+        if _may_be_shared(ownership, plans, entries) or any(plan.item.is_released for plan in plans):
             return True
         if entries <= published:
             return False

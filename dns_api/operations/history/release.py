@@ -1,0 +1,182 @@
+"""Taking back an adoption: the RecordSet goes, and its records stay at the provider as they were before.
+
+Suppose that an import has adopted the production zone. Its entry in the history creates every RecordSet. Undoing that by
+deleting the records would erase the zone, although the records existed before the import.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Final
+
+from controllers.api.group import KEEP_RECORDS, RECORD_SETS
+from controllers.api.release import AdoptionOutcome, read_adoption_outcome
+from controllers.api.traits import traits_of
+from controllers.api.zone_history import Content
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
+from dns_api.operations.change.diff import Row, Section
+from dns_api.operations.change.proposal import Effect, Step, Wait, WriteContext
+from dns_api.operations.change.records import MAX_CONCURRENT_WRITES, Change, announce_deletion, is_served
+from dns_api.operations.change.waiting import as_wait
+from dns_api.operations.history.targets import Target
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.output.ordering import name_order
+from dns_api.operations.output.progress import counted
+from dns_api.operations.read.conditions import DeletionGoal
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.store import Record, list_units
+from dns_api.operations.read.waiting import wait_for
+from lib.base.ratelimit import map_concurrently
+from lib.kube.client import Client
+from lib.kube.errors import Conflict, Forbidden, NotFound
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import owner_fqdn
+from lib.zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
+from lib.zonemodel.records.rdata import parse_rdata
+
+_ACKNOWLEDGEMENT_DELAYS_S: Final = (0.1, 0.2, 0.5, 0.5, 1, 1, 2, 2, 3, 5, 5, 10, 10, 10, 10)
+
+
+@dataclass(frozen=True, slots=True)
+class Adoptions:
+    """How to take back the creation of RecordSets that have adopted their records.
+
+    Attributes:
+        targets: The state that such a RecordSet must have before it is released, or None if it is to be left alone.
+    """
+
+    targets: dict[ObjectKey, Target | None]
+    skipped: list[CommandError]
+
+
+def find_adoptions(
+    zone: StoredZone,
+    targets: Mapping[ObjectKey, Target],
+    records: Mapping[ObjectKey, Record],
+    items: Mapping[ObjectKey, UnitRecordSet],
+) -> Adoptions:
+    found, traits = Adoptions({}, []), traits_of(zone.spec.provider.name)
+    if traits.has_only_declared_records or traits.is_written_by_hand:
+        return found
+    for key, target in targets.items():
+        record, item, content = records.get(key), items.get(key), target.first_content
+        if target.content is not None or content is None or (record and record.owner and record.owner.is_source):
+            continue
+        # The revisions of version 0.2.0 do not say whether a RecordSet adopts.
+        if not (target.adopts or (record and record.adoption)):
+            continue
+        outcome = _outcome_of(record)
+        if outcome is not None and outcome.created:
+            continue
+        subject = f"{owner_fqdn(content['name'], zone.domain)} {content['type']}"
+        may_release = item.may_adopt_in(zone.key.namespace) if item else key.namespace == zone.key.namespace
+        if not (traits.releases_records and may_release):
+            cause = "its provider cannot release it" if may_release else "no grant lets its namespace release it"
+            found.skipped.append(CommandError(f"{subject}: it was adopted, and {cause}"))
+            found.targets[key] = None
+            continue
+        if outcome is not None and outcome.values is None:
+            found.skipped.append(
+                CommandError(f"{subject}: the adoption has changed it, and its earlier values are not known")
+            )
+        found.targets[key] = replace(target, content=_before_adoption(content, outcome), is_absent=False)
+    return found
+
+
+def _outcome_of(record: Record | None) -> AdoptionOutcome | None:
+    provider = (record.manifest.get("status") or {}).get("provider") if record else None
+    return read_adoption_outcome(provider.get("data") if provider else None)
+
+
+def _before_adoption(content: Content, outcome: AdoptionOutcome | None) -> Content:
+    if outcome is None or outcome.values is None:
+        return content
+    kind = RecordType(content["type"])
+    body = decode_rrset(kind, [parse_rdata(kind.code, each) for each in outcome.values])
+    rest = {name: value for name, value in content.items() if name not in BODY_FIELDS}
+    return rest | body | ({"ttl": outcome.ttl} if outcome.ttl else {})
+
+
+@dataclass(frozen=True, slots=True)
+class ReleaseRecords(Step):
+    """A step that deletes RecordSets and leaves their records. The preceding step writes those in `restored`."""
+
+    zone: StoredZone
+    unchanged: Sequence[Record]
+    restored: Sequence[Record]
+    manager: str
+
+    @property
+    def records(self) -> list[Record]:
+        return sorted([*self.unchanged, *self.restored], key=lambda each: (name_order(each.fqdn), each.type))
+
+    @property
+    def is_empty(self) -> bool:
+        return not (self.unchanged or self.restored)
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone)]
+
+    def sections(self) -> Sequence[Section]:
+        remark = "stays at the provider, and is no longer managed"
+        return [Section([Row(each.fqdn, each.type, (), (), [remark]) for each in self.records])]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        for record in {each.key.namespace: each for each in self.unchanged}.values():
+            await _ask_to_keep(client, record, dry_run=True)
+            await client.delete(RECORD_SETS, **record.key._asdict(), dry_run=True)
+        return ()
+
+    async def write(self, context: WriteContext) -> Wait:
+        client = context.client
+
+        async def read(record: Record) -> Record:
+            return replace(record, manifest=await client.get(RECORD_SETS, **record.key._asdict()))
+
+        restored = await map_concurrently(read, self.restored, MAX_CONCURRENT_WRITES)
+        if unserved := await wait_for(
+            client, RECORD_SETS, [each.manifest for each in restored], is_served, context.timeout_s
+        ):
+            raise CommandError(f"nothing was released, because {unserved[0]}", "try again when that is solved")
+        marked = await map_concurrently(
+            partial(_ask_to_keep, client), [*self.unchanged, *restored], MAX_CONCURRENT_WRITES
+        )
+        await self._wait_for_acknowledgement(client, {each.key for each in marked})
+        delete = counted(partial(self._delete, client), "record sets released", len(marked), context.on_progress)
+        await map_concurrently(delete, marked, MAX_CONCURRENT_WRITES)
+        return as_wait(
+            partial(wait_for, client, RECORD_SETS, [each.manifest for each in marked], DeletionGoal().evaluate)
+        )
+
+    async def _wait_for_acknowledgement(self, client: Client, keys: set[ObjectKey]) -> None:
+        """Wait until the ZoneUnit says that the records will stay. An older manager or CRD would delete them."""
+        for delay_s in _ACKNOWLEDGEMENT_DELAYS_S:
+            await asyncio.sleep(delay_s)
+            parts = (ZoneUnitSpec.model_validate(each["spec"]) for each in await list_units(client, self.zone.key))
+            if not (
+                open_keys := [
+                    item.key for part in parts for item in part.record_sets if item.key in keys and not item.kept
+                ]
+            ):
+                return
+        problem = (
+            f"nothing was released, because the manager has not agreed to keep the records of RecordSet {open_keys[0]}"
+        )
+        raise CommandError(problem, "check the RecordSet, the manager and its CRDs with `dns-api doctor`")
+
+    async def _delete(self, client: Client, record: Record) -> None:
+        with suppress(NotFound):
+            with suppress(Conflict, Forbidden):  # The annotations only serve the history.
+                await announce_deletion(client, record, self.manager)
+            await client.delete(RECORD_SETS, **record.key._asdict(), uid=record.meta.uid)
+
+
+async def _ask_to_keep(client: Client, record: Record, *, dry_run: bool = False) -> Record:
+    patch = {"metadata": {"uid": record.meta.uid, "annotations": {KEEP_RECORDS: record.meta.uid}}}
+    return replace(
+        record, manifest=await client.patch_merge(RECORD_SETS, patch, **record.key._asdict(), dry_run=dry_run)
+    )
