@@ -27,7 +27,7 @@ REQUIRE_ALL: Final = "DNS_API_REQUIRE_ALL"
 DEBIAN_PACKAGES: Final = {
     "bind9": ("named", "tsig-keygen"),
     "bind9-dnsutils": ("delv", "dig", "dnstap-read", "nsupdate"),
-    "bind9-utils": ("dnssec-keygen", "dnssec-signzone", "dnssec-verify", "named-checkzone"),
+    "bind9-utils": ("dnssec-keygen", "dnssec-signzone", "dnssec-verify", "named-checkzone", "named-compilezone"),
     "chromium": ("chromium",),
     "curl": ("curl",),
     "git": ("git",),

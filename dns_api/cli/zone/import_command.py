@@ -47,6 +47,7 @@ from dns_api.operations.imports.importer import (
     zone_domain,
 )
 from dns_api.operations.imports.zone_transfer import TransferError, read_tsig_key, resolve_server, transfer_zone
+from dns_api.operations.input.values import parse_domain
 from dns_api.operations.output.errors import CommandError, format_api_error
 from dns_api.operations.output.files import require_other_file
 from dns_api.operations.output.manifests import ManifestFormat, dump_manifests
@@ -65,7 +66,6 @@ from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid
 from lib.zonemodel.hosted_zone import validate_server_group
-from lib.zonemodel.name import validate_domain_name
 from lib.zonemodel.zonefile.reader import ZoneFileError
 from ownership.errors import BackendError
 
@@ -105,7 +105,9 @@ class SourceFlags:
     ] = None
     origin: Annotated[
         str | None,
-        typer.Option(help="Domain of the zone, if the file does not name it. Of several zones, import only this one."),
+        typer.Option(
+            help="Domain or network of the zone, if the file names none. Of several zones, import only this one."
+        ),
     ] = None
     default_ttl: Annotated[
         int | None,
@@ -148,9 +150,10 @@ class SourceFlags:
         return parse_connection(self.axfr, key)
 
     def _transfer(self, address: str) -> SourceZone:
-        domain = (self.origin or "").lower().removesuffix(".")
-        if validate_domain_name(domain):
+        if not self.origin:
             raise typer.BadParameter("--axfr requires the zone's domain name", param_hint="--origin")
+        with as_usage_error("--origin", CommandError):
+            domain = parse_domain(self.origin)
         server, key = resolve_server(address), read_tsig_key(self.tsig_keys, self.tsig_key)
         return read_master_text(transfer_zone(domain, server, key, TRANSFER_TIMEOUT_S), domain, address)
 

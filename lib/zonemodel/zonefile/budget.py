@@ -12,6 +12,7 @@ import re
 import stat
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum
 from itertools import islice
@@ -114,6 +115,17 @@ class ReadBudget:
         """Raises OSError."""
         return decode_zone_text(self.read_bytes(path), str(path))
 
+    def find_include(self, directory: Path, name: str) -> Path:
+        """Return the file that $INCLUDE names in a file of `directory`. Raises OSError.
+
+        For Knot, a relative path starts at the including file. For BIND and NSD, it starts at their working directory.
+        """
+        for path in (directory / name, Path(name)):
+            if path.exists():
+                return path
+        places = "" if Path(name).is_absolute() else f" in {directory} or in the working directory"
+        raise FileNotFoundError(errno.ENOENT, f"No such file or directory{places}", name)
+
     def read_zone(self, path: Path) -> str:
         """Like `read_text`, but raises ZoneFileError."""
         try:
@@ -164,7 +176,8 @@ class ReadBudget:
             if match[1].upper() == "GENERATE":
                 size += _measure_generated(match[0], location)
             elif directory is not None and depth < MAX_INCLUDE_DEPTH and (file := _read_word(text, match.end(1))):
-                size += self._measure_file(directory / file, depth + 1)
+                with suppress(OSError):
+                    size += self._measure_file(self.find_include(directory, file), depth + 1)
             self.limits.check(size, location)
         return size
 

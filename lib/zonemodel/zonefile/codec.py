@@ -32,7 +32,7 @@ SINGLETON_TYPES: Final = {SOA: "SOA", CNAME: "CNAME", DNAME: "DNAME"}
 def read_zone_file(path: Path, origin: str | None) -> ZoneData:
     """Parse a master file within SERVER_LIMITS. Raises ZoneFileError.
 
-    `origin` defaults to the SOA record's owner. $INCLUDE paths are relative to the including file, and can lead anywhere.
+    `origin` defaults to the SOA record's owner. $INCLUDE can lead anywhere: see `ReadBudget.find_include`.
     """
     budget = ReadBudget(SERVER_LIMITS)
     text = budget.read_zone(path)
@@ -64,7 +64,7 @@ def _parse(text: str, origin: str | None, name: str, directory: Path | None, bud
     apex = None if origin is None else parse_origin(origin, Location(name, 1))
     sets: RRsets = {}
     warnings: list[str] = []
-    for record in ZoneReader(text, name, apex, directory, read_text=budget.read_text).records():
+    for record in ZoneReader(text, name, apex, directory, files=budget).records():
         add_record(sets, record, warnings)
     explicit_origin = None if apex is None else WireName(apex.to_digestable())
     return build_zone(sets, find_apex(sets, explicit_origin, Location(name, text.count("\n") + 1)), warnings)

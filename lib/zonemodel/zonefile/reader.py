@@ -5,10 +5,10 @@ from __future__ import annotations
 import copy
 import io
 import re
-from collections.abc import Callable, Iterator
-from dataclasses import astuple, dataclass, replace
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Final, cast
+from typing import Final, Protocol, cast
 
 import dns.exception
 import dns.name
@@ -27,6 +27,8 @@ from lib.zonemodel.zonefile.generate import GenerateError, expand, parse_directi
 from lib.zonemodel.zonefile.legacy_types import parse_rdata, type_number
 
 NO_ORIGIN: Final = "is relative and no origin is known; specify the origin or add $ORIGIN"
+TIME_STAMP: Final = re.compile(r"\[(?:AGE|Aging):\d+\]", re.IGNORECASE)
+"""What Windows DNS writes before the TTL of a dynamic record, for its own removal of stale records."""
 _MAX_QUOTED_LENGTH: Final = 100
 _TRAILING_TOKEN: Final = re.compile(r'expected EOL or EOF, got \d+ (".*")')
 _LINE_END: Final = re.compile(r"\r\n|\r|\n")
@@ -137,15 +139,41 @@ _ASCII_ONLY: Final = _AsciiOnly()  # type: ignore[no-untyped-call]  # dnspython 
 
 @dataclass(slots=True)
 class TtlState:
-    """The sources of a default TTL, in order of precedence. Shared with included files."""
+    """What decides the TTL of a record that states none, as in BIND. Shared with included files.
+
+    A record that continues a record set of the current owner has the TTL of that set. Any other has `default_s`, which
+    comes from $TTL (RFC 2308 section 4), or else the TTL of the record before it (RFC 1035 section 5.1). If the SOA
+    record finds neither, its minimum field acts as $TTL.
+    """
 
     default_s: int | None = None
     last_s: int | None = None
-    soa_minimum_s: int | None = None
+    _owner: bytes = b""
+    _first_s: dict[int, int] = field(default_factory=dict)
 
     @property
     def implied_s(self) -> int | None:
-        return next((each for each in (self.default_s, self.last_s, self.soa_minimum_s) if each is not None), None)
+        return self.last_s if self.default_s is None else self.default_s
+
+    def assign(self, owner: WireName, rdtype: int, stated_s: int | None) -> int | None:
+        """Return the TTL of the next record, or None if nothing gives it one."""
+        own_s = self.implied_s if stated_s is None else stated_s
+        if own_s is None:
+            return None
+        if owner != self._owner:
+            self._owner, self._first_s = owner, {}
+        # Each signature has the TTL of the set that it covers (RFC 4034 section 3).
+        self.last_s = own_s if rdtype == dns.rdatatype.RRSIG else self._first_s.setdefault(rdtype, own_s)
+        return self.last_s if stated_s is None else stated_s
+
+
+class IncludedFiles(Protocol):
+    """The files that $INCLUDE can name. Both methods raise OSError."""
+
+    def find_include(self, directory: Path, name: str) -> Path:
+        """Return the file that a file in `directory` means by `name`."""
+
+    def read_text(self, path: Path) -> str: ...
 
 
 def decode_zone_text(data: bytes, name: str) -> str:
@@ -171,9 +199,8 @@ def parse_origin(text: str, location: Location) -> dns.name.Name:
 class ZoneReader:
     """A single-pass parser for a master file and its includes.
 
-    `origin` is the initial origin, defaulting to the SOA owner. `directory` is the base for $INCLUDE, or None to
-    forbid it. `read_text` returns an included file, or raises OSError. The reader has no limits of its own, so reserve
-    the text in a `ReadBudget` first.
+    `origin` is the initial origin, defaulting to the SOA owner. $INCLUDE needs `directory`, where the file is, and
+    `files`. The reader has no limits of its own, so reserve the text in a `ReadBudget` first.
     An included file's $TTL persists afterwards (RFC 2308 section 4), but its origin and current owner
     do not (RFC 1035 section 5.1).
     """
@@ -185,10 +212,10 @@ class ZoneReader:
         origin: dns.name.Name | None,
         directory: Path | None,
         *,
-        read_text: Callable[[Path], str] | None = None,
+        files: IncludedFiles | None = None,
         ttl: TtlState | None = None,
     ) -> None:
-        self._read_text = read_text
+        self._files = files
         self._has_directives = True
         self._depth = 0
         self._ttl = ttl or TtlState()
@@ -247,7 +274,7 @@ class ZoneReader:
 
     def _parse_directive(self, name: str, location: Location) -> Iterator[ParsedRecord]:
         if name == "$ORIGIN":
-            self._origin = self._tokens.get_name(self._origin)
+            self._origin = self._parse_new_origin()
             self._tokens.get_eol_as_token()
         elif name == "$TTL":
             self._ttl.default_s = parse_ttl(self._tokens.get().value, location)
@@ -260,20 +287,23 @@ class ZoneReader:
             self._owner = None  # The word may have been meant as an owner.
             raise location.error(f"unknown directive {name}; expected one of {_DIRECTIVES}")
 
+    def _parse_new_origin(self) -> dns.name.Name:
+        return self._tokens.get_name(self._origin)
+
     def _include(self, location: Location) -> Iterator[ParsedRecord]:
         file = self._tokens.get_string()
         rest = self._tokens.get_remaining(1)
         origin = self._tokens.as_name(rest[0], self._origin) if rest else self._origin
         self._tokens.get_eol_as_token()
-        if self._directory is None or self._read_text is None:
+        if self._directory is None or self._files is None:
             raise location.error(f"$INCLUDE {file} is allowed only in a master file on disk")
         if self._depth >= MAX_INCLUDE_DEPTH:
             raise location.error(f"$INCLUDE is nested more than {MAX_INCLUDE_DEPTH} levels deep")
-        path = self._directory / file
         try:
-            text = self._read_text(path)
+            path = self._files.find_include(self._directory, file)
+            text = self._files.read_text(path)
         except OSError as error:
-            raise location.unreadable(path, error) from error
+            raise location.unreadable(error.filename or file, error) from error
         nested = copy.copy(self)
         nested._depth += 1
         nested._open(text, str(path), origin, path.parent)
@@ -285,9 +315,11 @@ class ZoneReader:
         try:
             numbers, template = parse_directive(self._line(location.line))
             text = "\n".join(expand(template, number) for number in numbers)
-            nested = ZoneReader(text, self._name, self._origin, None, ttl=self._ttl)
+            ttl = TtlState(self._ttl.default_s, self._ttl.last_s)
+            nested = ZoneReader(text, self._name, self._origin, None, ttl=ttl)
             nested._has_directives = False  # As in BIND, the first word is a name, even if it starts with `$`.
             yield from [replace(record, location=location) for record in nested.records()]
+            self._ttl.default_s, self._ttl.last_s = ttl.default_s, ttl.last_s
         except GenerateError as error:
             raise location.error(str(error)) from error
         except ZoneFileError as error:
@@ -311,15 +343,16 @@ class ZoneReader:
         if rdtype == dns.rdatatype.SOA and self._origin is None:
             self._origin = name
         rdata = self._parse_rdata(rdtype, location)
-        if ttl_s is None:
-            ttl_s = self._ttl.implied_s
+        if isinstance(rdata, SOA) and ttl_s is None and self._ttl.implied_s is None:
+            self._ttl.default_s = min(rdata.minimum, MAX_TTL_S)
+        owner = WireName(name.to_digestable())
+        ttl_s = self._ttl.assign(owner, rdtype, ttl_s)
         if ttl_s is None:
             found = self._quote(location)
             raise location.error(f"no TTL in {found} and no default; add a TTL or a $TTL directive")
         wire = cast(bytes, rdata.to_wire())  # None only when a file to write to is given
         if len(wire) > MAX_RDATA_OCTETS:
             raise location.error(f"record data must be at most {MAX_RDATA_OCTETS} octets, got {len(wire)}")
-        owner = WireName(name.to_digestable())
         return ParsedRecord(owner, int(rdtype), ttl_s, wire, rdata.to_digestable(), location, self._tokens.comment)
 
     def _absolute_owner(self, token: dns.tokenizer.Token, location: Location) -> dns.name.Name:
@@ -339,12 +372,12 @@ class ZoneReader:
                 raise location.error(f"no record type in {found}; expected [TTL] [IN] TYPE DATA")
             text = token.value
             if ttl_s is None and text[0].isdigit():
-                ttl_s = self._ttl.last_s = parse_ttl(text, location)
+                ttl_s = parse_ttl(text, location)
             elif not class_seen and (rdclass := _parse_class(text)) is not None:
                 class_seen = True
                 if rdclass != dns.rdataclass.IN:
                     raise location.error(f"class must be IN, got {text}")
-            else:
+            elif not TIME_STAMP.fullmatch(text):
                 return ttl_s, _parse_type(text, location)
 
     def _parse_rdata(self, rdtype: dns.rdatatype.RdataType, location: Location) -> dns.rdata.Rdata:
@@ -352,15 +385,12 @@ class ZoneReader:
             legacy = parse_rdata(rdtype, self._tokens, self._origin)
             if legacy is not None:
                 return dns.rdata.GenericRdata(dns.rdataclass.IN, rdtype, legacy)
-            rdata = dns.rdata.from_text(
+            return dns.rdata.from_text(
                 dns.rdataclass.IN, rdtype, self._tokens, self._origin, relativize=False, idna_codec=_ASCII_ONLY
             )
         except dns.exception.DNSException as error:
             found = f"{self._quote(location)} ({describe_error(error)})"
             raise location.error(f"cannot parse {found}; expected {rdata_syntax(rdtype)}") from error
-        if isinstance(rdata, SOA):
-            self._ttl.soa_minimum_s = min(rdata.minimum, MAX_TTL_S)
-        return rdata
 
 
 def parse_entry(
@@ -371,7 +401,8 @@ def parse_entry(
     reader = ZoneReader(
         decode_zone_text(entry, ""), "", dns.name.from_wire(origin, 0)[0] if origin else None, None, ttl=state
     )
-    return [(each.owner, each.rdtype, each.ttl_s, each.rdata) for each in reader.records()], astuple(state)
+    records = [(each.owner, each.rdtype, each.ttl_s, each.rdata) for each in reader.records()]
+    return records, (state.default_s, state.last_s)
 
 
 def parse_ttl(text: str, location: Location) -> int:

@@ -53,7 +53,13 @@ COMMON = [
 UNCOMMON = [
     *("x LOC 1 N 1 E 2m", " 7 TYPE65280 \\# 1 00", "x CLASS1 A \\# 4 00000000", "x ( 9 AFSDB 1 B )\nx AFSDB 1 a"),
     *("$GENERATE 1-3 g$ 8 A 192.0.2.$", "x HTTPS 1 . key9=a", "x NSEC a TYPE999", "x DNSKEY 1 3 RSASHA256 AAAA"),
-    *("$INCLUDE part sub", '$include "part"', "a\\.b.* TXT \udce9", 'x TXT a"b"c'),
+    *(
+        "x [AGE:1] 9 A 192.0.2.1\n [AGE:2] A 192.0.2.2",
+        "$INCLUDE part sub",
+        '$include "part"',
+        "a\\.b.* TXT \udce9",
+        'x TXT a"b"c',
+    ),
 ]
 
 

@@ -6,6 +6,7 @@ at once.
 
 from __future__ import annotations
 
+import errno
 import os
 import re
 from collections import Counter
@@ -22,8 +23,10 @@ import yaml
 from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.imports.formats.documents import compose_yaml, construct_yaml, load_json, measure_yaml
 from dns_api.operations.imports.formats.master_file import is_fragment
-from dns_api.operations.imports.formats.scope import ReadScope
+from dns_api.operations.imports.formats.scope import ALLOW_FLAG, ReadScope
+from dns_api.operations.imports.formats.unsupported import UNBOUND_DATA
 from lib.base.files import decode_text, read_stream
+from lib.base.paths import resolve_links
 from lib.base.untrusted import DocumentError, count_encoded_values
 from lib.base.untrusted.yaml import YamlBudget
 from lib.zonemodel.zonefile.budget import LimitError, ReadBudget, ReadLimits, Size, Unit
@@ -73,6 +76,29 @@ class InputFiles(ReadBudget):
         self.scope.require(path)
         return super()._load(path, limit_bytes)
 
+    def find_include(self, directory: Path, name: str) -> Path:
+        """Return the file that $INCLUDE names in a file of `directory`. Raises OSError.
+
+        For Knot, a relative path starts at the including file. For BIND and NSD, it starts at their own directory,
+        which may be the working directory or one that the user has named. Only files in the scope are considered.
+        """
+        beside = directory / name
+        if Path(name).is_absolute():
+            return beside
+        found: dict[Path, Path] = {}
+        for path in (beside, Path(name), *(root / name for root in self.scope.roots)):
+            if self.scope.contains(path) and path.exists():
+                found.setdefault(resolve_links(path), path)
+        if len(found) > 1:
+            problem = f"it can mean {' or '.join(map(str, found))}; write the full path in $INCLUDE"
+            raise OSError(errno.EINVAL, problem, name)
+        if found:
+            return next(iter(found.values()))
+        self.scope.require(beside)
+        problem = f"No such file or directory in {directory}"
+        fix = f"if the path starts at the name server's directory, name that with {ALLOW_FLAG} PATH"
+        raise FileNotFoundError(errno.ENOENT, f"{problem}; {fix}", name)
+
     def list_directory(self, directory: Path, suffix: str = "") -> list[Path]:
         """Return the entries that end with `suffix`, in order. Raises OSError."""
         if directory not in self._listings:
@@ -90,7 +116,9 @@ class InputFiles(ReadBudget):
             return Syntax.YAML
         if _JSON_START.search(text):
             return Syntax.JSON
-        return Syntax.YAML if _YAML_FIRST_LINE.match(text) and is_fragment(text) else Syntax.MASTER_FILE
+        # Unbound's configuration only resembles YAML. The reader of master files names that format in its error.
+        is_yaml = _YAML_FIRST_LINE.match(text) and is_fragment(text) and not UNBOUND_DATA.search(text)
+        return Syntax.YAML if is_yaml else Syntax.MASTER_FILE
 
     def reserve_files(self, files: Iterable[tuple[Path, Syntax]]) -> None:
         """Count each use of a file, with all that it includes. An invalid file is reported later, when it is read."""

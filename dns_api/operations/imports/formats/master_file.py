@@ -23,6 +23,7 @@ from controllers.providers.shared.source_zone import (
 from dns_api.operations.imports.formats import cloudflare, dig
 from dns_api.operations.imports.formats.recovery import UNSTATED_TTL_S, UnparsedRecord, parse_fragment, parse_whole_zone
 from dns_api.operations.imports.formats.unquoted import find_unquoted_policies
+from dns_api.operations.imports.formats.unsupported import require_master_format
 from dns_api.operations.output.notices import warn
 from lib.base.text import pluralize
 from lib.zonemodel import rdtype
@@ -30,8 +31,9 @@ from lib.zonemodel.name import is_within
 from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.rrset import ZoneData
-from lib.zonemodel.zonefile.reader import Location
+from lib.zonemodel.zonefile.reader import IncludedFiles, Location
 
+NO_FRAGMENT_ORIGIN: Final = "there is no SOA record; to add records to an existing zone, set --origin"
 _SOA_OR_INCLUDE: Final = re.compile(r'^[^;"\n]*[ \t]SOA(\(|[ \t]+[^\s;])|^\$INCLUDE\s', re.IGNORECASE | re.MULTILINE)
 _NOT_EXPORTED: Final = re.compile(r"^; routing not exported: (\S+) (\S+)", re.MULTILINE)
 """The line that `dns-api zone export` writes for a record set that consists only of a routing policy."""
@@ -51,10 +53,11 @@ def read_pasted_text(text: str, origin: str | None, name: str, default_ttl_s: in
         raise error
     if not is_fragment(text):
         return read_master_text(text, origin, name)
+    require_master_format(text, name)
     if origin is None and (directive := _ORIGIN.search(text)):
         origin = directive[1]
     if origin is None:
-        raise Location(name, 1).error("there is no SOA record; to add records to an existing zone, set --origin")
+        raise Location(name, 1).error(NO_FRAGMENT_ORIGIN)
     unparsed: list[UnparsedRecord] = []
     source = _read_records(text, name, lambda standard: parse_fragment(standard, origin, name, unparsed), unparsed)
     source.gap = "a source without an SOA record is not a whole zone"
@@ -88,16 +91,16 @@ def read_master_text(
     origin: str | None,
     name: str,
     directory: Path | None = None,
-    read_text: Callable[[Path], str] | None = None,
+    files: IncludedFiles | None = None,
 ) -> SourceZone:
-    """Read a master file called `name`. `directory` and `read_text` are for $INCLUDE. Raises ZoneFileError."""
+    """Read a master file called `name`. `directory` and `files` are for $INCLUDE. Raises ZoneFileError."""
     # The file's name server has cut these values too, so they must not prevent a migration. The warnings of a
     # SourceZone are printed after the import, which is too late for this one.
     for error in find_unquoted_policies(text, name):
         warn(str(error))
     unparsed: list[UnparsedRecord] = []
     source = _read_records(
-        text, name, lambda standard: parse_whole_zone(standard, origin, name, unparsed, directory, read_text), unparsed
+        text, name, lambda standard: parse_whole_zone(standard, origin, name, unparsed, directory, files), unparsed
     )
     if all(each.rdtype != rdtype.SOA for each in source.rrsets):
         source.warnings.append(f"{name}: the serial is unknown; if the zone has secondaries, set soa.minSerial")

@@ -134,7 +134,7 @@ class Configuration:
         files = self._find_files(original)
         if len(files) == 1 and files[0][1] is None:
             path = files[0][0]
-            return read_master_text(self._files.read_zone(path), domain, str(path), path.parent, self._files.read_text)
+            return read_master_text(self._files.read_zone(path), domain, str(path), path.parent, self._files)
         entries: list[Entry] = []
         for path, settings in files:
             if settings is None:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import copy
 import io
 import re
-from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from difflib import get_close_matches
@@ -27,7 +26,9 @@ from lib.zonemodel.records import MAX_TTL_S
 from lib.zonemodel.rrset import ZoneData
 from lib.zonemodel.zonefile.codec import SINGLETON_TYPES, RRsets, add_record, build_zone, find_apex
 from lib.zonemodel.zonefile.reader import (
+    TIME_STAMP,
     EntryTokenizer,
+    IncludedFiles,
     Location,
     TtlState,
     ZoneFileError,
@@ -38,6 +39,7 @@ from lib.zonemodel.zonefile.reader import (
 
 UNSTATED_TTL_S: Final = MAX_TTL_S + 1
 """Marks a record of a fragment that has no TTL. No text can state this TTL, and any stated TTL in the set is lower."""
+_SOA_WORDS: Final = 8
 
 # `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
 _BALANCED_QUOTES: Final = re.compile(r'(?:\\.?|[^";]|"(?:\\.|[^"]|(?!))*+"|(?!))*+(?:;.*)?')
@@ -62,7 +64,7 @@ def parse_whole_zone(
     name: str,
     unparsed: list[UnparsedRecord],
     directory: Path | None = None,
-    read_text: Callable[[Path], str] | None = None,
+    files: IncludedFiles | None = None,
 ) -> ZoneData:
     """Parse a master file, and append the entries that are safe to skip to `unparsed`. Raises ZoneFileError.
 
@@ -70,7 +72,7 @@ def parse_whole_zone(
     """
     apex = None if origin is None else parse_origin(origin, Location(name, 1))
     warnings: list[str] = []
-    sets = _RecoveringReader(text, name, apex, directory, read_text=read_text).read_sets(unparsed, warnings)
+    sets = _RecoveringReader(text, name, apex, directory, files=files).read_sets(unparsed, warnings)
     explicit_origin = None if apex is None else WireName(apex.to_digestable())
     wire_apex = _recover_apex(sets, explicit_origin, unparsed)
     wire_apex = wire_apex or find_apex(sets, explicit_origin, Location(name, text.count("\n") + 1))
@@ -84,13 +86,14 @@ def parse_fragment(text: str, origin: str, name: str, unparsed: list[UnparsedRec
     """
     apex = parse_origin(origin, Location(name, 1))
     warnings: list[str] = []
-    reader = _RecoveringReader(text, name, apex, None, ttl=TtlState(default_s=UNSTATED_TTL_S))
+    reader = _FragmentReader(text, name, apex, None, ttl=TtlState(default_s=UNSTATED_TTL_S))
     return build_zone(reader.read_sets(unparsed, warnings), WireName(apex.to_digestable()), warnings)
 
 
 class _RecoveringReader(ZoneReader):
     def read_sets(self, unparsed: list[UnparsedRecord], warnings: list[str]) -> RRsets:
         self._unparsed = unparsed
+        self._apex = self._origin
         sets: RRsets = {}
         for record in self.records():
             try:
@@ -102,6 +105,18 @@ class _RecoveringReader(ZoneReader):
     def _open(self, text: str, name: str, origin: dns.name.Name | None, directory: Path | None) -> None:
         super()._open(text, name, origin, directory)
         self._rejoined: tuple[io.StringIO, list[int]] | None = None
+
+    def _parse_new_origin(self) -> dns.name.Name:
+        """Take `$ORIGIN example.com`, which lacks its dot, for a full name if it cannot be meant as a relative one."""
+        name = self._tokens.get_name(None)
+        full = name.derelativize(dns.name.root)
+        if self._origin is None or (self._apex and self._may_repair_origin() and full.is_subdomain(self._apex)):
+            return full
+        return name.derelativize(self._origin)
+
+    def _may_repair_origin(self) -> bool:
+        """Later in a whole file, its name server has appended the domain again. `find_lost_dots` reports those names."""
+        return self._owner is None
 
     def _begin_entry(self) -> None:
         self._start = copy.copy(self._tokens), self._tokens.file.tell()
@@ -128,8 +143,13 @@ class _RecoveringReader(ZoneReader):
         has_owner = line[0] not in " \t"
         if has_owner:
             words = words[1:]
-        ttl_s, is_ttl_valid = self._pop_ttl_and_class(words, Location(self._name, number))
+        words = [each for each in words if not TIME_STAMP.fullmatch(each)]
+        location = Location(self._name, number)
+        ttl_s, is_ttl_valid = self._pop_ttl_and_class(words, location)
         kind = words[0].upper() if words else "record"
+        if kind == "SOA" and ttl_s is None and is_ttl_valid and len(words) == _SOA_WORDS:
+            with suppress(ZoneFileError):  # Its minimum is the file's default TTL, even if another field is invalid.
+                self._ttl.default_s = parse_ttl(words[-1], location)
         fields = tuple(words[1:]) if is_usable and is_ttl_valid else ()
         owner = None if self._owner is None else WireName(self._owner.to_digestable())
         self._unparsed.append(UnparsedRecord(owner, kind, error, ttl_s, fields, self._origin, self._tokens.comment))
@@ -150,7 +170,6 @@ class _RecoveringReader(ZoneReader):
                 is_valid = False
             # Without $TTL, later records inherit this TTL. If it is invalid, they must not get an older one.
             self._ttl.last_s = ttl_s
-            self._ttl.soa_minimum_s = None
         return ttl_s, is_valid
 
     def _skip_line(self, number: int, error: ZoneFileError) -> None:
@@ -176,6 +195,11 @@ class _RecoveringReader(ZoneReader):
         """Return the next line that has a quotation mark, or an empty one."""
         later = (self._lines[index] for index in range(number, len(self._lines)))
         return next((line for line in later if '"' in line), "")
+
+
+class _FragmentReader(_RecoveringReader):
+    def _may_repair_origin(self) -> bool:
+        return True  # No name server has read these lines.
 
 
 def _recover_apex(sets: RRsets, explicit_origin: WireName | None, unparsed: list[UnparsedRecord]) -> WireName | None:

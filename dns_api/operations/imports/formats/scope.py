@@ -34,9 +34,12 @@ class ReadScope:
             roots.append(target if path.is_dir() else parent)
         return cls(tuple(roots))
 
+    def contains(self, path: Path) -> bool:
+        """Return whether the path, after following its links, is in one of the trees."""
+        return any(map(resolve_links(path).is_relative_to, self.roots))
+
     def require(self, path: Path) -> None:
-        """Raise PermissionError unless the path, after following its links, is in one of the trees."""
-        real_path = resolve_links(path)
-        if not any(map(real_path.is_relative_to, self.roots)):
-            problem = f"{real_path} is outside the directory that was given"
+        """Raise PermissionError unless the scope contains the path."""
+        if not self.contains(path):
+            problem = f"{resolve_links(path)} is outside the directory that was given"
             raise PermissionError(errno.EACCES, f"{problem}; if you trust the source, allow it with {ALLOW_FLAG} PATH")

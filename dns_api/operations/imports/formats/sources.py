@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -14,10 +14,16 @@ from controllers.providers.shared.source_zone import SourceZone
 from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.imports.formats import clouds, dnscontrol, octodns
 from dns_api.operations.imports.formats.input_files import PIPED, STANDARD_INPUT, YAML_SUFFIXES, InputFiles, Syntax
-from dns_api.operations.imports.formats.master_file import is_fragment, read_master_text, read_pasted_text
+from dns_api.operations.imports.formats.master_file import (
+    NO_FRAGMENT_ORIGIN,
+    is_fragment,
+    read_master_text,
+    read_pasted_text,
+)
 from dns_api.operations.imports.formats.octodns_config import Configuration, is_configuration
 from dns_api.operations.imports.formats.scope import ReadScope
-from dns_api.operations.input.values import parse_name
+from dns_api.operations.imports.formats.unsupported import SUPPORTED_FORMATS, require_master_format
+from dns_api.operations.input.values import parse_domain
 from dns_api.operations.output.errors import CommandError
 from lib.base.paths import resolve_links
 from lib.zonemodel.name import validate_domain_name
@@ -30,6 +36,10 @@ _NOT_A_ZONE: Final = re.compile(
     r"\.(jnl|jbk|key|keys|private|state|conf|md|sh|py|bak|orig)$|~$|^(dsset-|named\.conf|README|LICENSE|Makefile)"
 )
 _ZONE_FILE_NAME: Final = re.compile(r"(?:db\.)?(.*?)(?:\.(?:zone|db|txt|hosts|dns))?(?:\.signed)?\.?")
+_WINDOWS_HEADER: Final = re.compile(
+    r"^;  Database file .{1,300}? for (?:(\S+) zone|.{1,100} in zone (\S+))\.$", re.MULTILINE
+)
+"""The comment with which Windows DNS starts a file. Nothing else in such a file names the zone."""
 _MALFORMED: Final = (KeyError, TypeError, ValueError, AttributeError, re.error)
 """What a reader raises if a document has an unexpected shape."""
 
@@ -52,6 +62,10 @@ def read_zones(
     `default_ttl_s` is for fragments, and for octoDNS zones that are read without their configuration.
     Only the directory tree of `path` and those in `allowed` are read.
     """
+    try:
+        origin = _parse_origin(origin)
+    except CommandError as error:
+        return FoundZones(errors=[f"invalid origin {origin!r}: {error}"])
     reader = _Reader(default_ttl_s, origin, InputFiles(ReadScope.around(path, allowed)))
     with reader.stop_at_limit(), reader.report_errors(str(path)):
         if path.is_dir():
@@ -65,10 +79,22 @@ def read_piped_zones(
     stream: BinaryIO, origin: str | None = None, default_ttl_s: int | None = None, allowed: Sequence[Path] = ()
 ) -> FoundZones:
     """Read the content of standard input like `read_zones`. It can name only the files that `allowed` has."""
+    try:
+        origin = _parse_origin(origin)
+    except CommandError as error:
+        return FoundZones(errors=[f"invalid origin {origin!r}: {error}"])
     reader = _Reader(default_ttl_s, origin, InputFiles(ReadScope(tuple(map(resolve_links, allowed))), stream))
     with reader.stop_at_limit(), reader.report_errors(STANDARD_INPUT):
         reader.read_piped(origin)
     return _finish(reader.found, origin, STANDARD_INPUT)
+
+
+def _parse_origin(text: str | None) -> str | None:
+    """Parse a domain or a network, which DNSControl's `!VIEW` can follow. Raises CommandError."""
+    if not text:
+        return None
+    domain, mark, view = text.partition("!")
+    return parse_domain(domain) + mark + view
 
 
 def _finish(found: FoundZones, origin: str | None, name: str) -> FoundZones:
@@ -76,13 +102,13 @@ def _finish(found: FoundZones, origin: str | None, name: str) -> FoundZones:
         _select(found, origin, name)
     _drop_ambiguous(found)
     if not found.zones and not found.errors:
-        found.errors.append(f"{name} contains no zones")
+        found.errors.append(f"{name} contains no zones; the supported formats are {SUPPORTED_FORMATS}")
     return found
 
 
 def _select(found: FoundZones, origin: str, name: str) -> None:
     domain, has_view, view = origin.partition("!")
-    selected = [each for each in found.zones if name_text(each.origin) == parse_name(domain)]
+    selected = [each for each in found.zones if name_text(each.origin) == domain]
     if has_view:
         selected = [each for each in selected if each.view == view]
     if selected:
@@ -138,7 +164,8 @@ class _Reader:
         if syntax is Syntax.MASTER_FILE:
             text = self._files.read_zone(PIPED)
             self._files.reserve_zone(text, STANDARD_INPUT, None)
-            self.found.zones.append(read_pasted_text(text, origin, STANDARD_INPUT, self._octodns.default_ttl_s))
+            ttl_s = self._octodns.default_ttl_s
+            self._add_zone(PIPED, origin, lambda domain: read_pasted_text(text, domain, STANDARD_INPUT, ttl_s))
         else:
             self.read_named_file(PIPED, origin)
 
@@ -150,10 +177,29 @@ class _Reader:
             self._read_documents(path, load(path), origin, is_yaml=syntax is Syntax.YAML)
             return
         text = self._files.read_zone(path)
-        if allows_fragment and is_fragment(text):
-            self.found.zones.append(read_pasted_text(text, origin, str(path), self._octodns.default_ttl_s))
-        else:
-            self.found.zones.append(read_master_text(text, origin, str(path), path.parent, self._files.read_text))
+        if is_fragment(text):
+            if allows_fragment:
+                ttl_s = self._octodns.default_ttl_s
+                self._add_zone(path, origin, lambda domain: read_pasted_text(text, domain, str(path), ttl_s))
+                return
+            require_master_format(text, str(path))
+        self._add_zone(path, origin, lambda domain: read_master_text(text, domain, str(path), path.parent, self._files))
+
+    def _add_zone(self, path: Path, origin: str | None, read: Callable[[str | None], SourceZone]) -> None:
+        """Call `read` with the origin of a master file, which may rely on a name server's configuration for it."""
+        try:
+            zone = read(origin)
+        except ZoneFileError as error:
+            header = _WINDOWS_HEADER.search(self._files.read_text(path)[:1000])
+            stated = (header[1] or header[2]) if header else None
+            named = None if _NOT_A_ZONE.search(path.name) else origin_from_file_name(path.name)
+            lacks_origin = origin is None and (NO_ORIGIN in error.message or error.message == NO_FRAGMENT_ORIGIN)
+            if not lacks_origin or not (stated or named):
+                raise
+            zone = read(stated or named)
+            if not stated:
+                zone.warnings.append(f"the origin {named} is taken from the name of {path}")
+        self.found.zones.append(zone)
 
     def _read_documents(self, path: Path, documents: Sequence[Any], origin: str | None, *, is_yaml: bool) -> None:
         first = documents[0] if documents else {}
@@ -173,9 +219,8 @@ class _Reader:
                 with self.report_errors(f"{path}: {domain['name']}"):
                     self.found.zones.append(dnscontrol.read_domain(domain))
         else:
-            raise ZoneImportError(
-                "the format is unknown; expected the JSON output of the AWS CLI, gcloud or `dnscontrol print-ir`"
-            )
+            problem = "the format is unknown; expected the JSON output of the AWS CLI, gcloud or DNSControl"
+            raise ZoneImportError(f"{problem}; the supported formats are {SUPPORTED_FORMATS}")
 
     def _read_octodns_file(self, path: Path, documents: Sequence[Any], origin: str | None) -> None:
         """Read a file of an octoDNS zone. Without an `origin`, the file name determines the domain."""
@@ -249,12 +294,12 @@ class _Reader:
         return False
 
     def _included_files(self, path: Path) -> list[Path]:
-        if _may_be_zone(path):
-            with _ignore_errors():
-                return [
-                    resolve_links(path.parent / each) for each in set(_INCLUDE.findall(self._files.read_text(path)))
-                ]
-        return []
+        included = []
+        with _ignore_errors():
+            for name in set(_INCLUDE.findall(self._files.read_text(path))) if _may_be_zone(path) else ():
+                with _ignore_errors():
+                    included.append(resolve_links(self._files.find_include(path.parent, name)))
+        return included
 
     def _read_entry(self, path: Path) -> None:
         if self._is_split_zone(path):
@@ -262,18 +307,7 @@ class _Reader:
         elif not _may_be_zone(path):
             self.found.notes.append(f"{path} is not read, because it does not look like a zone file")
         else:
-            self._read_file_named_after_zone(path)
-
-    def _read_file_named_after_zone(self, path: Path) -> None:
-        """Read a file that may rely on a name server's configuration for its origin."""
-        try:
             self._read_file(path, None)
-        except ZoneFileError as error:
-            origin = origin_from_file_name(path.name)
-            if NO_ORIGIN not in error.message or origin is None:
-                raise
-            self._read_file(path, origin)
-            self.found.zones[-1].warnings.append(f"the origin {origin} is taken from the name of {path}")
 
     def _read_split_zone(self, directory: Path, domain: str) -> None:
         paths = self._files.list_directory(directory, ".yaml")

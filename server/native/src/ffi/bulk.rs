@@ -57,11 +57,10 @@ fn parse_in_python(
     origin: Option<&[u8]>,
     ttls: Ttls,
 ) -> PyResult<(Vec<OwnedRecord>, Ttls)> {
-    let defaults = (ttls.directive_s, ttls.last_explicit_s, ttls.soa_minimum_s);
-    let (records, (directive_s, last_explicit_s, soa_minimum_s)): (Vec<_>, _) =
-        parse_entry.call1((entry, origin, defaults))?.extract()?;
+    let defaults = (ttls.default_s, ttls.last_s);
+    let (records, (default_s, last_s)): (Vec<_>, _) = parse_entry.call1((entry, origin, defaults))?.extract()?;
     let records = records.into_iter().map(|(owner, rdtype, ttl_s, rdata)| OwnedRecord { owner, rdtype, ttl_s, rdata });
-    Ok((records.collect(), Ttls { directive_s, last_explicit_s, soa_minimum_s }))
+    Ok((records.collect(), Ttls { default_s, last_s }))
 }
 
 #[pymethods]

@@ -12,7 +12,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-use crate::record::SOA;
+use crate::record::{RRSIG, SOA};
 use crate::zonefile::lexer::{parse_ttl, put_name, put_string, split_entry, MAX_TTL_S};
 use crate::zonefile::rdata::Layout;
 
@@ -48,12 +48,33 @@ pub struct OwnedRecord {
     pub rdata: Vec<u8>,
 }
 
-/// The sources of a default TTL, in order of precedence.
+/// The sources of a default TTL, in order of precedence. `TtlState` in `zonemodel` explains the rules.
 #[derive(Clone, Copy, Default)]
 pub struct Ttls {
-    pub directive_s: Option<u32>,
-    pub last_explicit_s: Option<u32>,
-    pub soa_minimum_s: Option<u32>,
+    pub default_s: Option<u32>,
+    pub last_s: Option<u32>,
+}
+
+/// The first TTL of each type among the latest records, which all have this owner.
+#[derive(Default)]
+struct OpenSets {
+    owner: Vec<u8>,
+    ttls: Vec<(u16, u32)>,
+}
+
+impl OpenSets {
+    /// Adds a record, and returns the TTL of the first record in its set.
+    fn join(&mut self, owner: &[u8], rdtype: u16, ttl_s: u32) -> u32 {
+        if self.owner != owner {
+            owner.clone_into(&mut self.owner);
+            self.ttls.clear();
+        }
+        if let Some(&(_, first_s)) = self.ttls.iter().find(|(each, _)| *each == rdtype) {
+            return first_s;
+        }
+        self.ttls.extend((rdtype != RRSIG).then_some((rdtype, ttl_s)));
+        ttl_s
+    }
 }
 
 /// A parser for uncommon entries, called with the entry, the origin and the default TTLs.
@@ -61,7 +82,8 @@ pub type Fallback = dyn Fn(&[u8], Option<&[u8]>, Ttls) -> Option<(Vec<OwnedRecor
 
 /// Passes each record of a file to `sink`. The origin defaults to the owner of the first SOA record.
 pub fn read(path: &Path, origin: Option<Vec<u8>>, fallback: &Fallback, sink: impl FnMut(&Record<'_>)) -> Option<()> {
-    Reader { fallback, sink, origin, owner: Vec::new(), ttls: Ttls::default(), rdata: Vec::new() }.file(path, 0)
+    let (ttls, sets) = Default::default();
+    Reader { fallback, sink, origin, owner: Vec::new(), ttls, sets, rdata: Vec::new() }.file(path, 0)
 }
 
 /// Converts a zone name with an optional trailing dot to lowercase wire format.
@@ -76,6 +98,7 @@ struct Reader<'a, Sink> {
     origin: Option<Vec<u8>>,
     owner: Vec<u8>,
     ttls: Ttls,
+    sets: OpenSets,
     rdata: Vec<u8>,
 }
 
@@ -107,13 +130,15 @@ impl<Sink: FnMut(&Record<'_>)> Reader<'_, Sink> {
     fn directive(&mut self, entry: &[u8], tokens: &[&[u8]], path: &Path, depth: usize) -> Option<()> {
         match (tokens[0].to_ascii_uppercase().as_slice(), &tokens[1..]) {
             (b"$ORIGIN", [name]) => self.set_origin(name)?,
-            (b"$TTL", [ttl]) => self.ttls.directive_s = Some(parse_ttl(ttl)?),
-            (b"$GENERATE", _) => self.fall_back(entry, false)?,
+            (b"$TTL", [ttl]) => self.ttls.default_s = Some(parse_ttl(ttl)?),
+            (b"$GENERATE", _) => self.generate(entry)?,
             (b"$INCLUDE", [file, origin @ ..]) if origin.len() <= 1 && depth < MAX_INCLUDE_DEPTH => {
                 let (outer, mut name) = ((self.origin.clone(), self.owner.clone()), Vec::new());
                 put_string(file, &mut name)?;
                 origin.iter().try_for_each(|name| self.set_origin(name))?;
-                self.file(&path.parent()?.join(String::from_utf8(name).ok()?), depth + 1)?;
+                let name = String::from_utf8(name).ok()?;
+                let beside = path.parent()?.join(&name);
+                self.file(if beside.exists() { &beside } else { Path::new(&name) }, depth + 1)?;
                 (self.origin, self.owner) = outer;
             }
             _ => return None,
@@ -135,7 +160,7 @@ impl<Sink: FnMut(&Record<'_>)> Reader<'_, Sink> {
         }
         self.owner.first()?;
         self.common_record(owner.first().copied(), fields)
-            .or_else(|| self.fall_back(&[b".", &entry[owner.concat().len()..]].concat(), true))
+            .or_else(|| self.uncommon_record(&[b".", &entry[owner.concat().len()..]].concat(), fields))
     }
 
     /// Parses `[TTL] [IN] type RDATA`. The TTL and class can appear in either order.
@@ -152,30 +177,47 @@ impl<Sink: FnMut(&Record<'_>)> Reader<'_, Sink> {
             self.set_origin(owner?)?;
         }
         layout.parse(fields.as_slice(), self.origin.as_deref(), &mut self.rdata)?;
-        let ttls = &mut self.ttls;
-        ttls.last_explicit_s = ttl_s.or(ttls.last_explicit_s);
-        if layout.rdtype == SOA {
-            ttls.soa_minimum_s = Some(u32::from_be_bytes(*self.rdata.last_chunk()?).min(MAX_TTL_S));
+        let mut own_s = ttl_s.or(self.ttls.default_s).or(self.ttls.last_s);
+        if own_s.is_none() && layout.rdtype == SOA {
+            own_s = Some(u32::from_be_bytes(*self.rdata.last_chunk()?).min(MAX_TTL_S));
+            self.ttls.default_s = own_s;
         }
-        let ttl_s = ttl_s.or(ttls.directive_s).or(ttls.last_explicit_s).or(ttls.soa_minimum_s)?;
-        (self.sink)(&Record {
-            owner: &self.owner,
-            rdtype: layout.rdtype,
-            ttl_s,
-            rdata: &self.rdata,
-            source: Source::Individual,
-        });
+        self.emit(layout.rdtype, own_s?, ttl_s.is_some());
         Some(())
     }
 
-    fn fall_back(&mut self, entry: &[u8], use_current_owner: bool) -> Option<()> {
-        let records;
-        (records, self.ttls) = (self.fallback)(entry, self.origin.as_deref(), self.ttls)?;
-        for OwnedRecord { owner, rdtype, ttl_s, rdata } in records {
-            (rdtype != SOA || self.origin.is_some()).then_some(())?; // The record would have set the origin.
-            let owner = if use_current_owner { &self.owner } else { &owner };
-            (self.sink)(&Record { owner, rdtype, ttl_s, rdata: &rdata, source: Source::Individual });
+    /// Has Python parse a record of the current owner. `entry` has a placeholder instead of that owner.
+    fn uncommon_record(&mut self, entry: &[u8], fields: &[&[u8]]) -> Option<()> {
+        let is_class =
+            |token: &[u8]| token.eq_ignore_ascii_case(b"IN") || token.to_ascii_uppercase().starts_with(b"CLASS");
+        // A time stamp of Windows DNS, such as `[AGE:3636449]`, can also precede the TTL.
+        let is_stated = fields.iter().find(|token| !is_class(token) && token[0] != b'[')?[0].is_ascii_digit();
+        for record in self.fall_back(entry)? {
+            self.rdata = record.rdata;
+            self.emit(record.rdtype, record.ttl_s, is_stated);
         }
         Some(())
+    }
+
+    /// Passes on the record in `self.owner` and `self.rdata`. `own_s` is its stated TTL, or else the default.
+    fn emit(&mut self, rdtype: u16, own_s: u32, is_stated: bool) {
+        let first_s = self.sets.join(&self.owner, rdtype, own_s);
+        self.ttls.last_s = Some(first_s);
+        let ttl_s = if is_stated { own_s } else { first_s };
+        (self.sink)(&Record { owner: &self.owner, rdtype, ttl_s, rdata: &self.rdata, source: Source::Individual });
+    }
+
+    fn generate(&mut self, entry: &[u8]) -> Option<()> {
+        for OwnedRecord { owner, rdtype, ttl_s, rdata } in self.fall_back(entry)? {
+            (self.sink)(&Record { owner: &owner, rdtype, ttl_s, rdata: &rdata, source: Source::Individual });
+        }
+        Some(())
+    }
+
+    fn fall_back(&mut self, entry: &[u8]) -> Option<Vec<OwnedRecord>> {
+        let records;
+        (records, self.ttls) = (self.fallback)(entry, self.origin.as_deref(), self.ttls)?;
+        let sets_origin = self.origin.is_none() && records.iter().any(|each| each.rdtype == SOA);
+        (!sets_origin).then_some(records)
     }
 }

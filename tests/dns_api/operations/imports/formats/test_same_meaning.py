@@ -118,6 +118,7 @@ WITHOUT_SETTINGS = {
     "dns_api.operations.imports.formats.documents": "It loads YAML and JSON for the readers.",
     "dns_api.operations.imports.formats.octodns_config": "It finds the files for the octoDNS and master file readers.",
     "dns_api.operations.imports.formats.octodns_routing": "It is a part of the octoDNS reader.",
+    "dns_api.operations.imports.formats.unsupported": "It names the formats that have no reader.",
     "dns_api.operations.imports.formats.unquoted": "It is a part of the master file reader.",
 }
 
