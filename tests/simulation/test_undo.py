@@ -314,3 +314,40 @@ def test_plan_says_first_that_an_action_does_not_fit_in_the_history(user):
         arguments = ("zone", "import", "-", "--origin", user.view.domain, "--apply", "--dry-run", "-n", PLATFORM)
         result = user.view.cluster.cli.run(*arguments, stdin=part)
         assert ("too large for the history" in result.stderr) is is_warned
+
+
+def test_rename_and_restore_are_one_entry_each(user, tmp_path):
+    user.load(4)
+    user.record("set", "h1", "A", "192.0.2.1")
+    before = user.states()
+    user.view.cluster.cli.ok("backup", str(tmp_path / "backup"))
+    (key,) = (ObjectKey.parse(each) for each in user.view.cluster.list(RECORD_SETS) if each["spec"]["name"] == "h0")
+    user.confirm("record", {"key": str(key), "name": "renamed", "type": "A", "ttl": "300", "values": "198.18.0.1"})
+    assert user.summaries()[-1] == "Created renamed A, deleted h0 A"
+    user.undo()
+    assert user.states() == before
+
+    user.confirm("selection", {"all": "1", "q": "198.18.", "delete": "1"})
+    user.record("set", "h1", "A", "192.0.2.2")
+    count, mistaken = len(user.entries()), user.states()
+    user.view.cluster.cli.ok("restore", str(tmp_path / "backup"), "--zone", f"{PLATFORM}/{user.view.name}")
+    user.view.cluster.world.sleep(30)
+    assert (user.states(), len(user.entries())) == (before, count + 1)
+    assert user.entries()[-1]["by"] == "dns-api-restore"
+    user.undo()
+    assert user.states() == mistaken
+
+
+def test_undelete_brings_back_comments_and_disabled_records_from_the_history(user):
+    cluster = user.view.cluster
+    user.load(2)
+    user.record("set", "h1", "A", "--disable")
+    before = user.states()
+    cluster.world.sleep(10)
+    cluster.delete(user.view.zone())
+    cluster.world.sleep(2)
+    cluster.delete(*(each for each in cluster.list(RECORD_SETS) if each["spec"]["name"] != ANCHOR))
+    cluster.world.sleep(10)
+    assert user.states() == {}
+    assert user.zone("undelete").code == 0
+    assert user.states() == before

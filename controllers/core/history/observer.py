@@ -85,10 +85,18 @@ class Observer:
             author = self._find_remover(claim, meta, source, is_disabled=is_disabled)
             is_requested = is_disabled or meta.deleting
         else:
-            is_requested = meta.generation == generation
+            # After a restore, the ZoneUnit has the generations of the backup.
+            is_requested = meta.generation == generation or (
+                claim is not None and meta is claim.meta and _content(claim) == new
+            )
             author = _find_editor(meta, old or {}, new) if derivation is None else source or ""
             if self.trusts_users and not is_requested:
                 author = ""  # The metadata describes another edit, which may be another user's.
+        write = DELETION if new is None and not is_disabled else str(meta.generation)
+        stamp = read_stamp(meta.annotations)
+        action = stamp.action if stamp and stamp.write == write and (is_requested or claim is None) else None
+        if stamp and action and new is not None and not source:
+            author = stamp.client
         is_incidental = not source and author != _EVICTION and _is_switch_of_fallback(claim, old, new)
         change = RecordChange(
             namespace=key.namespace,
@@ -107,9 +115,6 @@ class Observer:
             before=_declare(meta, has_labels=is_local) if not (source or new or is_disabled) and meta.uid else None,
             after=_declare(meta) if not (source or old) else None,
         )
-        write = DELETION if new is None and not is_disabled else str(meta.generation)
-        stamp = read_stamp(meta.annotations)
-        action = stamp.action if stamp and stamp.write == write and (is_requested or claim is None) else None
         return Observation(change, self._written_at.pop(key, system.monotonic()), action)
 
     def describe_unpublished(self, change: Change[RecordSet], *, is_published: bool) -> Observation | None:
@@ -190,14 +195,15 @@ def _notes(claim: RecordSet) -> dict[str, str]:
     return notes_in(claim.meta.annotations)
 
 
+def _content(claim: RecordSet) -> Content:
+    return claim.spec.model_dump(mode="json", by_alias=True, exclude_none=True, include=CONTENT_FIELDS)
+
+
 def _declare(meta: ObjectMeta, *, has_labels: bool = False, hidden: RecordSet | None = None) -> Declaration:
-    content = None
-    if hidden is not None:
-        content = hidden.spec.model_dump(mode="json", by_alias=True, exclude_none=True, include=CONTENT_FIELDS)
     return Declaration(
         notes=notes_in(meta.annotations) or None,
         labels=dict(meta.labels) if has_labels and meta.labels else None,
-        unpublished=content,
+        unpublished=_content(hidden) if hidden else None,
         disabled=(hidden is not None and hidden.spec.disabled) or None,
     )
 

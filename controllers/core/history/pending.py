@@ -25,6 +25,8 @@ from lib.base.timestamp import format_micro_time, utc_now
 from lib.kube.objects import ObjectKey
 
 _REMEMBERED_ACTIONS: Final = 64
+_REMEMBERED_SLOTS: Final = 256
+"""A burst stays in memory until its author's next one, so it remembers only its first RecordSets."""
 _Slot = tuple[ObjectKey, bool]
 """A RecordSet, and whether a change is to its published records. A revision has at most one change in each slot."""
 
@@ -122,7 +124,8 @@ class ZoneState:
         slot, burst = (change.key, change.is_published), self._bursts.pop(author, None)
         if burst is None or slot in burst.slots or observation.written_at > burst.last_write_at + BURST_GAP_S:
             burst = _Burst(self._next_time(), observation.written_at)
-        burst.slots.add(slot)
+        if len(burst.slots) < _REMEMBERED_SLOTS:
+            burst.slots.add(slot)
         burst.last_write_at = max(burst.last_write_at, observation.written_at)
         self._bursts[author] = burst
         _forget_oldest(self._bursts)

@@ -44,11 +44,12 @@ from dns_api.operations.backup.items import (
 from dns_api.operations.backup.pause import pause_controllers
 from dns_api.operations.backup.places import keep_places
 from dns_api.operations.backup.restore_scope import Preview, Scope, build_preview, select_zone
+from dns_api.operations.change.action import as_one_action, current_action
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.notices import inform, warn
 from dns_api.operations.read.manifests import without, zone_ref_key
 from dns_api.operations.read.pause import list_manager_leases
-from dns_api.operations.read.store import dnssec_status, has_frozen_names
+from dns_api.operations.read.store import dnssec_status, find_owner, has_frozen_names
 from lib.base import system
 from lib.kube.client import Client
 from lib.kube.discovery import Discovery
@@ -310,7 +311,8 @@ async def _write_all(client: Client, scope: Scope) -> RestoreResult:
     pruned = _record_sets_to_delete(backup, live)
     removed = pruned | find_displaced(backup, live)
     backup = backup | {ZONE_UNITS: dict(_merge_units(backup, live, removed))}
-    failures = await _write_objects(client, backup, live)
+    with as_one_action():
+        failures = await _write_objects(client, backup, live)
     for key in sorted(pruned):
         with suppress(NotFound):
             await client.delete(RECORD_SETS, namespace=key.namespace, name=key.name)
@@ -388,6 +390,13 @@ async def _write(client: Client, ref: ResourceRef, saved: Manifest, uids: dict[s
         await client.delete(ref, **key)
 
 
+def _as_part_of_restore(ref: ResourceRef, desired: Manifest, live: Manifest | None) -> Manifest:
+    """Mark a RecordSet that people edit, so that the history shows one restore instead of the actions in the backup."""
+    if ref != RECORD_SETS or ((owner := find_owner(desired)) and owner.is_source):
+        return desired
+    return current_action().stamp(desired, live, "dns-api-restore")
+
+
 async def _create_or_reset(
     client: Client, ref: ResourceRef, saved: Manifest, desired: Manifest
 ) -> tuple[Manifest, bool]:
@@ -395,11 +404,12 @@ async def _create_or_reset(
     try:
         obj = await client.get(ref, **ObjectKey.parse(saved)._asdict())
     except NotFound:
-        return await client.create(ref, desired), True
+        return await client.create(ref, _as_part_of_restore(ref, desired, None)), True
     if _can_revive(ref, obj, saved):
         await client.update(ref, obj | {"metadata": obj["metadata"] | {"finalizers": []}})
-        return await client.create(ref, desired), True
+        return await client.create(ref, _as_part_of_restore(ref, desired, None)), True
     if ref in REPLACED:
+        desired = _as_part_of_restore(ref, desired, obj)
         reset = {field: desired["metadata"].get(field) for field in ("labels", "annotations", "managedFields")}
         return await client.update(ref, obj | {"metadata": obj["metadata"] | reset, "spec": desired["spec"]}), True
     if ref == ZONE_HISTORIES and (owners := desired["metadata"].get("ownerReferences")):

@@ -22,12 +22,12 @@ def find_proxy_warnings(published: Sequence[Record], changes: Sequence[Change]) 
     changed_names = {each.record.name for each in changes}
     proxied_before = {each.name for each in published if each.is_proxied}
     proxied_after = {each.name: each for each in after.values() if each.is_proxied}
-    undeclared = [each for each in written.values() if "proxied" not in each.options and not each.is_proxied]
+    undeclared = {key for key, each in written.items() if "proxied" not in each.options and not each.is_proxied}
     decisions = _predict_decisions(published, list(after.values())) if undeclared else {}
     for record in after.values():
         if record.is_proxied or record.name not in changed_names:
             continue
-        if record in undeclared and (decision := decisions.get(record.key)) is not None:
+        if (record.name, record.type) in undeclared and (decision := decisions.get(record.key)) is not None:
             opposite = "off" if decision.proxied else "on"
             yield f"{record} {decision.describe()}; to change that, turn its proxy {opposite}"
         elif other := proxied_after.get(record.name):

@@ -22,6 +22,7 @@ from controllers.api.group import API_VERSION, RECORD_SETS, REMOVED_RECORDS_ANNO
 from controllers.api.proxy import declare_proxy
 from controllers.api.zone_history import ZONE_HISTORIES, RecordChange
 from dns_api.operations.history.reading import read_history
+from dns_api.operations.history.targets import Target, rewind
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.manifests import without, zone_ref_key
 from dns_api.operations.read.objects import StoredZone
@@ -108,34 +109,42 @@ async def find_removed_records(client: Client, zone: StoredZone) -> RemovedRecor
         # The timestamp is rounded down to a second, which can include a record that was deleted on purpose just before.
         began += timedelta(seconds=1)
     deletions, has_history = await _read_deletions(client, zone, began)
-    manifests = {each.key: _from_history(zone, each) for each in deletions} | copied.manifests
+    manifests = {key: _from_history(zone, key, each) for key, each in deletions.items()} | copied.manifests
+    waiting = {key for key, each in deletions.items() if each.is_waiting}
     is_from_history = bool(deletions) and not copied.is_complete
     return RemovedRecords(
-        manifests, copied.unpublished, copied.total, copied.is_complete or has_history, is_from_history
+        manifests, copied.unpublished | waiting, copied.total, copied.is_complete or has_history, is_from_history
     )
 
 
-async def _read_deletions(client: Client, zone: StoredZone, began: datetime) -> tuple[list[RecordChange], bool]:
-    """Return the deletions of hand-written RecordSets since `began`, and whether the history has all of them."""
+async def _read_deletions(client: Client, zone: StoredZone, began: datetime) -> tuple[dict[ObjectKey, Target], bool]:
+    """Return the hand-written RecordSets that were deleted since `began`, and whether the history has all of them."""
     try:
         history = await read_history(client, zone.key)
         if await get_optional(client, ZONE_HISTORIES, zone.key) is None:
-            return [], False
+            return {}, False
     except (CommandError, Forbidden, ResourceNotServed):
-        return [], False
+        return {}, False
     later = [each for each in history.revisions if (parse_time(each.time) or began) >= began]
-    last_changes = {change.key: change for each in later for change in each.changes if change.is_published}
+    last_changes = {change.key: change for each in later for change in each.changes}
     sources = history.sources_at(history.latest)
-    deletions = [each for key, each in last_changes.items() if each.old and not each.new and key not in sources]
+    deletions = rewind([each for key, each in last_changes.items() if _is_deletion(each) and key not in sources])
     before = max((each.number for each in history.revisions if each not in later), default=0)
     has_gap = any(each.incomplete for each in later) or any(each > before for each in history.dropped.values())
     return deletions, history.is_current and not has_gap
 
 
-def _from_history(zone: StoredZone, deletion: RecordChange) -> Manifest:
-    key = deletion.key
+def _is_deletion(change: RecordChange) -> bool:
+    return change.new is None if change.is_published else change.after is None
+
+
+def _from_history(zone: StoredZone, key: ObjectKey, deleted: Target) -> Manifest:
     ref = {"name": zone.key.name} if key.namespace == zone.key.namespace else zone.key._asdict()
-    spec = {"zoneRef": ref, "provider": zone.spec.provider.dump(), **(deletion.old or {})}
-    if deletion.proxied:
+    spec = {"zoneRef": ref, "provider": zone.spec.provider.dump(), **(deleted.content or {})}
+    if deleted.proxied:
         spec = declare_proxy(spec)
-    return _copy({"metadata": key._asdict(), "spec": spec})
+    if deleted.disabled:
+        spec["disabled"] = True
+    notes = {name: text for name, text in deleted.notes.items() if text}
+    entries = {name: value for name, value in (("annotations", notes), ("labels", dict(deleted.labels))) if value}
+    return _copy({"metadata": key._asdict() | entries, "spec": spec})
