@@ -206,6 +206,11 @@ def main(arguments: Sequence[str] | None = None) -> None:
                 build_app(command_name, _find_subcommand(args, command_name))(args, prog_name="dns-api", obj=early)
     except KeyboardInterrupt:  # The command has not installed its own signal handlers.
         raise SystemExit(EXIT_INTERRUPTED) from None
+    except MemoryError:
+        typer.echo(
+            "error: the input needs more memory than this process may use; split it, or raise the limit", err=True
+        )
+        raise SystemExit(1) from None
     except OSError as error:
         if not error.filename and error.errno != errno.ENOSPC:
             raise

@@ -20,6 +20,7 @@ from lib.base.text import describe_type
 from lib.base.untrusted.yaml import YamlBudget
 
 STDIN: Final = "-"
+MAX_VALUES: Final = 10_000_000
 SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
 APPLY_FIRST: Final = ("CustomResourceDefinition", "Namespace")
 APPLY_LAST: Final = (
@@ -103,11 +104,11 @@ class DocumentError:
 
 
 class ReadBudget:
-    """The bytes and the YAML aliases that the manifest files of one read can have together."""
+    """The bytes, the values and the YAML aliases that the manifest files of one read can have together."""
 
     def __init__(self) -> None:
         self.yaml = YamlBudget()
-        self._bytes_left = MAX_FILE_BYTES
+        self._bytes_left, self._values_left = MAX_FILE_BYTES, MAX_VALUES
 
     def count_file(self, name: str, size_bytes: int) -> None:
         """Raises OSError, as the reader does for a single file that is too large."""
@@ -115,6 +116,13 @@ class ReadBudget:
             problem = f"with the files before it, it is larger than the limit of {MAX_FILE_BYTES // 2**20} MiB"
             raise OSError(errno.EFBIG, problem, name)
         self._bytes_left -= size_bytes
+
+    def count_values(self, name: str, text: str) -> None:
+        """Estimate the values from their separators, because a dense file needs a hundred times its size once parsed."""
+        values = max(text.count("\n"), text.count("- ")) + sum(map(text.count, ",[{"))
+        if values > self._values_left:
+            raise OSError(errno.EFBIG, f"the manifests exceed the limit of {MAX_VALUES:,} lines and values", name)
+        self._values_left -= values
 
 
 def read_documents(sources: Iterable[str]) -> tuple[list[Document], list[DocumentError]]:
@@ -166,6 +174,7 @@ def parse_file(file: Path | None, budget: ReadBudget, *, allow_empty: bool) -> I
         data = read_stream(sys.stdin.buffer, name) if file is None else read_bytes(file)
         budget.count_file(name, len(data))
         text = normalize_newlines(decode_text(data, name))
+        budget.count_values(name, text)
     except OSError as error:
         yield _document_error(name, f"cannot be read: {error.strerror}")
     else:

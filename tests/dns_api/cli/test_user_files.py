@@ -199,6 +199,7 @@ def workplace(tmp_path: Path) -> Iterator[Path]:
     """A directory with files beyond each budget, and the kubeconfig of a port that refuses connections."""
     for name, text in {"aliases": ALIAS_BOMB, "merges": MERGE_BOMB, "texts": TEXT_BOMB, "deep": DEEP_YAML}.items():
         (tmp_path / name).write_text(text)
+    (tmp_path / "dense").write_text(f"items: [{'1,' * 10_000_001}]")
     for name in ("huge", "huge.key"):
         (tmp_path / name).touch()
         os.truncate(tmp_path / name, 3 * 2**30)
@@ -218,6 +219,7 @@ def workplace(tmp_path: Path) -> Iterator[Path]:
         ("apply -f huge", "huge", "limit of 256 MiB"),
         ("apply -f /dev/zero", "/dev/zero", "limit of 256 MiB"),
         ("apply -f -", "standard input", "limit of 256 MiB"),
+        ("apply -f dense", "dense", "limit of 10,000,000 lines and values"),
         ("apply -f aliases", "aliases", ALIASES),
         ("apply -f merges", "merges", ALIASES),
         ("apply -f texts", "texts", ALIASES),
