@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import binascii
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -17,11 +16,16 @@ from lib.zonemodel.name import WireName, to_wire
 from lib.zonemodel.presentation import format_name
 from lib.zonemodel.protocol.tsig import TsigAlgorithm, TsigKey
 
-_KEY_SYNTAX: Final = 'ALGORITHM:NAME:BASE64 or key "NAME" { algorithm ALGORITHM; secret "BASE64"; };'
+_KEY_SYNTAX: Final = (
+    'ALGORITHM:NAME:BASE64 or key "NAME" { algorithm ALGORITHM; secret "BASE64"; }; or a key section of Knot or NSD'
+)
 _STATEMENT: Final = re.compile(r'key\s+"?([^\s"{;]+)"?\s*\{([^}]*)\}\s*;?')
-_COMMENT: Final = re.compile(r"/\*.*?\*/|(?:(?<![^\s;{}])//|#)[^\n]*", re.DOTALL)
-"""`//` inside a token is Base64 data, not a comment."""
-_CLAUSE: Final = re.compile(r'(algorithm|secret)\s+"?([^\s";]+)"?\s*;')
+_COMMENT: Final = re.compile(r'("[^"]*"|secret:[ \t]*[^\s"#]+)|/\*.*?\*/|(?:(?<![^\s;{}])//|#)[^\n]*', re.DOTALL)
+"""`//` inside a token or a secret, which the group matches, is Base64 data and not a comment."""
+_CLAUSE: Final = re.compile(r'(algorithm|secret)\s+("[^"]*"|[^\s";]+)\s*;')
+_ATTRIBUTE: Final = re.compile(r'(?<!\S)(-[ \t]+)?([a-z][\w-]*):(?![^\s"])[ \t]*("[^"]*"|\S*[^\s:](?!\S))?')
+"""`NAME: VALUE` in a configuration of Knot or NSD. A section has no value, and Knot starts each item with a dash."""
+_KEY_ATTRIBUTES: Final = ("id", "name", "algorithm", "secret", "comment", "include")
 
 
 class KeyFileError(Exception):
@@ -50,14 +54,24 @@ def read_keys(paths: Sequence[Path]) -> Keyring:
 
 
 def parse_keys(text: str, source: str) -> Iterator[TsigKey]:
-    """Parse keys in BIND or ALGORITHM:NAME:BASE64 syntax. Raises KeyFileError if the text is invalid or empty."""
-    stripped = _COMMENT.sub(" ", text)
+    """Parse keys as BIND, Knot or NSD write them, or as ALGORITHM:NAME:BASE64.
+
+    Raises KeyFileError if the text is invalid or has no key.
+    """
+    stripped = _COMMENT.sub(lambda match: match[1] or " ", text)
     number = 0
     for match in _STATEMENT.finditer(stripped):
-        clauses = dict(_CLAUSE.findall(match[2]))
+        clauses = {name: value.strip('"') for name, value in _CLAUSE.findall(match[2])}
         number += 1
         yield _parse_key(match[1], clauses.get("algorithm", ""), clauses.get("secret", ""), f"{source}: key {number}")
-    for line in _STATEMENT.sub(" ", stripped).split():
+    remainder = _STATEMENT.sub(" ", stripped)
+    lines = remainder.split()
+    if sections := _read_key_sections(remainder):
+        lines = [each for each in lines if each.lower().startswith("hmac-") and ":" in each]
+    for section in sections:
+        number += 1
+        yield _parse_key_section(section, f"{source}: key {number}")
+    for line in lines:
         number += 1
         algorithm, first, rest = line.partition(":")
         name, second, secret = rest.partition(":")
@@ -68,13 +82,38 @@ def parse_keys(text: str, source: str) -> Iterator[TsigKey]:
         raise KeyFileError(f"{source}: no key found; expected {_KEY_SYNTAX}")
 
 
+def _read_key_sections(text: str) -> list[dict[str, str]]:
+    """Return the attributes of each key in a configuration of Knot or NSD, and ignore its other sections."""
+    keys: list[dict[str, str]] = []
+    is_in_section = False
+    for dash, attribute, value in _ATTRIBUTE.findall(text):
+        if attribute == "key" and not value:
+            is_in_section = True
+            keys.append({})
+        elif attribute not in _KEY_ATTRIBUTES:
+            is_in_section = False
+        elif is_in_section:
+            if dash:
+                keys.append({})
+            keys[-1][attribute] = value.strip('"')
+    return [each for each in keys if each]
+
+
+def _parse_key_section(section: Mapping[str, str], location: str) -> TsigKey:
+    if "secret" not in section:
+        raise KeyFileError(f"{location} has no secret; write it in the same file, because `include:` is not followed")
+    algorithm = section.get("algorithm", "sha256").lower()  # NSD has that default, and can omit the prefix.
+    name = section.get("id") or section.get("name", "")
+    return _parse_key(name, f"hmac-{algorithm.removeprefix('hmac-')}", section["secret"], location)
+
+
 def _parse_key(name: str, algorithm: str, secret: str, location: str) -> TsigKey:
     parsed_algorithm = _ALGORITHMS.get(algorithm.lower().removesuffix("."))
     if parsed_algorithm is None:
         raise KeyFileError(f"{location} has unsupported algorithm {algorithm!r}; use one of {', '.join(_ALGORITHMS)}")
     try:
-        octets = base64.b64decode(secret, validate=True)
-    except binascii.Error as error:
+        octets = base64.b64decode("".join(secret.split()), validate=True)
+    except ValueError as error:
         raise KeyFileError(f"{location} has a secret that is not Base64: {error}") from error
     if not octets:
         raise KeyFileError(f"{location} has an empty secret")

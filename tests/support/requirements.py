@@ -32,7 +32,7 @@ DEBIAN_PACKAGES: Final = {
     "curl": ("curl",),
     "git": ("git",),
     "iproute2": ("ip",),
-    "knot": ("knotd",),
+    "knot": ("keymgr", "knotd"),
     "knot-dnsutils": ("kdig",),
     "mount": ("mount",),
     "nsd": ("nsd",),

@@ -29,9 +29,13 @@ def parsed(text: str) -> list[TsigKey]:
         f'key "one.test" {{ algorithm hmac-sha512; secret "{SECRET}"; }};',
         f"key one.test. {{\n\talgorithm hmac-sha512;\n\tsecret {SECRET};\n}};\n",
         f'# a comment\n/* another */ key "one.test" {{ secret "{SECRET}"; algorithm "HMAC-SHA512."; }}; // and more',
+        f'key "one.test" {{ algorithm hmac-sha512; secret "{SECRET[:8]} {SECRET[8:12]}\n\t{SECRET[12:]}"; }};',
+        f"key:\n  - id: one.test.  # ours\n    algorithm: hmac-sha512\n    secret: {SECRET}\nacl:\n  - id: a\n    key: one.test",
+        f'server:\n\tport: 53\nkey:\n\tname: "one.test"\n\talgorithm: sha512\n\tsecret: "{SECRET}"\nzone:\n\tname: a.test',
+        f"key: name: one.test algorithm: hmac-sha512 secret: {SECRET}",
     ],
 )
-def test_bind_and_colon_key_syntaxes_are_parsed(text: str) -> None:
+def test_key_syntaxes_are_parsed(text: str) -> None:
     assert parsed(text) == [TsigKey(parse_key_name("one.test"), TsigAlgorithm.HMAC_SHA512, OCTETS)]
 
 
@@ -40,6 +44,8 @@ def test_bind_and_colon_key_syntaxes_are_parsed(text: str) -> None:
     "form",
     [
         "hmac-sha256:a:{}",
+        "key:\n  - id: a\n    secret: {} # a hash",
+        'key "a" {{ algorithm hmac-sha256; secret " {}"; }};',
         "hmac-sha256:a:{} // two slashes",
         "hmac-sha256:a:{}# a hash",
         'key "a" {{ algorithm hmac-sha256; secret "{}"; }};//',
@@ -56,6 +62,20 @@ def test_tsig_keygen_output_is_parsed() -> None:
     (key,) = parsed(text)
     assert key.name == parse_key_name("made.test")
     assert len(key.secret) == 32
+
+
+def test_keymgr_output_is_parsed() -> None:
+    commands = ([require("keymgr"), "-t", name] for name in ("a.test", "b.test"))
+    texts = [subprocess.run(each, capture_output=True, text=True, check=True).stdout for each in commands]
+    expected = [key for text in texts for key in parsed(text.splitlines()[0].removeprefix("#"))]
+    assert len(expected) == 2
+    assert parsed("".join(texts)) == expected
+    assert parsed(texts[0] + texts[1].partition("key:\n")[2]) == expected
+
+
+def test_secret_in_an_included_file_is_reported() -> None:
+    with pytest.raises(KeyFileError, match="key 1 has no secret"):
+        parsed('key:\n name: a\n include: "a.secret"\n')
 
 
 def test_file_can_contain_multiple_keys() -> None:
