@@ -16,6 +16,7 @@ from typing import Final
 from lib.base.spelling import find_similar_name
 from lib.zonemodel import policies
 from lib.zonemodel.chain import ADDRESS_TYPES, ChainEnd, Outcome, ZoneContent, follow
+from lib.zonemodel.clipboard import find_stray_character
 from lib.zonemodel.name import is_at_or_below
 from lib.zonemodel.policies import MAX_POLICY_CHARS, MAX_SPF_LOOKUPS, SPF_POLICY, SpfPolicy, parse_spf, quote
 from lib.zonemodel.records.model import name_text
@@ -29,6 +30,7 @@ CHECKED_TYPES: Final = frozenset({"CNAME", "DNAME", "PTR", "TXT", "CAA", "DS", *
 """The types whose values the check reads."""
 UNKNOWN_VALUE: Final = ""
 """Stands for a new value that only the record's owner knows."""
+FROM_CLIPBOARD: Final = "probably from the clipboard"
 
 _TARGET_OFFSETS: Final = {"CNAME": 0, "DNAME": 0, "PTR": 0, "NS": 0, "MX": 2, "SRV": 6}
 _ZONE_FILE_SYNTAX: Final = re.compile(r'^\(.*\)$|^\(?\s*"|"\s+"|\\;|(?:^|\s)IN\s+TXT\s|^TXT\s', re.DOTALL)
@@ -210,6 +212,7 @@ def _find_problems(record: CheckedRecord, scope: Scope) -> Iterator[Problem]:
                 yield from _check_target(record, value, scope)
     elif record.type == "TXT":
         texts = [each for each in record.values if len(each) <= MAX_POLICY_CHARS]
+        yield from _check_copied_text(texts)
         yield from _check_spf(texts, scope)
         yield from _check_dmarc(record.name, texts)
         yield from _check_dkim(record.name, texts)
@@ -389,6 +392,14 @@ def _may_match_key(ds: str, child: ChildZone) -> bool:
         return fields[0] in (child.key_tags or ())
     comparable = [each for each in same_key if each[2] == fields[2]]
     return not comparable or any("".join(each[1:]) == "".join(fields[1:]) for each in comparable)
+
+
+def _check_copied_text(texts: Sequence[str]) -> Iterator[Problem]:
+    for text in texts:
+        if found := find_stray_character(text.encode("latin-1")):
+            message = f"a TXT value has {found[0]}, {FROM_CLIPBOARD}, and is published literally"
+            corrected = found[1].encode().decode("latin-1")
+            yield Problem(Cause.LIKELY_TYPO, message, "write it without such characters", (text,), (corrected,))
 
 
 def _check_spf(texts: Sequence[str], scope: Scope) -> Iterator[Problem]:
