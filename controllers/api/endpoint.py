@@ -821,12 +821,14 @@ class EndpointConversion:
             checks, and None means not even those.
         has_native_routing: Whether a member of a routing policy can be an alias, and can name one of the provider's own
             health checks by ID.
+        warn: Returns a warning about a conversion that has succeeded, or an empty string.
     """
 
     provider: ProviderRef
     convert: ConvertFunc
     routing_policies: tuple[str, ...] | None = ()
     has_native_routing: bool = False
+    warn: Callable[[ConversionInput], str] | None = None
 
     @property
     def resource(self) -> ResourceRef:

@@ -145,6 +145,9 @@ class ConversionApi:
             )
             status = ConversionResponse(uid=spec.uid, result=result)
         else:
+            # A command that predicts a change converts hostnames too. It has no log, and would print to its output.
+            if structlog.is_configured() and self.conversion.warn and (warning := self.conversion.warn(spec.input)):
+                _log.warning("Hostname converted with a fallback", cause=warning)
             result = ConversionResult(status=ConversionStatus.SUCCESS)
             status = ConversionResponse(uid=spec.uid, result=result, output=ConversionOutput(fragments=outcome))
         metadata = {**(request.get("metadata") or {}), "creationTimestamp": format_now()}

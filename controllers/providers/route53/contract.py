@@ -71,7 +71,7 @@ from controllers.providers.shared.record_style import (
 from controllers.providers.shared.rules import RECORD_DELETION_RULE
 from lib.base.field import FieldError, FieldErrorType, describe_value
 from lib.base.model import Model
-from lib.zonemodel.name import is_at_or_below
+from lib.zonemodel.name import APEX, is_at_or_below
 from lib.zonemodel.records import CORE_TYPES
 
 PARAMETERS_PATH: Final = "spec.parameters"
@@ -442,17 +442,19 @@ def _service_zone_id(hostname: str) -> str | None:
 def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconvertible:
     """Convert an AWS host name to A and AAAA aliases, and other targets to standard records.
 
-    On request, a name in the same zone becomes an alias too.
+    On request, a name in the same zone becomes an alias too. A load balancer in a region that ELB_HOSTED_ZONES lacks
+    gets a CNAME, so that a new AWS region works without a new release.
     """
     options, target = request.options or NO_OPTIONS, request.targets[0].value
     if len(set(request.targets)) > 1 or options.alias is False:
         return convert_to_standard_records(request, apex_alias=False)
     balancer = parse_load_balancer(target)
-    if balancer is not None and balancer.zone_id is None:
+    if balancer is not None and balancer.zone_id is None and request.name == APEX:
         return Unconvertible(
             "UnknownRegion",
             f"Cannot create an alias to {target} because the Elastic Load Balancer hosted zone ID "
-            f"for region {balancer.region} is unknown.",
+            f"for region {balancer.region} is unknown, and a zone apex cannot have a CNAME. "
+            "Write a RecordSet with options.alias.hostedZoneID.",
         )
     zone_id = balancer.zone_id if balancer is not None else _service_zone_id(target)
     if options.alias and f".{target}".endswith(f".{request.zone.domain_name}"):
@@ -467,8 +469,22 @@ def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconve
     return tuple(Fragment(type=each, name=request.name, options=alias) for each in options.alias_types)
 
 
+def _warn_of_unknown_region(request: ConversionInput) -> str:
+    if (request.options or NO_OPTIONS).alias is False:
+        return ""
+    for target in request.targets:
+        if (balancer := parse_load_balancer(target.value)) and balancer.zone_id is None:
+            cause = f"the hosted zone ID of load balancers in {balancer.region} is unknown"
+            return f"{request.hostname} gets a CNAME instead of an alias, because {cause}."
+    return ""
+
+
 ENDPOINT: Final = EndpointConversion(
-    ProviderBinding.for_provider(PROVIDER_NAME).provider, convert_endpoint, tuple(PolicyKind), has_native_routing=True
+    ProviderBinding.for_provider(PROVIDER_NAME).provider,
+    convert_endpoint,
+    tuple(PolicyKind),
+    has_native_routing=True,
+    warn=_warn_of_unknown_region,
 )
 
 

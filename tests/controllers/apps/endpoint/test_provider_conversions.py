@@ -119,8 +119,13 @@ def test_route53_rejects_hostname_that_is_not_a_load_balancer() -> None:
 
 
 @pytest.mark.parametrize("hostname", ["a.mars-1.elb.amazonaws.com", "a.elb.mars-1.amazonaws.com"])
-def test_route53_reports_unknown_load_balancer_region(hostname: str) -> None:
-    found = ROUTE53.convert(conversion_input(hostname))
+def test_route53_load_balancer_in_unknown_region_gets_a_cname_below_the_apex(hostname: str) -> None:
+    (fragment,) = ROUTE53.convert(conversion_input(hostname))
+    assert (fragment.type, fragment.cname.target, fragment.options) == ("CNAME", hostname, None)
+    assert "in mars-1 is unknown" in ROUTE53.warn(conversion_input(hostname))
+    assert not ROUTE53.warn(conversion_input(hostname.replace("mars-1", "us-east-1")))
+
+    found = ROUTE53.convert(conversion_input(hostname, name="@"))
     assert isinstance(found, Unconvertible)
     assert found.reason == "UnknownRegion"
     assert "region mars-1" in found.message
