@@ -16,7 +16,7 @@ from controllers.providers.route53.client import HostedZone, Route53Api
 from controllers.providers.route53.config import REQUESTS_PER_S, Intervals
 from controllers.providers.route53.errors import PermissionDeniedError
 from controllers.providers.route53.identity.resource import IdentitySpec
-from controllers.providers.route53.ownership_backend import Route53Backend, user_credentials
+from controllers.providers.route53.ownership_backend import Route53Backend, explain_sign_in, user_credentials
 from controllers.providers.route53.session import SessionCache
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, ListedZone, SettingError
 from controllers.providers.shared.lifecycle.model import Listing
@@ -34,7 +34,8 @@ async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator
     """List the hosted zones with the default AWS credentials. Raises Route53Error or SettingError."""
     chain, sessions = user_credentials(), SessionCache(None, utc_now)
     limiters = KeyedRateLimiter(RateLimitPolicy(REQUESTS_PER_S))
-    account_id = await asyncio.to_thread(sessions.get_caller_account, chain)
+    with explain_sign_in():
+        account_id = await asyncio.to_thread(sessions.get_caller_account, chain)
     identity = _build_identity(flags, account_id, chain.spec.region)
     if identity["accountID"] != account_id:
         # The role can write, so the trial assumes it only to reach another account.
@@ -43,7 +44,9 @@ async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator
     with ThreadPoolExecutor(1, thread_name_prefix="route53") as executor:
         client = Route53Api(chain, sessions, limiters.for_key(account_id), executor)
         zones = []
-        for zone in await client.list_zones():
+        with explain_sign_in():
+            listed = await client.list_zones()
+        for zone in listed:
             has_type = zone_type in ("", "private" if zone.private else "public")
             if has_type and await _has_tags(client, zone, tags):
                 read = partial(_read, client, zone)

@@ -1,7 +1,7 @@
 """Route 53 and STS errors, translated from those of the AWS SDK.
 
 AWS error text can contain account IDs, ARNs and the record values of other tenants, so it never becomes an error's
-message. The text of a refused change is kept for the log, without account IDs and ARNs.
+message. The text of a refused change or sign-in is kept for the log, without account IDs and ARNs.
 """
 
 from __future__ import annotations
@@ -9,20 +9,29 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from enum import Enum, auto
-from typing import Any, Final
+from typing import Any, Final, Self
 from xml.etree import ElementTree
 
 from botocore.exceptions import (
     BotoCoreError,
     ClientError,
+    ConfigParseError,
     ConnectTimeoutError,
     CredentialRetrievalError,
     EndpointConnectionError,
     HTTPClientError,
+    InvalidConfigError,
+    LoginError,
+    LoginInsufficientPermissions,
+    MissingDependencyException,
     NoCredentialsError,
     ParamValidationError,
     PartialCredentialsError,
+    ProfileNotFound,
     ProxyConnectionError,
+    RefreshWithMFAUnsupportedError,
+    SSOError,
+    TokenRetrievalError,
 )
 from botocore.parsers import ResponseParserError
 
@@ -36,10 +45,18 @@ class Route53Error(ProviderError):
 
     Attributes:
         aws_text: Why AWS refused the content of the request, in its own words. Only the log may show this text.
+        sign_in_text: Why AWS or its SDK could not use the credentials. Only the log may show this text, or a command
+            that runs with its user's own credentials.
     """
 
     reason = Reason.RECONCILE_ERROR
     aws_text = ""
+    sign_in_text = ""
+
+    def caused_by(self, error: Exception) -> Self:
+        """Keep the reason for a failed sign-in, and return this error."""
+        self.sign_in_text = _redact(str(error))
+        return self
 
     @property
     def condition(self) -> ConditionResult:
@@ -50,9 +67,16 @@ class Route53Error(ProviderError):
 
 
 class CredentialUnavailableError(Route53Error):
-    """The default credential chain found no credentials."""
+    """The default credential chain yields no credentials."""
 
     reason = Reason.PROVIDER_IDENTITY_NOT_READY
+
+
+class NoCredentialSourceError(CredentialUnavailableError):
+    """No source of credentials is even configured."""
+
+    def __init__(self) -> None:
+        super().__init__("No AWS credentials were found in the environment of dns-api.")
 
 
 class AssumeRoleError(Route53Error):
@@ -249,18 +273,34 @@ _CONFLICT_MESSAGES: Final = {
     "ConflictingDomainExists": "Route 53 has a domain that conflicts with this one.",
     "DelegationSetNotAvailable": "Route 53 cannot create another hosted zone of this name.",
 }
+_SIGN_IN_FAILURES: Final = (
+    (PartialCredentialsError, "The AWS credentials are incomplete. Set both the access key ID and the secret key."),
+    (ProfileNotFound, "The AWS profile does not exist. Check AWS_PROFILE."),
+    (ConfigParseError, "An AWS configuration file cannot be parsed. Correct the file."),
+    (InvalidConfigError, "The AWS profile is invalid. Correct its settings."),
+    (LoginInsufficientPermissions, "The session of `aws login` cannot be renewed. Allow signin:CreateOAuth2Token."),
+    (LoginError, "The session of `aws login` is missing or has expired. Run `aws login` again."),
+    ((SSOError, TokenRetrievalError), "The AWS SSO session is missing or has expired. Run `aws sso login`."),
+    (RefreshWithMFAUnsupportedError, "The AWS session has expired, and its renewal needs an MFA code. Start again."),
+    (MissingDependencyException, "The AWS SDK lacks a package for these credentials. Install boto3[crt]."),
+    (CredentialRetrievalError, "The AWS credential process or endpoint failed. Check the one that is configured."),
+)
+"""The SDK's errors about a source of credentials, and our own words for each. The first match applies."""
 
 
 def classify_error(error: Exception) -> Route53Error | None:
     """Translate an SDK exception, or return None for any other exception."""
+    for kinds, message in _SIGN_IN_FAILURES:
+        if isinstance(error, kinds):
+            return CredentialUnavailableError(message).caused_by(error)
     match error:
         case ClientError():
             failure = _classify_response(error.response, error.operation_name)
             if isinstance(failure, RejectedError | ResourceConflictError):
                 failure.aws_text = _redact(error.response.get("Error", {}).get("Message") or "")
-            return failure
-        case NoCredentialsError() | PartialCredentialsError() | CredentialRetrievalError():
-            return CredentialUnavailableError("No AWS credentials were found in the environment of dns-api.")
+            return failure.caused_by(error) if isinstance(failure, InvalidCredentialsError) else failure
+        case NoCredentialsError():
+            return NoCredentialSourceError()
         case ParamValidationError():
             return InvalidInputError("The request failed the AWS SDK's parameter validation.")
         case EndpointConnectionError() | ConnectTimeoutError():
@@ -299,7 +339,7 @@ def _classify_response(response: Any, operation: str) -> Route53Error:
     if (rejection := _classify_rejected_content(code, text)) is not None:
         return rejection
     if code in _CREDENTIAL_CODES or status == 401:
-        return InvalidCredentialsError("AWS did not accept the credentials, which may be wrong or expired.")
+        return InvalidCredentialsError(_explain_invalid_credentials(code))
     if code in _ACCESS_DENIED_CODES or status == 403:
         return PermissionDeniedError(_explain_denial(operation))
     if not 400 <= status < 500:  # Only a client error shows that nothing was changed.
@@ -339,6 +379,16 @@ def _explain_invalid(text: str) -> str | None:
         if re.search(pattern, unquoted):
             return f"Route 53 rejected the request because {cause}"
     return None
+
+
+def _explain_invalid_credentials(code: str) -> str:
+    if code.startswith("ExpiredToken"):
+        return "AWS did not accept the credentials, because they have expired."
+    if code == "RegionDisabledException":
+        return "AWS did not accept the credentials, because STS is not activated in the region."
+    if code in {"SignatureDoesNotMatch", "InvalidSignatureException"}:
+        return "AWS did not accept the credentials, because the secret key or this machine's clock is wrong."
+    return "AWS did not accept the credentials, which may be wrong or expired."
 
 
 def _explain_denial(operation: str) -> str:

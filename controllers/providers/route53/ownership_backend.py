@@ -5,7 +5,6 @@ Each write is a DELETE and a CREATE in one batch. A DELETE must match exactly, s
 
 from __future__ import annotations
 
-import os
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -31,14 +30,14 @@ from controllers.providers.route53.config import REQUESTS_PER_S
 from controllers.providers.route53.errors import (
     BatchErrorKind,
     BatchRejectedError,
-    CredentialUnavailableError,
+    NoCredentialSourceError,
     PermissionDeniedError,
     Route53Error,
     ServiceUnavailableError,
 )
 from controllers.providers.route53.identity.resource import IdentitySpec
 from controllers.providers.route53.live_zone import convert_record_sets
-from controllers.providers.route53.session import CredentialChain, SessionCache
+from controllers.providers.route53.session import CredentialChain, SessionCache, find_configured_region
 from controllers.providers.shared.lifecycle.model import BatchSize, Listing
 from controllers.providers.shared.source_zone import SourceZone
 from lib.base.ratelimit import RateLimiter, RateLimitPolicy
@@ -256,12 +255,12 @@ def translate_read_errors() -> Iterator[None]:
 
 
 DEFAULT_REGION: Final = "us-east-1"
-"""Signing region for the global Route 53 service, unless the environment sets one."""
+"""Signing region for the global Route 53 service, unless the environment or the AWS profile sets one."""
 
 
 def user_credentials() -> CredentialChain:
     """Return the default AWS credentials of whoever runs a command."""
-    region = os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or DEFAULT_REGION
+    region = find_configured_region() or DEFAULT_REGION
     return CredentialChain(OWNERSHIP_KEY, IdentitySpec(region=region))
 
 
@@ -284,13 +283,23 @@ def open_user_client() -> Iterator[Route53Api]:
 
 @contextmanager
 def translate_user_errors() -> Iterator[None]:
-    """Like `translate_read_errors`, but tell the user of a command how to provide credentials."""
-    with translate_read_errors():
-        try:
-            yield
-        except CredentialUnavailableError as failure:
-            fix = "Set AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or sign in with the AWS CLI."
-            raise RejectedError(f"{failure.message} {fix}") from failure
+    """Like `translate_read_errors`, but tell the user of a command what is wrong with their credentials."""
+    with translate_read_errors(), explain_sign_in():
+        yield
+
+
+@contextmanager
+def explain_sign_in() -> Iterator[None]:
+    """Add the fix or AWS's reason to a Route53Error about the user's own credentials, because a command has no log."""
+    try:
+        yield
+    except NoCredentialSourceError as failure:
+        fix = "Set AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or sign in with the AWS CLI."
+        raise Route53Error(f"{failure.message} {fix}") from failure
+    except Route53Error as failure:
+        if not failure.sign_in_text:
+            raise
+        raise Route53Error(f"{failure.message} The reason was: {failure.sign_in_text}") from failure
 
 
 async def read_hosted_zone(client: Route53Api, zone_id: str) -> HostedZone:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import functools
 import hashlib
+import os
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any, Final
@@ -23,6 +24,7 @@ from botocore.regions import EndpointResolver
 from controllers.providers.route53.errors import (
     AssumeRoleError,
     CredentialUnavailableError,
+    NoCredentialSourceError,
     Route53Error,
     ServiceUnavailableError,
     classify_error,
@@ -129,7 +131,10 @@ class SessionCache:
                 failure = classify_error(error)
                 if isinstance(failure, ServiceUnavailableError):
                     raise failure from None
-                raise AssumeRoleError(f"Failed to assume the role in spec.assumeRoleChain[{index}].") from None
+                message = f"Failed to assume the role in spec.assumeRoleChain[{index}]."
+                if "sts:TagSession" in str(error):
+                    message += " Allow sts:TagSession, which the session tags of EKS Pod Identity need."
+                raise AssumeRoleError(message).caused_by(error) from None
             expires = min(expires, role_expires) if expires is not None else role_expires
         return _CachedSession(session, expires)
 
@@ -170,6 +175,14 @@ def session_name(identity: ObjectKey, index: int, role: Role) -> str:
 def _partitions() -> EndpointResolver:
     # Load the endpoint data directly, because creating a session would also read AWS profiles.
     return EndpointResolver(_LOADER.load_data("endpoints"))
+
+
+def find_configured_region() -> str | None:
+    """Return the region that the AWS CLI would use, from the environment or else from the profile."""
+    # botocore does not read AWS_REGION itself. If the profile is broken, creating a session reports that.
+    with suppress(BotoCoreError):
+        return os.environ.get("AWS_REGION") or botocore.session.get_session().get_config_variable("region")
+    return None
 
 
 def is_region(name: str) -> bool:
@@ -213,8 +226,13 @@ def _base_session(region: str) -> boto3.Session:
             return session
     except SDK_ERRORS as error:
         failure = classify_error(error)
-        if isinstance(failure, ServiceUnavailableError):
+        if isinstance(failure, ServiceUnavailableError | CredentialUnavailableError):
             raise failure from None
-    except (OSError, ValueError):
-        pass  # the configured token file or credential process is missing or invalid
-    raise CredentialUnavailableError("No AWS credentials were found in the environment of dns-api.")
+        message = "The AWS SDK cannot load the configured credentials."
+        if isinstance(error, ClientError):
+            message = f"AWS refused {error.operation_name} for the configured role. Check who may assume it."
+        raise CredentialUnavailableError(message).caused_by(error) from None
+    except (OSError, ValueError, RuntimeError) as error:
+        message = "The AWS token file or credential process is missing, or gave invalid or expired credentials."
+        raise CredentialUnavailableError(message).caused_by(error) from None
+    raise NoCredentialSourceError

@@ -34,7 +34,7 @@ CompetingHistories:
   meaning: The zone's ownership records have revisions that do not follow from each other, so no record is changed.
   action: Stop any other writer that has this owner ID, and inspect the revisions with `dns-api ownership verify`.
 CredentialUnavailable:
-  meaning: The manager found no AWS credentials.
+  meaning: The manager has no usable AWS credentials. The message says what failed, and the manager's log has AWS's reason.
   action: Attach an IAM role to the `dns-api-manager` ServiceAccount with `manager.serviceAccount.annotations`, or supply
     credentials with `manager.extraEnv`.
 DNSProbeFailed:

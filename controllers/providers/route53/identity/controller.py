@@ -7,12 +7,15 @@ from concurrent.futures import Executor
 from dataclasses import dataclass
 from typing import Final
 
+import structlog
+
 from controllers.api.condition import merge_conditions
 from controllers.providers.route53.config import Intervals, Route53Config
 from controllers.providers.route53.errors import (
     AccessDeniedError,
     AssumeRoleError,
     CredentialUnavailableError,
+    InvalidCredentialsError,
     Route53Error,
     ServiceUnavailableError,
 )
@@ -35,6 +38,8 @@ from lib.base.ratelimit import Backoff
 from lib.kube.client import Client
 from lib.kube.informer import Informer
 from lib.kube.objects import ObjectKey
+
+_log = structlog.get_logger(__name__)
 
 READY_MESSAGE: Final = "The credentials are valid for the account in spec.accountID."
 ACCOUNT_MISMATCH_MESSAGE: Final = (
@@ -62,6 +67,8 @@ async def check_identity(chain: CredentialChain, sessions: SessionCache, executo
     try:
         account = await asyncio.get_running_loop().run_in_executor(executor, sessions.get_caller_account, chain)
     except Route53Error as failure:
+        if failure.sign_in_text:
+            _log.warning("Cannot sign in to AWS", identity=str(chain.identity), cause=failure.sign_in_text)
         return _result_from_error(failure)
     if account != chain.spec.account_id:
         return CheckResult(IdentityReason.ACCOUNT_MISMATCH, ACCOUNT_MISMATCH_MESSAGE, account, retryable=False)
@@ -74,6 +81,8 @@ def _result_from_error(failure: Route53Error) -> CheckResult:
             return CheckResult(IdentityReason.CREDENTIAL_UNAVAILABLE, failure.message)
         case AssumeRoleError():
             return CheckResult(IdentityReason.ASSUME_ROLE_FAILED, failure.message)
+        case InvalidCredentialsError():
+            return CheckResult(IdentityReason.PROVIDER_ACCESS_DENIED, failure.message)
         case AccessDeniedError():
             return CheckResult(IdentityReason.PROVIDER_ACCESS_DENIED, "STS rejected the credentials.")
         case ServiceUnavailableError():

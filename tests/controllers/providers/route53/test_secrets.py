@@ -128,8 +128,12 @@ async def test_secrets_do_not_leak_to_objects_events_or_logs(env: Harness, log: 
     for secret in identities.secrets:
         assert secret not in json.dumps(objects)
     for text in (logged, *messages):
-        for secret in (*private, ACCOUNT, OTHER_ACCOUNT, "arn:", "planted-role", *AWS_ERROR_TEXT):
+        for secret in (*private, ACCOUNT, OTHER_ACCOUNT, "arn:", "planted-role"):
             assert secret not in text, f"{secret[:4]}… leaked in: {text[:200]}"
+    sign_ins = [each for each in log if "Cannot sign in to AWS" in each]
+    assert "not authorized" in sign_ins[0]
+    for text in (*(each for each in log if each not in sign_ins), *messages):
+        assert not any(each in text for each in AWS_ERROR_TEXT), text[:200]
 
 
 async def test_caller_reference_appears_only_in_provider_state(env: Harness) -> None:
