@@ -37,7 +37,7 @@ _NOT_A_ZONE: Final = re.compile(
 )
 _ZONE_FILE_NAME: Final = re.compile(r"(?:db\.)?(.*?)(?:\.(?:zone|db|txt|hosts|dns))?(?:\.signed)?\.?")
 _WINDOWS_HEADER: Final = re.compile(
-    r"^;  Database file .{1,300}? for (?:(\S+) zone|.{1,100} in zone (\S+))\.$", re.MULTILINE
+    r"^;  Database file .{1,300}? for (?:(\S+) zone|.{1,100} in zone (\S+))\.[ \t]*$", re.MULTILINE
 )
 """The comment with which Windows DNS starts a file. Nothing else in such a file names the zone."""
 _MALFORMED: Final = (KeyError, TypeError, ValueError, AttributeError, re.error)
