@@ -9,6 +9,7 @@ from typing import Final
 
 import pytest
 
+from controllers.api.action import notes_in
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.zone_history import ZONE_HISTORIES
 from dns_api.cli.console.command import VIEWS
@@ -68,7 +69,7 @@ def child(cluster: Cluster) -> Cluster:
 
 def declared(cluster: Cluster) -> dict[str, object]:
     own = (each for each in cluster.list(RECORD_SETS) if each["spec"]["zoneRef"]["name"] == LAB)
-    return {each["metadata"]["name"]: (each["spec"], each["metadata"].get("annotations", {})) for each in own}
+    return {each["metadata"]["name"]: (each["spec"], notes_in(each["metadata"].get("annotations", {}))) for each in own}
 
 
 @pytest.mark.parametrize("wait_s", [0, 30])
