@@ -143,3 +143,27 @@ async def test_console(users: Users, monkeypatch: pytest.MonkeyPatch) -> None:
                 assert (await session.send(f"{path}/{page}"))[0] == (200 if namespace == "web" else 403)
             text = (await session.send(f"{path}/import", {"text": "new 60 A 192.0.2.4"}))[1]
             assert ("ask an administrator" if role == "view" else "1 record set will change") in text
+
+
+def test_history_has_one_entry_for_each_action_and_hides_a_tenants_comments(users: Users) -> None:
+    owner, tenant = users["owner"], users["tenant"]
+    share_zone(owner, "undo")
+    tenant.ok("record", "add", "shop.undo.test", "A", "192.0.2.2", "--zone=web/undo", "--comment", "a secret")
+    text = "".join(f"h{n} 60 A 192.0.2.{n + 10} ; host {n}\n" for n in range(30))
+    owner.ok("zone", "import", "-", "--origin=undo.test", "--name=undo", "--apply", "--yes", stdin=text)
+    exported = owner.ok("zone", "import", "-", "--origin=undo.test", "--name=undo", stdin=text)
+    record_sets = [each for each in yaml.safe_load_all(exported) if each and each["kind"] == "RecordSet"]
+    for each in record_sets:
+        each["metadata"]["namespace"] = "web"
+    assert owner.ok("apply", "-f", "-", stdin=to_yaml(*record_sets)).count("unchanged") == 30
+    owner.ok("delete", "-f", "-", stdin=to_yaml(*record_sets))
+    owner.ok("zone", "undo", "undo.test", "--yes")
+
+    history = owner.ok("zone", "history", "undo.test", "-o", "json")
+    assert [each["summary"] for each in json.loads(history)["revisions"]] == [
+        "Created www A",
+        "Created shop A",
+        *(f"{verb} 30 record sets" for verb in ("Created", "Deleted", "Created")),
+    ]
+    assert "a secret" not in history
+    assert "host 29" in owner.ok("record", "list", "undo.test")
