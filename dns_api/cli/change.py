@@ -2,30 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 
 import typer
 
-from dns_api.cli.connection import run_with_client
+from dns_api.cli.connection import CommandFailure, run_for_result
+from dns_api.cli.result import finish
 from dns_api.cli.write_flags import WriteFlags
 from dns_api.operations.change.diff import format_rows
+from dns_api.operations.change.outcome import carry_out, preview
 from dns_api.operations.change.proposal import Proposal, WriteContext
 from dns_api.operations.change.records import split_replacements
-from dns_api.operations.change.review import Plan, apply, review
+from dns_api.operations.change.result import Result, Status
+from dns_api.operations.change.review import Plan, review
 from dns_api.operations.change.waiting import with_progress
-from dns_api.operations.output.errors import StalePlanError
+from dns_api.operations.output.errors import CommandError, StalePlanError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import listen
 from dns_api.operations.read.reader import CachingReader, Reader
 from lib.base.text import pluralize
 from lib.kube.client import Client
+from lib.kube.errors import KubeError
 
 Propose = Callable[[Reader], Awaitable[Proposal]]
 Question = Callable[[Plan], str]
 """Returns what to ask before a plan is applied, or empty text if it needs no confirmation."""
-Report = Callable[[Client, Plan], Awaitable[None]]
+Advise = Callable[[Client, Plan, Result], AsyncIterator[str | CommandError]]
+"""Yields the notes for the result of a plan that was applied without an error, and an error if it is not in effect."""
 
 
 def ask_always(plan: Plan) -> str:
@@ -38,14 +44,13 @@ def ask_if_exposed(plan: Plan, question: str = "") -> str:
 
 
 def run_change(
-    flags: WriteFlags, propose: Propose, *, ask: Question | None = None, then: Report | None = None, attempts: int = 1
-) -> Plan:
-    """Review and show a proposal, and apply it unless this is a dry run. Exits on an error, or if the user declines.
+    flags: WriteFlags, propose: Propose, *, ask: Question | None = None, advise: Advise | None = None, attempts: int = 1
+) -> None:
+    """Review and show a proposal, apply it unless this is a dry run, and print the result. Exits unless its code is 0.
 
     Args:
         propose: Reads the current state. It is called again after a prompt, which can stay open for hours.
         ask: None for a command that has no question of its own. Any command asks before it exposes private data.
-        then: Reports the result of a plan that was applied.
         attempts: How often to try after a concurrent edit. Only an edit that is safe to repeat may have several.
     """
     connection = flags.connect()
@@ -62,50 +67,51 @@ def run_change(
         own_question = ask(plan) if ask else ""
         return ask_if_exposed(plan, own_question) or own_question
 
-    async def finish(client: Client, plan: Plan, confirmed: str | None = None) -> None:
+    async def write(client: Client, plan: Plan, confirmed: str | None = None) -> Result:
         timeout_s = flags.timeout_s + plan.proposal.delay_s
-        outcome = await apply(WriteContext(client, timeout_s), plan, confirmed)
-        if flags.wait:
-            await with_progress(outcome.wait(timeout_s))
-        if then:
-            await then(client, plan)
+        context, wait_s = WriteContext(client, timeout_s), timeout_s if flags.wait else None
+        result = await carry_out(context, plan, confirmed, wait_s=wait_s, around_wait=with_progress)
+        if advise and not result.error:
+            with suppress(KubeError):  # The change is made, even if the advice about it cannot be read.
+                async for each in advise(client, plan, result):
+                    if isinstance(each, str):
+                        result = replace(result, notes=[*result.notes, each])
+                    else:
+                        result = replace(result, status=Status.PENDING, error=each)
+        return result
 
-    async def start(client: Client) -> None:
+    async def start(client: Client) -> Result:
         plan = await make_plan(client)
         if not plans or plan.token != plans[-1].token:
             show_plan(plan, flags.report)
         plans.append(plan)
-        if not (flags.dry_run or plan.is_empty or question_for(plan)):
-            await finish(client, plan)
+        if flags.dry_run or plan.is_empty or question_for(plan):
+            return preview(plan)
+        return await write(client, plan)
 
-    async def resume(client: Client) -> None:
+    async def resume(client: Client) -> Result:
         with listen(lambda _: None):  # The first review has shown its notices.
             current = await make_plan(client)
-        await finish(client, current, confirmed=plans[-1].token)
+        return await write(client, current, confirmed=plans[-1].token)
 
-    run_with_client(connection, partial(_repeat_if_stale, start, attempts))
-    plan = plans[-1]
-    if question := question_for(plan):
+    result = run_for_result(connection, partial(_repeat_if_stale, start, attempts))
+    proposal = plans[-1].proposal
+    if question := question_for(plans[-1]):
         require_confirmation(question)
-        run_with_client(connection, resume)
-    _print_manifests(plan.proposal, flags)
-    return plan
-
-
-def _print_manifests(proposal: Proposal, flags: WriteFlags) -> None:
-    flags.print_manifests(proposal.manifests)
+        result = run_for_result(connection, resume)
     if flags.prints_manifests_only:
-        for each in split_replacements(proposal.changes):
-            if not each.new:
-                flags.report(f"remove the manifest of RecordSet {each.record.key}")
+        deleted = (each.record.key for each in split_replacements(proposal.changes) if not each.new)
+        result = replace(result, notes=[f"remove the manifest of RecordSet {key}" for key in deleted])
+    finish(result, flags.output, manifests=proposal.manifests)
 
 
-async def _repeat_if_stale(action: Callable[[Client], Awaitable[None]], attempts: int, client: Client) -> None:
+async def _repeat_if_stale(action: Callable[[Client], Awaitable[Result]], attempts: int, client: Client) -> Result:
     for _ in range(attempts - 1):
         with suppress(StalePlanError):
-            await action(client)
-            return
-    await action(client)
+            result = await action(client)
+            if not isinstance(result.error, StalePlanError):
+                return result
+    return await action(client)
 
 
 def is_confirmed(question: str) -> bool:
@@ -120,8 +126,9 @@ def is_confirmed(question: str) -> bool:
 def require_confirmation(question: str = "Apply this plan?") -> None:
     """Exit unless the user confirms. Call this outside the event loop, so that Ctrl-C interrupts it."""
     if not is_confirmed(question):
-        typer.echo("Nothing was changed. Use --yes to continue without a prompt.", err=True)
-        raise typer.Exit(1)
+        message = "Nothing was changed. Use --yes to continue without a prompt."
+        typer.echo(message, err=True)
+        raise CommandFailure(message)
 
 
 def show_plan(plan: Plan, report: Callable[[str], None]) -> None:

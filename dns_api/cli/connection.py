@@ -13,6 +13,7 @@ from typing import Annotated, Final
 import aiohttp
 import typer
 
+from dns_api.operations.change.result import EXIT_ERROR, Result, Status
 from dns_api.operations.output.errors import CommandError, format_api_error
 from dns_api.operations.output.notices import Notice, listen
 from dns_api.operations.read.warning_headers import receive_warning
@@ -82,7 +83,7 @@ def connect(kubeconfig: Path | None, context: str | None, *, is_local: bool = Fa
     try:
         return load_connection(kubeconfig, context, is_local=is_local)
     except ConfigError as error:
-        raise fail(error.message) from error
+        raise fail(error.message, Status.FAILED) from error
 
 
 def load_connection(kubeconfig: Path | None, context: str | None, *, is_local: bool = False) -> Connection:
@@ -115,6 +116,11 @@ class ConnectionFlags:
         connection = self.connect(all_namespaces=all_namespaces)
         run_with_client(connection, lambda client: action(client, connection.namespace))
 
+    def write(self, action: Callable[[Client, str], Awaitable[Result]], *, all_namespaces: bool = False) -> Result:
+        """Like `run`, for an action that writes. See `run_for_result`."""
+        connection = self.connect(all_namespaces=all_namespaces)
+        return run_for_result(connection, lambda client: action(client, connection.namespace))
+
 
 def run_with_client(connection: Connection, action: CommandAction) -> None:
     """Run an action with an open client and exit with the code that it returns, if any."""
@@ -127,9 +133,26 @@ def run_with_client(connection: Connection, action: CommandAction) -> None:
     try:
         code = system.run(work_with_client())
     except (KubeError, CommandError) as error:
-        raise fail(_format_error(error, connection)) from error
+        raise fail(_format_error(error, connection), Status.after(error)) from error
     if code:
         raise typer.Exit(code)
+
+
+def run_for_result(connection: Connection, action: Callable[[Client], Awaitable[Result]]) -> Result:
+    """Like `run_with_client`, for an action that writes. An error of the API server in its result gets its wording."""
+    results: list[Result] = []
+
+    async def run(client: Client) -> None:
+        results.append(await action(client))
+
+    run_with_client(connection, run)
+    return explain_error(results[0], connection)
+
+
+def explain_error(result: Result, connection: Connection) -> Result:
+    if not isinstance(result.error, KubeError):
+        return result
+    return replace(result, error=CommandError(_format_error(result.error, connection)))
 
 
 def print_notice(notice: Notice) -> None:
@@ -170,15 +193,24 @@ def _suggest_connection_fix(cause: BaseException | None) -> str | None:
     return None
 
 
-def fail(message: str) -> typer.Exit:
+class CommandFailure(typer.Exit):
+    """The end of a command after it has printed an error. With -o, a command that writes also prints it as a result."""
+
+    def __init__(self, message: str, status: Status = Status.REJECTED) -> None:
+        super().__init__(EXIT_ERROR)
+        self.message, self.status = message, status
+
+
+def fail(message: str, status: Status = Status.REJECTED) -> CommandFailure:
     """Print an error, and return the exception that exits with code 1."""
     print_error(message)
-    return typer.Exit(1)
+    return CommandFailure(message, status)
 
 
 @contextmanager
-def exit_on_error(*expected: type[Exception]) -> Iterator[None]:
+def exit_on_error(*expected: type[Exception], outages: tuple[type[Exception], ...] = ()) -> Iterator[None]:
+    """Exit after an `expected` error. The `outages` among them mean that a server could not be used."""
     try:
         yield
     except expected as error:
-        raise fail(str(error)) from error
+        raise fail(str(error), Status.FAILED if isinstance(error, outages) else Status.REJECTED) from error

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, Any, Final
 
@@ -15,9 +16,11 @@ from controllers.providers.hosted.dnssec.keys import Role, ds_record
 from controllers.providers.hosted.dnssec.secret import ABANDON_ANNOTATION, RESTORE_HINT, secret_name
 from dns_api.cli.connection import AllNamespacesOption, ConnectionFlags
 from dns_api.cli.flags import OutputFormat, OutputFormatOption, add_group, print_data
+from dns_api.cli.result import finish, writes
 from dns_api.cli.run.help_sections import build_command_group
 from dns_api.cli.zone.arguments import ZONE_HELP
 from dns_api.cli.zone.lifecycle_command import disable_command, enable_command
+from dns_api.operations.change.result import Deed, Result, Verb, done
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.table import TableWriter
@@ -91,53 +94,59 @@ def _format_status(status: Mapping[str, Any]) -> str:
     )
 
 
+@writes
 def rollover_command(
     zone: Annotated[str, ZONE_ARGUMENT],
     role: Annotated[
         Role, typer.Option("--key", case_sensitive=False, help="Key to replace. A KSK needs a new DS record.")
     ] = Role.ZSK,
+    output: OutputFormatOption = OutputFormat.TABLE,
     *,
     flags: ConnectionFlags,
 ) -> None:
     """Start a key rollover ahead of schedule. The zone stays valid throughout."""
 
-    async def start(client: Client, namespace: str) -> None:
+    async def start(client: Client, namespace: str) -> Result:
         signed = await _get_signed(client, zone, namespace, flags, destructive=True)
-        tag = await start_rollover(client, zone, dnssec_status(signed.manifest), role)
-        typer.echo(f"requested a rollover of {role} {tag}; follow it with `dns-api dnssec status {signed.key}`")
+        result = await start_rollover(client, zone, dnssec_status(signed.manifest), role)
+        return replace(result, notes=[f"follow it with `dns-api dnssec status {signed.key}`"])
 
-    flags.run(start)
+    finish(flags.write(start), output)
 
 
-def reset_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags) -> None:
+@writes
+def reset_command(
+    zone: Annotated[str, ZONE_ARGUMENT], output: OutputFormatOption = OutputFormat.TABLE, *, flags: ConnectionFlags
+) -> None:
     """Give up lost keys. The zone gets new ones after the parent's DS records are removed and have expired."""
 
-    async def reset(client: Client, namespace: str) -> None:
+    async def reset(client: Client, namespace: str) -> Result:
         signed = await _get_signed(client, zone, namespace, flags, destructive=True)
         status = dnssec_status(signed.manifest)
         if RESTORE_HINT not in status["nextAction"] or not status["keys"] or "/" not in status["secret"]:
             fix = f"to replace them, run `dns-api dnssec rollover {signed.key}`"
             raise CommandError(f"Zone {zone} has not lost its keys; {fix}")
-        await mark_keys(client, status["secret"], ABANDON_ANNOTATION, status["keys"])
-        typer.echo("requested new keys; remove the zone's DS records from the parent to continue")
+        is_new = await mark_keys(client, status["secret"], ABANDON_ANNOTATION, status["keys"])
+        note = "remove the zone's DS records from the parent to continue"
+        return done([Deed(Verb.REQUEST, "new keys")] if is_new else [], follows_later=True, notes=[note])
 
-    flags.run(reset)
+    finish(flags.write(reset), output)
 
 
-def confirm_no_ds_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags) -> None:
+@writes
+def confirm_no_ds_command(
+    zone: Annotated[str, ZONE_ARGUMENT], output: OutputFormatOption = OutputFormat.TABLE, *, flags: ConnectionFlags
+) -> None:
     """Let `disable` or `reset` finish when the parent cannot be queried.
 
     Run this only if no DS record, cached or published, and no resolver's trust anchor refers to the zone's keys.
     """
 
-    async def confirm(client: Client, namespace: str) -> None:
+    async def confirm(client: Client, namespace: str) -> Result:
         signed = await _get_signed(client, zone, namespace, flags, destructive=True)
-        await confirm_no_ds(client, signed.key, dnssec_status(signed.manifest))
-        typer.echo(
-            "confirmed; the zone becomes unsigned after cached keys expire, unless the parent returns a DS record"
-        )
+        return await confirm_no_ds(client, signed.key, dnssec_status(signed.manifest))
 
-    flags.run(confirm)
+    finish(flags.write(confirm), output)
 
 
 async def _get_zone(
@@ -160,38 +169,44 @@ async def _get_signed(
     return zone
 
 
+@writes
 def import_command(
     files: Annotated[
         list[Path], typer.Argument(metavar="FILE...", help="K*.key or K*.private files. Both must exist.")
     ],
     key_namespace: KeyNamespaceOption = DNSSEC_NAMESPACE,
     server_group: Annotated[str, typer.Option(metavar="NAME", help="Server group of the Zone, if it has one.")] = "",
+    output: OutputFormatOption = OutputFormat.TABLE,
     *,
     flags: ConnectionFlags,
 ) -> None:
     """Import all current keys of one zone in BIND format, before you enable DNSSEC. --namespace is that of the Zone."""
 
-    async def store(client: Client, zone_namespace: str) -> None:
+    async def store(client: Client, zone_namespace: str) -> Result:
         domain, ring = await import_keys(client, files, zone_namespace, key_namespace, server_group)
-        typer.echo(f"imported {', '.join(key.id for key in ring.keys)} for {domain} in namespace {zone_namespace}")
+        subject = f"{', '.join(key.id for key in ring.keys)} for {domain} in namespace {zone_namespace}"
+        return done([Deed(Verb.IMPORT, subject)])
 
-    flags.run(store)
+    finish(flags.write(store), output)
 
 
-def generate_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags) -> None:
+@writes
+def generate_command(
+    zone: Annotated[str, ZONE_ARGUMENT], output: OutputFormatOption = OutputFormat.TABLE, *, flags: ConnectionFlags
+) -> None:
     """Generate a Zone's first keys although its parent has DS records for other keys.
 
     Validation fails on these name servers until the parent has the new DS record.
     """
 
-    async def generate(client: Client, namespace: str) -> None:
+    async def generate(client: Client, namespace: str) -> Result:
         obj = await _get_signed(client, zone, namespace, flags)
         ring = await generate_first_keys(client, obj)
         domain = obj.domain
-        typer.echo(f"generated {', '.join(key.id for key in ring.keys)}; the parent needs this record:")
-        typer.echo(f"{domain}. IN DS {ds_record(domain, ring.select(Role.KSK)[0])}")
+        notes = ["the parent needs this record:", f"{domain}. IN DS {ds_record(domain, ring.select(Role.KSK)[0])}"]
+        return done([Deed(Verb.GENERATE, ", ".join(key.id for key in ring.keys))], follows_later=True, notes=notes)
 
-    flags.run(generate)
+    finish(flags.write(generate), output)
 
 
 def export_command(

@@ -253,11 +253,15 @@ def print_objects(objects: Sequence[Mapping[str, Any]], output: str) -> None:
 
 
 def print_data(data: object, output: str) -> None:
-    """Print the same document for `-o json` and `-o yaml`."""
+    typer.echo(format_data(data, output), nl=False)
+
+
+def format_data(data: object, output: str) -> str:
+    """Return the same document for `-o json` and `-o yaml`."""
     from dns_api.operations.output.manifests import dump_yaml  # Slow to import, and `dns-api --help` does not need it.
 
     text = orjson.dumps(data, option=orjson.OPT_INDENT_2 | orjson.OPT_NON_STR_KEYS).decode() + "\n"
-    typer.echo(dump_yaml([orjson.loads(text)]) if output == OutputFormat.YAML else text, nl=False)
+    return dump_yaml([orjson.loads(text)]) if output == OutputFormat.YAML else text
 
 
 def parse_duration(text: str, option: str) -> float:

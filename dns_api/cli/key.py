@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from enum import StrEnum
 from typing import Annotated
 
@@ -10,11 +11,14 @@ import typer
 from controllers.api.condition import find_condition
 from controllers.api.switches import DYNDNS
 from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name, uses_http
-from dns_api.cli.connection import AllNamespacesOption, ConnectionFlags, run_with_client
+from dns_api.cli.connection import AllNamespacesOption, ConnectionFlags, run_for_result
 from dns_api.cli.flags import OutputFormat, OutputFormatOption, parse_address, print_objects
+from dns_api.cli.result import STRUCTURED, finish, writes
+from dns_api.cli.write_flags import IgnoreNotFoundOption
 from dns_api.operations.access.key_formats import Address, KeyFormat, check_server, format_key
 from dns_api.operations.access.update_keys import (
     NEEDS_ADOPTION,
+    CreatedKey,
     KeyRequest,
     create_key,
     describe_locked_records,
@@ -23,6 +27,7 @@ from dns_api.operations.access.update_keys import (
     list_covered_records,
     read_credentials,
 )
+from dns_api.operations.change.result import Deed, Result, Verb, done
 from dns_api.operations.change.revocation import delete_key
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.table import TableWriter
@@ -32,6 +37,7 @@ from dns_api.operations.read.objects import parse_each
 from dns_api.operations.read.store import format_keys, short_name
 from dns_api.operations.read.switches import find_key_warnings
 from lib.kube.client import Client
+from lib.kube.errors import NotFound
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import validate_host_name
 
@@ -44,11 +50,16 @@ ServerOption = Annotated[
 ]
 
 
+CreationOutput = StrEnum("CreationOutput", {each.name: each.value for each in (*KeyFormat, *STRUCTURED)})  # type: ignore[misc]  # The members are computed.
+"""What -o of `key create` takes: a client's configuration, or a result that contains one."""
+
+
 class RespondWhen(StrEnum):
     SERVED = "served"
     STORED = "stored"
 
 
+@writes
 def create_command(
     name: NameArgument,
     zones: Annotated[
@@ -88,14 +99,15 @@ def create_command(
         RespondWhen | None,
         typer.Option(help="Answer an update once it is served, or once it is stored. Default: served; stored for Kea."),
     ] = None,
-    output: Annotated[
+    client_format: Annotated[
         KeyFormat | None,
         typer.Option(
-            "--output",
-            "-o",
-            "--format",
-            help="Output format: the client to configure, which also limits the key. Default: nsupdate, or dyndns.",
+            "--format", help="The client to configure, which also limits the key. Default: nsupdate, or dyndns."
         ),
+    ] = None,
+    output: Annotated[
+        CreationOutput | None,
+        typer.Option("--output", "-o", help="Output format: json or yaml for a result, or the same as --format."),
     ] = None,
     server: ServerOption = None,
     *,
@@ -107,9 +119,13 @@ def create_command(
     """
     if acme and (types or dyndns):
         raise typer.BadParameter("cannot be combined with --acme", param_hint="--type" if types else "--dyndns")
-    if output is KeyFormat.DYNDNS and not dyndns:
+    if output is not None and output not in STRUCTURED:
+        if client_format:
+            raise typer.BadParameter("names a client, as --format does; keep only one", param_hint="--output")
+        client_format = KeyFormat(output)
+    if client_format is KeyFormat.DYNDNS and not dyndns:
         raise typer.BadParameter("dyndns requires --dyndns", param_hint="--output")
-    chosen = output or (KeyFormat.DYNDNS if dyndns else KeyFormat.NSUPDATE)
+    chosen = client_format or (KeyFormat.DYNDNS if dyndns else KeyFormat.NSUPDATE)
     address = _parse_server(server, chosen)
     connection = flags.connect()
     key = ObjectKey(connection.namespace, name)
@@ -128,26 +144,32 @@ def create_command(
         reverse_zones=reverse_zones or (),
     )
 
-    async def create(client: Client) -> None:
+    document: dict[str, str] = {}
+
+    async def create(client: Client) -> Result:
         chosen_server = await _choose_server(client, chosen, address, zones[0], key.namespace)
-        await _create_and_print(client, request, chosen, chosen_server)
+        created = await create_key(client, request)
+        document["configuration"] = format_key(chosen, created.credentials, chosen_server)
+        return await _describe_creation(client, request, created)
 
-    run_with_client(connection, create)
+    result = run_for_result(connection, create)
+    finish(result, output, document=document, uses_stdout=True)
+    if output not in STRUCTURED:
+        typer.echo(document["configuration"])
 
 
-async def _create_and_print(client: Client, request: KeyRequest, output: KeyFormat, server: Address | None) -> None:
-    created = await create_key(client, request)
-    credentials = created.credentials
-    for each in (credentials.main, *credentials.parts):
-        typer.echo(f"created UpdateKey {short_name(each.key.key)} for {each.scope}", err=True)
+async def _describe_creation(client: Client, request: KeyRequest, created: CreatedKey) -> Result:
+    credentials, notes = created.credentials, list[str]()
+    parts = (credentials.main, *credentials.parts)
+    deeds = [Deed(Verb.CREATE, f"UpdateKey {short_name(each.key.key)} for {each.scope}") for each in parts]
     for warning in created.warnings:
         typer.echo(_format_warning(warning), err=True)
     if not await find_up_address(client):
         setting, secret = f"updateGateway.namespaces.{request.key.namespace}", credentials.main.key.spec.secret_ref.name
-        typer.echo(f"note: the chart value {setting} must list {secret}; see `dns-api key list`", err=True)
+        notes.append(f"note: the chart value {setting} must list {secret}; see `dns-api key list`")
         if request.dyndns or request.powerdns:  # A tenant cannot see whether it is on.
-            typer.echo(f"note: {DYNDNS.title} needs the chart value {DYNDNS.chart_value}", err=True)
-    typer.echo(format_key(output, credentials, server))
+            notes.append(f"note: {DYNDNS.title} needs the chart value {DYNDNS.chart_value}")
+    return replace(done(deeds, notes=notes), warnings=created.warnings)
 
 
 def _format_warning(text: str) -> str:
@@ -257,14 +279,26 @@ async def _describe(client: Client, key: UpdateKey) -> list[str]:
     return lines + list(map(_format_warning, warnings))
 
 
-def delete_command(name: NameArgument, *, flags: ConnectionFlags) -> None:
+@writes
+def delete_command(
+    name: NameArgument,
+    ignore_not_found: IgnoreNotFoundOption = False,
+    output: OutputFormatOption = OutputFormat.TABLE,
+    *,
+    flags: ConnectionFlags,
+) -> None:
     """Revoke a key, and delete its parts for other zones and the Secret from `key create`. Its records are kept."""
 
-    async def delete(client: Client, namespace: str) -> None:
-        for key in await delete_key(client, ObjectKey(namespace, name)):
-            typer.echo(f"deleted UpdateKey {short_name(key)}")
+    async def delete(client: Client, namespace: str) -> Result:
+        try:
+            deleted = await delete_key(client, ObjectKey(namespace, name))
+        except NotFound:
+            if not ignore_not_found:
+                raise
+            deleted = []
+        return done(Deed(Verb.DELETE, f"UpdateKey {short_name(key)}") for key in deleted)
 
-    flags.run(delete)
+    finish(flags.write(delete), output)
 
 
 SUBCOMMANDS = (create_command, list_command, show_command, delete_command)

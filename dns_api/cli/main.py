@@ -13,8 +13,8 @@ import importlib
 import os
 import signal
 import sys
-from collections.abc import Sequence
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from types import FrameType, ModuleType
 from typing import Annotated, Any, Final, NoReturn
 
@@ -83,8 +83,30 @@ _COMMANDS_WITH_LOGS: Final = frozenset({"manager", "server", "up", "update-gatew
 """The services, and `plan`, which loads structlog through admission."""
 
 
+@contextmanager
+def _distinct_from_changes(is_plan: bool) -> Iterator[None]:
+    """Make a usage error of `dns-api plan` exit with 1. A job takes 2 for a valid plan with changes, and would pass."""
+    try:
+        yield
+    except typer.TyperException as error:
+        if is_plan:
+            error.exit_code = 1
+        raise
+
+
 class _TaskGroup(RootGroup):
     """The top-level command, whose help lists the commands by task."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        with _distinct_from_changes("plan" in args):
+            return super().parse_args(ctx, args)
+
+    def invoke(self, ctx: Any) -> Any:
+        try:
+            return super().invoke(ctx)
+        except typer.TyperException:
+            with _distinct_from_changes(ctx.invoked_subcommand == "plan"):
+                raise
 
     def format_options(self, ctx: Any, formatter: Any) -> None:  # Typer's types are private.
         tasks = ALL_TASKS if is_full_help(ctx) else EVERYDAY_TASKS

@@ -16,13 +16,23 @@ from dns_api.cli.connection import (
     KubeconfigOption,
     SystemNamespaceOption,
     connect,
+    run_for_result,
     run_with_client,
 )
 from dns_api.cli.flags import OutputFormat, OutputFormatOption, as_usage_error, parse_duration, print_data
+from dns_api.cli.result import finish, writes
 from dns_api.cli.run.server import parse_server_group
-from dns_api.operations.access.name_server import NewServer, find_credential, issue_credential, revoke_credential
+from dns_api.operations.access.name_server import (
+    NewServer,
+    describe_revocation,
+    find_credential,
+    issue_credential,
+    revoke_credential,
+)
+from dns_api.operations.change.outcome import carry_out
 from dns_api.operations.change.proposal import WriteContext
-from dns_api.operations.change.review import Plan, apply, review
+from dns_api.operations.change.result import Deed, Result, Verb, done, failure, join_results
+from dns_api.operations.change.review import Plan, review
 from dns_api.operations.change.waiting import with_progress
 from dns_api.operations.input.values import parse_name
 from dns_api.operations.output.errors import CommandError
@@ -34,6 +44,7 @@ from dns_api.operations.zones.name_servers import NameServerEdit, propose_name_s
 from dns_api.operations.zones.setting import ListMode
 from lib.base.address import join_host_port
 from lib.kube.client import Client
+from lib.kube.errors import KubeError
 from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from lib.zonemodel.name import validate_host_name
 from server.credential import JOIN_VARIABLE, JoinCode
@@ -65,6 +76,7 @@ class RecordFlags:
         parse_duration(self.timeout, "--timeout")
 
 
+@writes
 def add_command(
     server: Annotated[
         str, typer.Argument(metavar="NAME=ADDRESS[,...]", help="Public name and addresses of the new server.")
@@ -80,6 +92,7 @@ def add_command(
         ),
     ] = None,
     rotate: Annotated[bool, typer.Option("--rotate", help="Revoke the server's existing credential.")] = False,
+    output: OutputFormatOption = OutputFormat.TABLE,
     *,
     records: RecordFlags,
     flags: ApiFlags,
@@ -94,19 +107,26 @@ def add_command(
     group = DEFAULT_SERVER_GROUP if server_group is None else parse_server_group(server_group)
     new, connection = parse_new_server(server, group, api), flags.connect()
 
-    async def issue(client: Client) -> None:
+    document: dict[str, str] = {}
+
+    async def issue(client: Client) -> Result:
         nonlocal new
         if rotate and server_group is None:  # In the default group, the server would answer with another view.
             joined = await list_joined_servers(client, flags.system_namespace)
             new = replace(new, group=next((each.group for each in joined if each.name == new.name), group))
         code = await issue_credential(client, new, flags.system_namespace, rotate=rotate)
-        typer.echo(f"Run this on {new.name}. It contains the credential, which is not shown again:\n", err=True)
-        typer.echo(format_command(new, code))
-        typer.echo(f"\nTo revoke the credential, run `dns-api name-server delete {new.name}`.", err=True)
+        document["command"] = format_command(new, code)
+        if output is OutputFormat.TABLE:  # The question about the NS records is answered after the server has started.
+            typer.echo(f"Run this on {new.name}. It contains the credential, which is not shown again:\n", err=True)
+            typer.echo(document["command"])
+            typer.echo(err=True)
+        note = f"To revoke the credential, run `dns-api name-server delete {new.name}`."
+        return done([Deed(Verb.CREATE, f"a credential for {new.name}")], notes=[note])
 
-    run_with_client(connection, issue)
+    issued = run_for_result(connection, issue)
     entry = f"{new.name}={','.join(dict.fromkeys(each.host for each in new.addresses))}"
-    _offer_records(NameServerEdit(new.name, entry, new.group, ListMode.ADD), records, flags)
+    changed = _offer_records(NameServerEdit(new.name, entry, new.group, ListMode.ADD), records, flags)
+    finish(join_results([issued, changed]), output, document=document, uses_stdout=True)
 
 
 def parse_new_server(text: str, group: str, api: str | None) -> NewServer:
@@ -150,8 +170,10 @@ def list_command(output: OutputFormatOption = OutputFormat.TABLE, *, flags: ApiF
     run_with_client(flags.connect(), show)
 
 
+@writes
 def delete_command(
     name: Annotated[str, typer.Argument(metavar="NAME", help="Name of the server.")],
+    output: OutputFormatOption = OutputFormat.TABLE,
     *,
     records: RecordFlags,
     flags: ApiFlags,
@@ -162,47 +184,58 @@ def delete_command(
     """
     edits: list[NameServerEdit] = []
 
-    async def revoke(client: Client) -> None:
+    async def revoke(client: Client) -> Result:
         server = await find_credential(client, parse_name(name), flags.system_namespace)
         await revoke_credential(client, server, flags.system_namespace)
-        typer.echo(f"Revoked the credential of {server.name}. It serves its last data until you stop it.", err=True)
         edits.append(NameServerEdit(server.name, server.name, server.group, ListMode.REMOVE))
+        return describe_revocation(server.name)
 
-    run_with_client(flags.connect(), revoke)
-    _offer_records(edits[0], records, flags)
+    revoked = run_for_result(flags.connect(), revoke)
+    finish(join_results([revoked, _offer_records(edits[0], records, flags)]), output, uses_stdout=True)
 
 
-def _offer_records(edit: NameServerEdit, records: RecordFlags, flags: ApiFlags) -> None:
-    """Show the change to the NS records of the group's zones, and make it if the user agrees."""
+def _offer_records(edit: NameServerEdit, records: RecordFlags, flags: ApiFlags) -> Result:
+    """Show the change to the NS records of the group's zones, and make it if the user agrees.
+
+    An error becomes part of the result, which must still have the credential that was issued before.
+    """
     plans: list[Plan] = []
 
     async def make_plan(client: Client) -> Plan:
         proposal = await propose_name_server_edit(client, edit, flags.system_namespace)
         return await review(CachingReader(client, flags.system_namespace), proposal, is_thorough=True)
 
-    async def prepare(client: Client) -> None:
-        plan = await make_plan(client)
-        show_plan(plan, lambda text: typer.echo(text, err=True))
+    async def prepare(client: Client) -> Result:
+        try:
+            plan = await make_plan(client)
+            show_plan(plan, lambda text: typer.echo(text, err=True))
+        except (CommandError, KubeError) as error:
+            return failure(error)
         if not plan.is_empty:
             plans.append(plan)
+        return done([])
 
-    async def write(client: Client) -> None:
+    async def write(client: Client) -> Result:
         timeout_s = parse_duration(records.timeout, "--timeout")
-        with listen(lambda _: None):  # The first review has shown its notices.
-            current = await make_plan(client)
-        outcome = await apply(WriteContext(client, timeout_s), current, confirmed=plans[0].token)
-        await with_progress(outcome.wait(timeout_s))
-        typer.echo("The NS records are served. Update them at your registrar too; see `dns-api zone show`.", err=True)
+        try:
+            with listen(lambda _: None):  # The first review has shown its notices.
+                current = await make_plan(client)
+        except (CommandError, KubeError) as error:
+            return failure(error)
+        context = WriteContext(client, timeout_s)
+        result = await carry_out(context, current, plans[0].token, wait_s=timeout_s, around_wait=with_progress)
+        note = "Update the NS records at your registrar too; see `dns-api zone show`."
+        return result if result.error else replace(result, notes=[note])
 
-    if records.update_zones is not False:
-        run_with_client(flags.connect(), prepare)
+    result = done([]) if records.update_zones is False else run_for_result(flags.connect(), prepare)
     is_agreed = records.update_zones and not any(each.exposures for each in plans)
     if plans and (is_agreed or _ask(edit)):
-        run_with_client(flags.connect(), write)
-    elif plans or records.update_zones is False:
+        return run_for_result(flags.connect(), write)
+    if plans or records.update_zones is False:
         option = "--add" if edit.mode is ListMode.ADD else "--remove"
         later = f"dns-api zone set ZONE... {option} --name-server {edit.entry}"
-        typer.echo(f"The NS records are unchanged. To change them later, run `{later}`.", err=True)
+        return done([], notes=[f"The NS records are unchanged. To change them later, run `{later}`."])
+    return result
 
 
 def _ask(edit: NameServerEdit) -> bool:

@@ -13,17 +13,22 @@ from typing import Annotated
 
 import typer
 
-from dns_api.cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
+from dns_api.cli.connection import ContextOption, KubeconfigOption, connect, run_for_result
+from dns_api.cli.flags import OutputFormat, OutputFormatOption
+from dns_api.cli.result import finish, reserve_stdout, writes
 from dns_api.operations.backup.archive import SOURCES, load_backup
 from dns_api.operations.backup.restore import RestoreRequest, check_restore, preview_restore, restore_backup
 from dns_api.operations.backup.restore_scope import find_saved_zone
 from dns_api.operations.backup.tokens import describe_lost_tokens
+from dns_api.operations.change.result import Deed, Result, Verb, done, reject_part
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.name_servers import describe_locked_out
+from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.objects import ObjectKey
 
 
+@writes
 def restore_command(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="File written by `dns-api backup` or `zone delete`.")],
     prune: Annotated[
@@ -42,6 +47,7 @@ def restore_command(
         ),
     ] = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Check the restore and print what would change.")] = False,
+    output: OutputFormatOption = OutputFormat.TABLE,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
@@ -50,12 +56,13 @@ def restore_command(
     The target is a cluster with dns-api installed, or a running `dns-api up`. Name servers keep answering.
     The controllers are paused while it writes. If it is interrupted then, run it again, or see `dns-api doctor`.
 
-    Exit codes: 0 success; 1 the restore was refused or is incomplete; 2 usage error.
+    Exit codes: 0 success; 1 the restore was refused or is incomplete; 2 usage error; 3 a dry run has found
+    objects that cannot be restored.
     """
     if zone and sources is not None:
         raise typer.BadParameter("cannot be combined with --sources or --no-sources", param_hint="--zone")
 
-    async def run(client: Client) -> None:
+    async def run(client: Client) -> Result:
         backup = load_backup(file)
         if backup.zone and sources is not None:
             raise CommandError(f"{file} has only Zone {backup.zone}, and no sources", "omit --sources and --no-sources")
@@ -71,23 +78,24 @@ def restore_command(
         if dry_run or selected:  # The plan for a whole installation is printed only on request.
             typer.echo("\n".join(preview.lines))
         if dry_run:
-            _print_warnings([*scope.failures, *locked_out])
-            typer.echo("nothing was changed because of --dry-run", err=True)
-            return
-        result = await restore_backup(client, request, scope, preview)
-        for key in result.pruned:
-            typer.echo(f"RecordSet {key} pruned")
-        if result.objects:
-            typer.echo(f"restored {result.objects:,} objects; the controllers publish their records in a few seconds")
-        elif not result.failures:
-            typer.echo("nothing to restore; the objects are already as in the backup")
+            deeds = [] if preview.is_empty else [Deed(Verb.RESTORE, f"Zone {selected}" if selected else "the backup")]
+            result, failures = done(deeds, is_dry_run=True), scope.failures
+        else:
+            restored = await restore_backup(client, request, scope, preview)
+            deeds = [Deed(Verb.RESTORE, pluralize(restored.objects, "object"))] if restored.objects else []
+            deeds += (Deed(Verb.REMOVE, f"RecordSet {key}") for key in restored.pruned)
+            result, failures = done(deeds, follows_later=True), restored.failures
         _print_warnings(locked_out)
-        if result.failures:
-            raise CommandError(
-                "\n  ".join(["these objects are not restored; fix them and repeat the command:", *result.failures])
-            )
+        result = replace(result, warnings=[*scope.warnings, *locked_out])
+        leftovers = list(map(CommandError, failures))
+        if dry_run or not failures:
+            return replace(result, leftovers=leftovers)
+        error = CommandError("some objects are not restored", "fix them and repeat the command")
+        return reject_part(result, error, leftovers)
 
-    run_with_client(connect(kubeconfig, context), run)
+    with reserve_stdout(output):
+        result = run_for_result(connect(kubeconfig, context), run)
+    finish(result, output)
 
 
 def _format_command(file: Path, zone: ObjectKey | None, prune: bool, sources: bool | None) -> str:

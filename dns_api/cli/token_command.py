@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from functools import partial
 from typing import Annotated, Any
 
 import typer
 
-from dns_api.cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
+from dns_api.cli.connection import ContextOption, KubeconfigOption, connect, run_for_result, run_with_client
 from dns_api.cli.flags import OutputFormat, OutputFormatOption, print_data
+from dns_api.cli.result import finish, writes
+from dns_api.cli.write_flags import IgnoreNotFoundOption
 from dns_api.operations.access.tokens import TokenRequest, create_token, revoke_token
+from dns_api.operations.change.result import Deed, Result, Verb, done
 from dns_api.operations.output.table import TableWriter
 from dns_api.operations.read.credentials import find_missing_zones
 from dns_api.operations.read.tokens import list_tokens
@@ -20,6 +24,7 @@ from lib.kube.objects import ObjectKey
 NameArgument = Annotated[str, typer.Argument(metavar="NAME", help="Name of the token, which the history shows.")]
 
 
+@writes
 def create_command(
     name: NameArgument,
     role: Annotated[Role, typer.Option(help="view reads, edit also changes records, and admin also changes Zones.")],
@@ -36,6 +41,7 @@ def create_command(
         str,
         typer.Option(metavar="HOST[:PORT]", help="Where its user reaches the API, if not at this machine's address."),
     ] = "",
+    output: OutputFormatOption = OutputFormat.TABLE,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
@@ -49,18 +55,21 @@ def create_command(
         raise typer.BadParameter("is empty; leave it out for all zones of the namespace", param_hint="--zone")
     request = TokenRequest(name, role, namespace, zone or "", expires, group, api)
 
-    async def create(client: Client) -> None:
+    document: dict[str, object] = {}
+
+    async def create(client: Client) -> Result:
         created = await create_token(client, request)
-        typer.echo(created.kubeconfig, nl=False)
-        for note in created.notes:
-            typer.echo(f"note: {note}", err=True)
+        document.update(token=_to_json(created.token), kubeconfig=created.kubeconfig or None)
+        if output is OutputFormat.TABLE:
+            typer.echo(created.kubeconfig, nl=False)
         until = f" until {created.token.expires}" if created.token.expires else ""
         holder = f"The group {group}" if group else f"The token {name}"
-        typer.echo(f"{holder} has the role {created.token.binding}{until}.", err=True)
+        notes = [*(f"note: {each}" for each in created.notes), f"{holder} has the role {created.token.binding}{until}."]
         if not group:
-            typer.echo("It is not shown again. To use it, set KUBECONFIG to a file with this output.", err=True)
+            notes.append("It is not shown again. To use it, set KUBECONFIG to a file with the kubeconfig.")
+        return done([Deed(Verb.CREATE, f"the token {name}")], notes=notes)
 
-    run_with_client(connect(kubeconfig, context), create)
+    finish(run_for_result(connect(kubeconfig, context), create), output, document=document, uses_stdout=True)
 
 
 def list_command(
@@ -101,14 +110,17 @@ def _to_json(token: Token) -> dict[str, Any]:
     }
 
 
-def delete_command(name: NameArgument, kubeconfig: KubeconfigOption = None, context: ContextOption = None) -> None:
+@writes
+def delete_command(
+    name: NameArgument,
+    ignore_not_found: IgnoreNotFoundOption = False,
+    output: OutputFormatOption = OutputFormat.TABLE,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+) -> None:
     """Delete a token. This ends its watches and console logins, and keeps its records."""
-
-    async def revoke(client: Client) -> None:
-        await revoke_token(client, name)
-        typer.echo(f"Revoked {name}.", err=True)
-
-    run_with_client(connect(kubeconfig, context), revoke)
+    revoke = partial(revoke_token, name=name, missing_ok=ignore_not_found)
+    finish(run_for_result(connect(kubeconfig, context), revoke), output, uses_stdout=True)
 
 
 SUBCOMMANDS = (create_command, list_command, delete_command)

@@ -7,8 +7,11 @@ from typing import Annotated, Final
 
 import typer
 
-from dns_api.cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
+from dns_api.cli.connection import ContextOption, KubeconfigOption, connect, run_for_result
+from dns_api.cli.flags import OutputFormat, OutputFormatOption
+from dns_api.cli.result import finish, writes
 from dns_api.operations.backup.uninstall import FINALIZED_KINDS, remove_finalizers, require_stopped
+from dns_api.operations.change.result import Deed, Result, Verb, done
 from dns_api.operations.imports.external_dns.rollback import HandBack, find_hand_backs
 from dns_api.operations.imports.external_dns.workloads import MAX_LISTED
 from dns_api.operations.output.table import TableWriter, wrap
@@ -18,10 +21,12 @@ from lib.kube.client import Client
 HEADER: Final = ("NAME", "TYPE", "SET", "TXT NAME", "TXT VALUE")
 
 
+@writes
 def uninstall_command(
     dry_run: Annotated[
         bool, typer.Option("--dry-run", help="Only report. This also works while dns-api is running.")
     ] = False,
+    output: OutputFormatOption = OutputFormat.TABLE,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
@@ -36,19 +41,19 @@ def uninstall_command(
     Exit codes: 0 success; 1 dns-api is still running, or a request failed; 2 usage error.
     """
 
-    async def uninstall(client: Client) -> None:
+    async def uninstall(client: Client) -> Result:
         if not dry_run:  # Someone who hands back one zone needs the list while dns-api keeps running.
             await require_stopped(client)
-        verb = "would remove" if dry_run else "removed"
-        for ref in FINALIZED_KINDS:
-            if count := await remove_finalizers(client, ref, dry_run=dry_run):
-                typer.echo(f"{verb} the finalizers of {pluralize(count, ref.kind)}")
-        if not dry_run:
-            typer.echo("no finalizer of dns-api is left; the records at your providers are unchanged")
-        async for each in find_hand_backs(client):
-            typer.echo("\n".join(_format_hand_back(each)))
+        deeds = [
+            Deed(Verb.REMOVE, f"the finalizers of {pluralize(count, ref.kind)}")
+            for ref in FINALIZED_KINDS
+            if (count := await remove_finalizers(client, ref, dry_run=dry_run))
+        ]
+        notes = [] if dry_run else ["no finalizer of dns-api is left; the records at your providers are unchanged"]
+        notes += [line async for each in find_hand_backs(client) for line in _format_hand_back(each)]
+        return done(deeds, is_dry_run=dry_run, notes=notes)
 
-    run_with_client(connect(kubeconfig, context), uninstall)
+    finish(run_for_result(connect(kubeconfig, context), uninstall), output)
 
 
 def _format_hand_back(found: HandBack) -> Iterator[str]:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import Annotated, Final
 
-import orjson
 import typer
 import yaml
 
@@ -15,21 +16,23 @@ from controllers.api.record_withdrawal import (
     RECORD_WITHDRAWAL_WAIVERS,
     RECORD_WITHDRAWALS,
     RecordWithdrawal,
-    ReservationRef,
     WithdrawalCondition,
     parse_record_withdrawal,
 )
 from controllers.core.withdrawal.inventory import limit_warning
 from dns_api.cli.connection import AllNamespacesOption, ConnectionFlags
-from dns_api.cli.flags import OutputFormat, OutputFormatOption, as_usage_error, print_objects
+from dns_api.cli.flags import OutputFormat, OutputFormatOption, as_usage_error, print_data, print_objects
+from dns_api.cli.result import STRUCTURED, finish, writes
+from dns_api.operations.change.result import Deed, Result, Status, Verb, done
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.notices import warn
 from dns_api.operations.output.table import TableWriter
 from dns_api.operations.read.objects import Malformed, parse_each, parse_object
-from dns_api.operations.records.withdrawal import create_waiver, delete_withdrawal, parse_reservation
+from dns_api.operations.records.withdrawal import NOT_YET_FREE, create_waiver, delete_withdrawal, parse_reservation
 from lib.base.text import pluralize
 from lib.kube.client import Client
-from lib.kube.objects import ObjectKey
+from lib.kube.errors import KubeError
+from lib.kube.objects import Manifest, ObjectKey
 
 HEADER: Final = ("NAME", "ZONE", "OWNER", "ADDRESS", "ACCEPTED", "WITHDRAWN", "READY", "REASON")
 EXIT_NOT_READY: Final = 1
@@ -48,8 +51,10 @@ def list_command(
     flags.run(partial(_list, output=output), all_namespaces=all_namespaces)
 
 
+@writes
 def archive_command(
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the objects without deleting them.")] = False,
+    output: OutputFormatOption = OutputFormat.TABLE,
     all_namespaces: AllNamespacesOption = False,
     *,
     flags: ConnectionFlags,
@@ -58,9 +63,18 @@ def archive_command(
 
     Append the output to a file to keep the evidence.
     """
-    flags.run(partial(_archive, dry_run=dry_run), all_namespaces=all_namespaces)
+    archived: list[Manifest] = []
+
+    def keep(objects: list[Manifest]) -> None:
+        archived.extend(objects)
+        if output not in STRUCTURED:  # Before they are deleted, so that an interruption loses no evidence.
+            typer.echo(yaml.safe_dump_all(objects, explicit_start=True), nl=False)
+
+    result = flags.write(partial(_archive, keep=keep, dry_run=dry_run), all_namespaces=all_namespaces)
+    finish(result, output, document={"apiVersion": "v1", "kind": "List", "items": archived}, uses_stdout=True)
 
 
+@writes
 def waive_command(
     name: Annotated[str, typer.Argument(metavar="NAME", help="Name of the RecordWithdrawal.", show_default=False)],
     reason: Annotated[
@@ -79,6 +93,7 @@ def waive_command(
     dry_run: Annotated[
         bool, typer.Option("--dry-run", help="Validate and print the waiver without creating it.")
     ] = False,
+    output: OutputFormatOption = OutputFormat.TABLE,
     *,
     flags: ConnectionFlags,
 ) -> None:
@@ -89,9 +104,18 @@ def waive_command(
     """
     with as_usage_error("--reservation", InputError):
         reservation_ref = parse_reservation(reservation, reservation_uid)
-    flags.run(
-        lambda client, namespace: _waive(client, namespace, name, waiver or name, reason, reservation_ref, dry_run)
-    )
+    document: dict[str, Manifest] = {}
+
+    async def waive(client: Client, namespace: str) -> Result:
+        key = ObjectKey(namespace, name)
+        claim, document["waiver"] = await create_waiver(client, key, waiver or name, reason, reservation_ref, dry_run)
+        subject = f"the waiver {waiver or name} for {claim.spec.address} at {claim.spec.name}"
+        wait = f"wait for it with: dns-api wait recordwithdrawal/{name} -n {namespace} --for condition=Ready"
+        return done([Deed(Verb.CREATE, subject)], is_dry_run=dry_run, notes=[] if dry_run else [NOT_YET_FREE, wait])
+
+    finish(flags.write(waive), output, document=document, uses_stdout=dry_run)
+    if dry_run and output not in STRUCTURED:
+        print_data(document["waiver"], OutputFormat.JSON)
 
 
 async def _list(client: Client, namespace: str, output: OutputFormat) -> int:
@@ -115,10 +139,10 @@ async def _list(client: Client, namespace: str, output: OutputFormat) -> int:
     return 0 if all(_status(claim, WithdrawalCondition.READY) == "True" for claim in claims) else EXIT_NOT_READY
 
 
-async def _archive(client: Client, namespace: str, dry_run: bool) -> None:
+async def _archive(client: Client, namespace: str, keep: Callable[[list[Manifest]], None], dry_run: bool) -> Result:
     waivers = (await client.list(RECORD_WITHDRAWAL_WAIVERS, namespace=namespace)).items
     objects = (await client.list(RECORD_WITHDRAWALS, namespace=namespace)).items
-    archived = 0
+    archived, error = 0, None
     for obj in objects:
         claim = parse_object(parse_record_withdrawal, obj)
         if isinstance(claim, Malformed):
@@ -127,11 +151,16 @@ async def _archive(client: Client, namespace: str, dry_run: bool) -> None:
         if _status(claim, WithdrawalCondition.READY) != "True":
             continue
         own = [each for each in waivers if each["spec"]["claimRef"]["uid"] == claim.meta.uid]
-        typer.echo(yaml.safe_dump_all([obj, *own], explicit_start=True), nl=False)
-        await delete_withdrawal(client, obj, own, dry_run=dry_run)
+        keep([obj, *own])
+        try:
+            await delete_withdrawal(client, obj, own, dry_run=dry_run)
+        except KubeError as caught:  # The result must still have the objects that are gone.
+            error = caught
+            break
         archived += 1
-    suffix = " (dry run)" if dry_run else ""
-    typer.echo(f"archived {archived} of {pluralize(len(objects), 'RecordWithdrawal')}{suffix}", err=True)
+    subject = f"{archived} of {pluralize(len(objects), 'RecordWithdrawal')}"
+    result = done([Deed(Verb.ARCHIVE, subject)] if archived else [], is_dry_run=dry_run)
+    return replace(result, status=Status.after(error), error=error) if error else result
 
 
 def _row(claim: RecordWithdrawal) -> tuple[str, ...]:
@@ -161,20 +190,6 @@ def _status(claim: RecordWithdrawal, kind: WithdrawalCondition) -> str:
     """Return a condition's status, or Unknown if it is missing or stale."""
     found = find_condition(claim.status.conditions, kind)
     return found.status.value if found is not None and found.observed_generation == claim.meta.generation else "Unknown"
-
-
-async def _waive(
-    client: Client, namespace: str, name: str, waiver: str, reason: str, reservation_ref: ReservationRef, dry_run: bool
-) -> None:
-    claim, created = await create_waiver(client, ObjectKey(namespace, name), waiver, reason, reservation_ref, dry_run)
-    if dry_run:
-        typer.echo(orjson.dumps(created, option=orjson.OPT_INDENT_2).decode())
-        return
-    typer.echo(
-        f"recordwithdrawalwaiver.dns.appthrust.io/{waiver} created for {claim.spec.address} at {claim.spec.name};"
-        " do not reuse the address until the RecordWithdrawal is Ready"
-    )
-    typer.echo("  wait for it with: dns-api wait recordwithdrawal/" + f"{name} -n {namespace} --for condition=Ready")
 
 
 SUBCOMMANDS = (list_command, archive_command, waive_command)

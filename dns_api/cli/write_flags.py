@@ -8,9 +8,9 @@ from typing import Annotated
 
 import typer
 
-from controllers.api.action import ACTION_ANNOTATION
 from dns_api.cli.connection import ConnectionFlags
 from dns_api.cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects
+from dns_api.cli.result import declared_fields
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.manifests import ManifestFormat, dump_manifests
 from dns_api.operations.output.table import TableWriter
@@ -20,6 +20,8 @@ from lib.kube.objects import Manifest
 ForceOption = Annotated[
     bool, typer.Option("--force", help="Also change objects that a GitOps tool or an update key manages.")
 ]
+
+IgnoreNotFoundOption = Annotated[bool, typer.Option("--ignore-not-found", help="Succeed if it is already gone.")]
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,13 +84,4 @@ class WriteFlags(CommonFlags):
     def print_manifests(self, objects: Sequence[Manifest]) -> None:
         """Print objects without the fields that the server sets, ready to be committed."""
         if self.output is not OutputFormat.TABLE:
-            typer.echo(dump_manifests(list(map(_declared_fields, objects)), ManifestFormat(self.output)), nl=False)
-
-
-def _declared_fields(obj: Manifest) -> Manifest:
-    annotations = dict(obj["metadata"].get("annotations", {}))
-    annotations.pop("kubectl.kubernetes.io/last-applied-configuration", None)
-    annotations.pop(ACTION_ANNOTATION, None)
-    found = obj["metadata"] | {"annotations": annotations}
-    metadata = {key: found[key] for key in ("name", "namespace", "labels", "annotations") if found.get(key)}
-    return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": metadata, "spec": obj["spec"]}
+            typer.echo(dump_manifests(list(map(declared_fields, objects)), ManifestFormat(self.output)), nl=False)

@@ -18,12 +18,13 @@ from controllers.runtime.rbac import Permission
 from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.forms import EditForm
 from dns_api.cli.console.pages import PAGE_SIZE, paginate, search_records
-from dns_api.cli.console.review import Dialog, review_change
+from dns_api.cli.console.review import Dialog, report, review_change
 from dns_api.cli.console.routing import read_routing_form, routing_form
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.records import ADDRESSES, Change
 from dns_api.operations.change.rejection import rephrase
+from dns_api.operations.change.result import Deed, Verb, done
 from dns_api.operations.change.steps import propose_edit
 from dns_api.operations.diagnose.doctor.rbac import is_permitted
 from dns_api.operations.input import reach
@@ -50,8 +51,8 @@ from dns_api.operations.read.objects import StoredZone, parse_each
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import ObjectStatus, Record, has_frozen_names, record_namespace, relative_name
 from dns_api.operations.records.editor import ZoneEditor
-from dns_api.operations.records.rename import UnfinishedRenameError, propose_rename
-from dns_api.operations.records.withdrawal import create_waiver, create_withdrawal, parse_reservation
+from dns_api.operations.records.rename import propose_rename
+from dns_api.operations.records.withdrawal import NOT_YET_FREE, create_waiver, create_withdrawal, parse_reservation
 from dns_api.operations.zones import lifecycle
 from dns_api.operations.zones.approval import propose_approval
 from dns_api.operations.zones.creation import CreateZone, describe_network
@@ -141,13 +142,9 @@ async def _create_zones(request: Request, namespace: str) -> Page | Redirect:
     notes = describe_network(text, domains) or [f"This creates {steps[0]}."]
     proposal = Proposal(with_records, notes=[*notes, *steps[0].account_notes])
 
-    dialog = Dialog(Redirect("/", f"Created {pluralize(len(steps), 'reverse zone')}."), verb="Create all of them")
+    dialog = Dialog("/", verb="Create all of them")
     if len(domains) == 1:
-        dialog = Dialog(
-            Redirect(zone_path(steps[0].zone), f"Created {domains[0]}."),
-            verb="Create zone",
-            always_asks=bool(proposal.changes),
-        )
+        dialog = Dialog(zone_path(steps[0].zone), verb="Create zone", always_asks=bool(proposal.changes))
     if missing[0].connection:  # A wrong address or key is shown in the form, where it can be corrected.
         dialog = replace(dialog, wait_s=CONNECT_WAIT_S)
     return await review_change(request, proposal, replace(dialog, heading=f"Create {text}", has_form=True))
@@ -226,7 +223,7 @@ async def edit_record(request: Request) -> Page | Redirect:
 
     if "delete" in request.form:
         if not old:
-            return Redirect(zone_path(zone), "The record has already been deleted.")
+            return report(done([], notes=["The record has already been deleted."]), zone_path(zone))
         return await _review_records(request, zone, editor.delete(old.name, old.type))
 
     overridden = _find_overridden(request, records)
@@ -402,30 +399,23 @@ async def edit_selection(request: Request) -> Page | Redirect:
         else:
             changes.append(editor.set_ttl(record, parse_record_ttl(request.field("ttl"))))
     skipped = len(selected) - len(editable)
-    notes = [f"{pluralize(skipped, 'read-only record set')} will not change."] if skipped else []
-    return await _review_records(request, zone, changes, notes)
+    left = [CommandError(f"{pluralize(skipped, 'read-only record set')} will not change")] if skipped else []
+    return await _review_records(request, zone, changes, left)
 
 
 async def _review_records(
-    request: Request, zone: StoredZone, changes: list[Change], warnings: Sequence[str] = ()
+    request: Request, zone: StoredZone, changes: list[Change], skipped: Sequence[CommandError] = ()
 ) -> Page | Redirect:
     changes = [each for each in changes if each.old != each.new]
-    proposal = replace(propose_edit(zone, changes, FIELD_MANAGER), warnings=warnings)
-    subject, path = pluralize(len(changes), "record set"), zone_path(zone)
-    if len(changes) == 1:
-        subject, path = str(changes[0].record), await _path_showing(request, zone, changes[0].record)
-    verb, result = ("Delete", "Deleted") if "delete" in request.form else ("Apply", "Saved")
-    dialog = Dialog(Redirect(path, f"{result} {subject}."), zone, verb=verb, has_form="values" in request.form)
-    return await review_change(request, proposal, dialog)
+    proposal = replace(propose_edit(zone, changes, FIELD_MANAGER), skipped=skipped)
+    path = await _path_showing(request, zone, changes[0].record) if len(changes) == 1 else zone_path(zone)
+    verb = "Delete" if "delete" in request.form else "Apply"
+    return await review_change(request, proposal, Dialog(path, zone, verb=verb, has_form="values" in request.form))
 
 
 async def _review_rename(request: Request, zone: StoredZone, old: Record, new: Record) -> Page | Redirect:
     proposal, path = propose_rename(zone, old, new, FIELD_MANAGER), await _path_showing(request, zone, new)
-    dialog = Dialog(Redirect(path, f"Renamed {old} to {new.fqdn}."), zone, verb="Rename", has_form=True)
-    try:
-        return await review_change(request, proposal, dialog)
-    except UnfinishedRenameError as error:  # The form would say that nothing was saved.
-        return Redirect(path, f"{error.plain}.", is_warning=True)
+    return await review_change(request, proposal, Dialog(path, zone, verb="Rename", has_form=True))
 
 
 async def _path_showing(request: Request, zone: StoredZone, record: Record) -> str:
@@ -438,21 +428,22 @@ async def approve(request: Request) -> Page | Redirect:
     zone = await request.cluster.zone(request.path)
     proposal = await propose_approval(request.cluster.client, zone, await request.cluster.records(zone))
     if not proposal.steps:
-        return Redirect(zone_path(zone), "No change is waiting for approval.")
-    done = Redirect("/" if zone.deleting else zone_path(zone), "Approved the change.")
+        return report(done([], notes=["No change is waiting for approval."]), zone_path(zone))
+    path = "/" if zone.deleting else zone_path(zone)
     heading = (
         "Approve the deletion of these records" if has_frozen_names(zone.manifest) else "Approve the blocked change"
     )
-    return await review_change(request, proposal, Dialog(done, zone, heading, "Approve"))
+    return await review_change(request, proposal, Dialog(path, zone, heading, "Approve"))
 
 
 async def remove_orphans(request: Request) -> Page | Redirect:
     zone = await request.cluster.zone(request.path)
     proposal = propose_orphan_removal(zone)
     if not proposal.steps:
-        return Redirect(zone_path(zone), "There are no orphaned records that can be removed.")
-    done = Redirect(zone_path(zone), "Confirmed the removal.")
-    return await review_change(request, proposal, Dialog(done, zone, "Remove the orphaned records", "Remove"))
+        return report(done([], notes=["There are no orphaned records that can be removed."]), zone_path(zone))
+    return await review_change(
+        request, proposal, Dialog(zone_path(zone), zone, "Remove the orphaned records", "Remove")
+    )
 
 
 async def evictions(request: Request) -> Page | Redirect:
@@ -464,9 +455,8 @@ async def evictions(request: Request) -> Page | Redirect:
             entry = parse_eviction(zone, request.field("namespace"), request.field("name"), request.field("type"))
             lift = "lift" in request.form
             proposal = await propose_eviction(request.cluster.client, zone, entry, lift=lift)
-            result = "Lifted the eviction of" if lift else "Evicted"
-            done = Redirect(f"{zone_path(zone)}/evictions", f"{result} {describe_eviction(entry)}.")
-            return await review_change(request, proposal, Dialog(done, zone, verb="Evict", always_asks=not lift))
+            path = f"{zone_path(zone)}/evictions"
+            return await review_change(request, proposal, Dialog(path, zone, verb="Evict", always_asks=not lift))
     shown = {"entries": evictions_of(zone), "describe": describe_eviction}
     return Page("evictions", zone=zone, errors=errors, **shown)
 
@@ -481,10 +471,11 @@ async def withdrawals(request: Request) -> Page | Redirect:
             reservation = parse_reservation(request.field("reservation"), request.field("uid"))
             key = ObjectKey.parse(waived)
             await create_waiver(client, key, key.name, request.field("reason"), reservation)
-            return Redirect(path, "Created the waiver. Do not reuse the address until the withdrawal is ready.")
+            return report(done([Deed(Verb.CREATE, f"the waiver {key.name}")], notes=[NOT_YET_FREE]), path)
         if request.is_post:
             namespace, name = namespace_for_records(request, zone), request.field("name") or APEX
             await create_withdrawal(client, zone, namespace, name, request.field("address"), FIELD_MANAGER)
-            return Redirect(path, "Started the verification.")
+            subject = f"the verification that {name} no longer has {request.field('address')}"
+            return report(done([Deed(Verb.REQUEST, subject)]), path)
     page = paginate(request, list(found.items()))
     return Page("withdrawals", zone=zone, errors=errors, page=page, waived=waived)

@@ -6,11 +6,15 @@ import asyncio
 import re
 from collections.abc import AsyncIterator
 
+from controllers.api.group import RECORD_SETS
 from controllers.api.switches import AUDIT_RESOLVER
 from controllers.audit.findings import AuditFinding
 from dns_api.cli.console.changes import FIELD_MANAGER
 from dns_api.cli.console.pages import paginate
+from dns_api.cli.console.review import report
 from dns_api.cli.console.server import Page, Redirect, Request
+from dns_api.operations.change.record_edit import describe_dismissal
+from dns_api.operations.change.result import done
 from dns_api.operations.diagnose.audit import (
     DISMISSIBLE,
     NOT_DETECTED,
@@ -84,8 +88,7 @@ async def _set_dismissed(request: Request) -> Redirect:
     key = ObjectKey(request.field("namespace"), request.field("name"))
     if not all(re.fullmatch("[a-z0-9][a-z0-9.-]*", each) for each in key):
         raise CommandError("Select a finding on the Diagnostics page.")
-    if "restore" in request.form:
-        await set_dismissed(client, key, FIELD_MANAGER, remove=causes)
-        return Redirect("/doctor", "Restored the finding.")
-    await set_dismissed(client, key, FIELD_MANAGER, add=causes)
-    return Redirect("/doctor", "Dismissed the finding.")
+    before = await client.get(RECORD_SETS, **key._asdict())
+    add, remove = ((), causes) if "restore" in request.form else (causes, ())
+    after = await set_dismissed(client, key, FIELD_MANAGER, add=add, remove=remove)
+    return report(done(describe_dismissal(f"RecordSet {key}", before, after)), "/doctor")

@@ -12,6 +12,7 @@ from aiohttp import web
 from controllers.providers.hosted.dnssec.keys import Role
 from dns_api.cli.console.changes import collect_errors
 from dns_api.cli.console.cluster import dnssec_status, zone_path
+from dns_api.cli.console.review import report
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.cli.console.settings import read_own_zone, review_settings
 from dns_api.operations.output.errors import CommandError
@@ -49,12 +50,11 @@ async def _act(request: Request, zone: StoredZone, status: Mapping[str, Any]) ->
         disposition = f"attachment; filename={request.path['zone']}-keys.zip"
         return web.Response(body=archive, content_type="application/zip", headers={"Content-Disposition": disposition})
     if "no-ds" in request.form:
-        await confirm_no_ds(client, zone.key, status)
-        return Redirect(path, "Confirmed. The zone becomes unsigned after cached keys expire.")
+        return report(await confirm_no_ds(client, zone.key, status), path)
     role = Role.KSK if request.field("rollover") == Role.KSK else Role.ZSK
     if request.field("rollover") != role:
         raise CommandError("Select an action.")
-    return Redirect(path, f"Requested a rollover of {role} {await start_rollover(client, domain, status, role)}.")
+    return report(await start_rollover(client, domain, status, role), path)
 
 
 def _archive(exported: ExportedKeys) -> bytes:

@@ -43,7 +43,7 @@ async def undo(request: Request) -> Page | Redirect:
     else:
         name = relative_name(request.field("name"), zone) if request.field("name") else None
         proposal = await propose_undo(request.cluster, zone.key, _read_revision(request, "revision"), name)
-    dialog = Dialog(Redirect(zone_path(zone), "Saved the undo."), zone, proposal.title, "Undo")
+    dialog = Dialog(zone_path(zone), zone, proposal.title, "Undo")
     return await review_change(request, proposal, dialog)
 
 
@@ -51,13 +51,10 @@ async def rollback(request: Request) -> Page | Redirect:
     zone = await request.cluster.zone(request.path)
     revision = _read_revision(request, "to")
     proposal = await propose_rollback(request.cluster, zone.key, revision)
-    done = Redirect(zone_path(zone), f"Saved the rollback to revision {revision}.")
     (step,) = proposal.steps_of(RollBack)
-    if step.shortfall:
-        if step.is_empty:
-            raise CommandError("\n".join([*proposal.warnings, step.shortfall.plain]))
-        done = Redirect(zone_path(zone), f"Saved the plan, but {step.shortfall.plain}.", is_warning=True)
-    return await review_change(request, proposal, Dialog(done, zone, f"Roll back to revision {revision}"))
+    if step.shortfall and step.is_empty:
+        raise CommandError("\n".join([*proposal.warnings, step.shortfall.plain]))
+    return await review_change(request, proposal, Dialog(zone_path(zone), zone, f"Roll back to revision {revision}"))
 
 
 def _read_revision(request: Request, field: str) -> int:

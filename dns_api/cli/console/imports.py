@@ -18,13 +18,12 @@ from dns_api.cli.console.review import Dialog, review_change
 from dns_api.cli.console.server import MAX_FORM_BYTES, Page, Redirect, Request
 from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.change.proposal import Proposal
-from dns_api.operations.imports.apply import ImportOptions, propose_import
+from dns_api.operations.imports.apply import ImportOptions, list_leftovers, propose_import
 from dns_api.operations.imports.formats.master_file import read_pasted_text
 from dns_api.operations.imports.importer import format_problems
 from dns_api.operations.input.values import InputError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.zones.lifecycle import ZoneRequest
-from lib.base.text import pluralize
 from lib.zonemodel.zonefile.budget import ReadBudget, ReadLimits, Unit
 from lib.zonemodel.zonefile.reader import ZoneFileError, decode_zone_text
 
@@ -45,8 +44,7 @@ async def import_records(request: Request) -> Page | Redirect:
                 text = await request.cluster.worker.run_in_thread(lambda: _decode(request.field("file")))
         if request.is_post and "back" not in request.form:
             proposal = await _propose_import(request, zone, text)
-            done = Redirect(zone_path(zone), f"Saved {pluralize(len(proposal.changes), 'record set')}.")
-            return await review_change(request, proposal, Dialog(done, zone, has_form=True))
+            return await review_change(request, proposal, Dialog(zone_path(zone), zone, has_form=True))
     return Page("import", zone=zone, errors=errors, form={"text": text}, max_bytes=MAX_FORM_BYTES)
 
 
@@ -71,7 +69,8 @@ async def _propose_import(request: Request, zone: StoredZone, text: str) -> Prop
         raise InputError("text", str(error)) from error
     if unreadable := [each for each in imported.result.skipped if each.reason is SkipReason.UNREADABLE]:
         raise InputError("text", unreadable[0].detail)  # The user can correct the text at once.
-    return replace(imported.proposal, warnings=list(format_problems(imported.result)))
+    warnings = list(format_problems(replace(imported.result, skipped=())))
+    return replace(imported.proposal, warnings=warnings, skipped=list_leftovers(imported.result))
 
 
 def _read(text: str, domain: str) -> SourceZone:

@@ -9,9 +9,11 @@ from controllers.api.update_key import UPDATE_KEYS, uses_http
 from controllers.core.providercontract.field import is_subdomain
 from dns_api.cli.console.changes import collect_errors, namespace_for_records
 from dns_api.cli.console.cluster import zone_path
+from dns_api.cli.console.review import report
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.access.key_formats import KeyFormat, format_key
 from dns_api.operations.access.update_keys import KeyRequest, create_key, find_server
+from dns_api.operations.change.result import Deed, Verb, done
 from dns_api.operations.change.revocation import delete_key
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import CommandError
@@ -65,9 +67,9 @@ async def _revoke(request: Request, key: Manifest | None, path: str) -> Redirect
         return Redirect(path, f"Nothing was revoked, because this page has no key {request.field('revoke')}.", True)
     notices: list[Notice] = []
     with listen(notices.append):
-        await delete_key(request.cluster.client, ObjectKey.parse(key))
-    warnings = [f"Warning: {each.text}." for each in notices if each.is_warning]
-    return Redirect(path, " ".join(["Revoked the key. Its records are kept.", *warnings]), bool(warnings))
+        deleted = await delete_key(request.cluster.client, ObjectKey.parse(key))
+    deeds = [Deed(Verb.REVOKE, f"the key {each.name}") for each in deleted]
+    return report(done(deeds, notes=["Its records are kept."]), path, notices)
 
 
 def _find_other_zones(listed: Sequence[Manifest]) -> dict[str, list[str]]:

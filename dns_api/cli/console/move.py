@@ -24,8 +24,8 @@ async def move(request: Request) -> Page | Redirect:
     if request.is_post and "back" not in request.form:
         with collect_errors(errors):
             verb, proposal = await _propose(request, zone)
-            done = Redirect(f"{zone_path(zone)}/move", "Saved.")
-            return await review_change(request, proposal, Dialog(done, zone, verb, verb, has_form=True))
+            path = f"{zone_path(zone)}/move"
+            return await review_change(request, proposal, Dialog(path, zone, verb, verb, has_form=True))
     report = await report_move(request.cluster, zone) if is_moving(zone) else None
     state = {"report": report, "last_move": describe_move(zone), "can_cancel": pending_move(zone) is not None}
     return Page("move", zone=zone, errors=errors, **state)

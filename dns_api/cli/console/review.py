@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Final
 
-from dns_api.cli.console.server import Page, Redirect, Request
-from dns_api.operations.change.concern import Severity
+from dns_api.cli.console.cluster import zone_path
+from dns_api.cli.console.server import Link, Page, Redirect, Request
+from dns_api.operations.change.outcome import carry_out
 from dns_api.operations.change.proposal import Proposal, WriteContext
-from dns_api.operations.change.review import Outcome, apply, review
-from dns_api.operations.output.errors import NotInEffectError
+from dns_api.operations.change.result import Result, Status
+from dns_api.operations.change.review import review
+from dns_api.operations.output.errors import CommandError, format_api_error
 from dns_api.operations.output.notices import Notice, listen
 from dns_api.operations.read.objects import StoredZone
 from lib.base.text import format_list
 from lib.kube.errors import KubeError
 
-_MAX_LISTED: Final = 3
+_MAX_LISTED: Final = 10
 WAIT_S: Final = 3
 """How long a request waits for a change to be served. After that, the live status takes over."""
 LIFE_CYCLE_WAIT_S: Final = 60
@@ -35,7 +37,7 @@ class Dialog:
     """The wording and navigation of one page's review.
 
     Attributes:
-        done: Where to go once the change is saved, and what to say there.
+        path: Where to go once the change is saved.
         zone: The zone whose tabs surround the plan.
         verb: The label of the button that confirms.
         has_form: The user came from a form, and can go back to it.
@@ -44,9 +46,11 @@ class Dialog:
         wait_s: How long to wait for the effect, if not WAIT_S. 0 is for a page that shows the progress itself.
         backup: The backup to offer, if the change deletes the `zone`.
         choices: The labels of the checkboxes next to the confirming button, by field name.
+        notes: What the user should know or do once the change is saved.
+        leftovers_path: Where to go instead of `path` if something is left undone. That page lists it.
     """
 
-    done: Redirect
+    path: str
     zone: StoredZone | None = None
     heading: str = ""
     verb: str = "Apply"
@@ -55,6 +59,8 @@ class Dialog:
     wait_s: float | None = None
     backup: Download | None = None
     choices: Mapping[str, str] = field(default_factory=dict)
+    notes: Sequence[str] = ()
+    leftovers_path: str = ""
 
 
 async def review_change(request: Request, proposal: Proposal, dialog: Dialog) -> Page | Redirect:
@@ -69,25 +75,60 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
         shown = {"plan": plan, "warnings": [*plan.warnings, *_warnings_in(notices)], "is_stale": is_stale}
         return Page("plan", 409 if is_stale else 200, zone=dialog.zone, dialog=dialog, **shown)
 
+    context = WriteContext(request.cluster.client, LIFE_CYCLE_WAIT_S)
+    wait_s = WAIT_S if dialog.wait_s is None else dialog.wait_s
     with listen(notices.append):
-        outcome = await apply(WriteContext(request.cluster.client, LIFE_CYCLE_WAIT_S), plan, confirmed)
-        state = await _await_state(outcome, WAIT_S if dialog.wait_s is None else dialog.wait_s)
-    sentences = [dialog.done.message, state, *(f"Warning: {each}" for each in _warnings_in(notices))]
-    if proposal.skipped:
-        sentences.append(f"Left out: {format_list([each.plain for each in proposal.skipped], _MAX_LISTED)}.")
-    is_warning = dialog.done.is_warning or bool(proposal.skipped)
-    return Redirect(dialog.done.path, " ".join(filter(None, sentences)), is_warning)
+        result = await carry_out(context, plan, confirmed, wait_s=wait_s or None)
+    if result.error and not result.is_changed and result.status is not Status.PENDING:
+        raise result.error  # The form shows it, next to what the user has entered.
+    path = dialog.leftovers_path if result.leftovers and dialog.leftovers_path else dialog.path
+    return report(replace(result, notes=dialog.notes), path, notices)
+
+
+def report(result: Result, path: str, notices: Sequence[Notice] = ()) -> Redirect:
+    """Go to `path`, and show a result there. It is green only if all of the change is live."""
+    warnings = _warnings_in(notices)
+    sentences = [*_describe(result), *result.notes, *(f"Warning: {each}" for each in warnings)]
+    message = " ".join(map(_as_sentence, filter(None, sentences)))
+    is_warning = bool(result.exit_code or warnings)
+    return Redirect(path, message, is_warning, result.status is Status.LIVE, _list_undo_links(result))
+
+
+def _describe(result: Result) -> Iterator[str]:
+    yield result.summary
+    yield result.state
+    if result.error and not any(each is result.error for each in result.leftovers):
+        error = result.error
+        yield "; ".join(format_api_error(error)) if isinstance(error, KubeError) else _join_lines(error)
+    if result.leftovers:
+        yield f"Left undone: {format_list([each.plain for each in result.leftovers], _MAX_LISTED)}"
+
+
+def _join_lines(error: CommandError) -> str:
+    return ". ".join(_capitalize(line.strip().removesuffix(".")) for line in error.plain.splitlines())
+
+
+def _as_sentence(text: str) -> str:
+    return _capitalize(text if text.endswith(".") else f"{text}.")
+
+
+def _capitalize(text: str) -> str:
+    """Capitalize the first word, unless it is a name such as www.example.com."""
+    first, _, _ = text.partition(" ")
+    return text[0].upper() + text[1:] if first.isalpha() else text
+
+
+def _list_undo_links(result: Result) -> list[Link]:
+    """Return an Undo link for each changed zone whose history the user can read, which takes access to the Zone."""
+    zones = [each for each in result.undoable if each.is_readable]
+    return [
+        Link(
+            "Undo" if len(result.undoable) == 1 else f"Undo in {each.domain}",
+            f"{zone_path(each)}/undo?action={result.action}",
+        )
+        for each in zones
+    ]
 
 
 def _warnings_in(notices: Sequence[Notice]) -> list[str]:
     return list(dict.fromkeys(each.text for each in notices if each.is_warning))
-
-
-async def _await_state(outcome: Outcome, timeout_s: float) -> str:
-    if not outcome.waits or not timeout_s:
-        return ""
-    try:
-        await outcome.wait(timeout_s)
-    except (NotInEffectError, KubeError):  # The write succeeded even if the user cannot watch it.
-        return "That has not taken effect yet; check the status below."
-    return "The change is saved, but hidden." if outcome.plan.has(Severity.HIDDEN) else "The change is live."

@@ -35,5 +35,5 @@ async def search(request: Request) -> Page | Redirect:
 async def _replace(request: Request) -> Page | Redirect:
     mapping = Renumbering.parse(request.field("value"), request.field("new"))
     proposal = await propose_renumbering(request.cluster, mapping, force="force" in request.form)
-    done = Redirect(f"/search?value={mapping.new}", "Saved the new addresses.")
-    return await review_change(request, proposal, Dialog(done, has_form=True))
+    dialog = Dialog(f"/search?value={mapping.new}", has_form=True, leftovers_path=f"/search?value={mapping.old}")
+    return await review_change(request, proposal, dialog)

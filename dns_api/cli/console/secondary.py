@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
-from controllers.api.group import ZONES
 from dns_api.cli.console.changes import collect_errors
 from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.forms import EditForm
-from dns_api.cli.console.review import LIFE_CYCLE_WAIT_S, WAIT_S, Dialog, review_change
+from dns_api.cli.console.review import LIFE_CYCLE_WAIT_S, WAIT_S, Dialog, report, review_change
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.cli.console.settings import read_own_zone
-from dns_api.operations.access.name_server import revoke_credential
+from dns_api.operations.access.name_server import describe_revocation, revoke_credential
 from dns_api.operations.imports.conversion import may_be_outdated, propose_conversion
 from dns_api.operations.input.values import InputError
 from dns_api.operations.read.name_servers import list_name_servers
 from dns_api.operations.read.store import find_owner
-from dns_api.operations.read.waiting import wait_for
-from dns_api.operations.zones.secondary import is_transferred, request_retransfer, set_primaries
+from dns_api.operations.zones.secondary import (
+    describe_primaries,
+    describe_retransfer,
+    follow_transfer,
+    request_retransfer,
+    set_primaries,
+)
 
 
 async def primaries(request: Request) -> Page | Redirect:
@@ -32,27 +36,25 @@ async def primaries(request: Request) -> Page | Redirect:
             if owner := find_owner(zone.manifest):
                 owner.require_editable(f"Zone {zone.key}", False)
             changed = await set_primaries(client, zone, form.edits.get("primaries", "").split(), form.edits.get("tsig"))
-            await wait_for(client, ZONES, [changed], is_transferred, WAIT_S)
-            return Redirect(zone_path(zone), "Saved the primary servers.")
+            result = await follow_transfer(client, changed, describe_primaries(zone, changed), WAIT_S)
+            return report(result, zone_path(zone))
     return form.page("primaries", errors=errors, zone=zone)
 
 
 async def retransfer(request: Request) -> Redirect:
     client, zone = request.cluster.client, await read_own_zone(request)
     if not request.is_post:
-        return Redirect(zone_path(zone), "")
+        return Redirect(zone_path(zone))
     changed = await request_retransfer(client, zone)
-    problems = await wait_for(client, ZONES, [changed], is_transferred, WAIT_S)
-    return Redirect(zone_path(zone), "The transfer has not succeeded yet." if problems else "Transferred the zone.")
+    return report(await follow_transfer(client, changed, describe_retransfer(zone), WAIT_S), zone_path(zone))
 
 
 async def convert(request: Request) -> Page | Redirect:
     client, zone = request.cluster.client, await read_own_zone(request)
     timeout_s = LIFE_CYCLE_WAIT_S if request.is_post else None
     proposal = await propose_conversion(client, zone, force=True, refresh_timeout_s=timeout_s)
-    done = Redirect(zone_path(zone), "Converted the zone. You can now edit its records here.")
     verb = "Convert anyway" if proposal.skipped or may_be_outdated(proposal) else "Convert"
-    return await review_change(request, proposal, Dialog(done, zone, "Convert to a primary zone", verb))
+    return await review_change(request, proposal, Dialog(zone_path(zone), zone, "Convert to a primary zone", verb))
 
 
 async def name_servers(request: Request) -> Page | Redirect:
@@ -61,5 +63,5 @@ async def name_servers(request: Request) -> Page | Redirect:
     revoked = next((each for each in servers if each.credential and each.name == request.field("revoke")), None)
     if request.is_post and revoked:
         await revoke_credential(client, revoked, namespace)
-        return Redirect("/servers", f"Revoked the credential of {revoked.name}.")
+        return report(describe_revocation(revoked.name), "/servers")
     return Page("servers", servers=servers, revoked=revoked)

@@ -7,7 +7,7 @@ limited to an unguessable path, below which all pages are served.
 from __future__ import annotations
 
 import re
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache, partial
@@ -26,7 +26,6 @@ from dns_api.cli.console.sessions import COOKIE, PROXY_ROOT, Session, Sessions, 
 from dns_api.operations.diagnose.doctor.storage import find_storage_problem
 from dns_api.operations.diagnose.health import PROVIDER_OFF
 from dns_api.operations.output.errors import CommandError, format_api_error
-from dns_api.operations.output.notices import Notice
 from dns_api.operations.read.moves import is_moving
 from dns_api.operations.read.objects import parse_conditions
 from dns_api.operations.read.pause import read_pause
@@ -87,12 +86,26 @@ class Page:
 
 
 @dataclass(frozen=True, slots=True)
+class Link:
+    label: str
+    path: str
+
+
+@dataclass(frozen=True, slots=True)
 class Redirect:
-    """A redirect after a change, with a message for the next page."""
+    """A redirect, with a message for the next page. Only `review.report` words a result, or sets `is_success`."""
 
     path: str
-    message: str
+    message: str = ""
     is_warning: bool = False
+    is_success: bool = False
+    links: Sequence[Link] = ()
+
+    @property
+    def tone(self) -> str:
+        if self.is_warning:
+            return "warn"
+        return "ok" if self.is_success else "info"
 
 
 View = Callable[[Request], Awaitable[Page | Redirect | web.Response]]
@@ -219,7 +232,7 @@ class Console:
         result = await view(Request(cluster, request.match_info, form, is_post, session.user))
         if isinstance(result, Redirect):
             root = f"/{session.login.root}"
-            session.messages = {root + URL(result.path).path: Notice(result.message, result.is_warning)}
+            session.messages = {root + URL(result.path).path: result}
             return web.Response(status=303, headers={"Location": root + result.path})
         if isinstance(result, Page):
             message = session.messages.pop(request.path, None)

@@ -6,19 +6,21 @@ import secrets
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from aiohttp import web
 
 from dns_api.cli.console.cluster import Cluster
 from dns_api.cli.console.proxy import Proxy
-from dns_api.operations.output.notices import Notice
 from dns_api.operations.read.identity import read_identity
 from dns_api.standalone.tokens import name_of_token, token_user
 from dns_api.standalone.up.console_login import Login, LoginStore
 from lib.base import system
 from lib.kube.client import Client
 from lib.kube.errors import Unauthorized
+
+if TYPE_CHECKING:
+    from dns_api.cli.console.server import Redirect
 
 COOKIE: Final = "dns-api-console"
 PROXY_ROOT: Final = "sso"
@@ -42,7 +44,7 @@ class Session:
     login: Login
     user: str = ""
     credential: object = field(default=None, repr=False)
-    messages: dict[str, Notice] = field(default_factory=dict)
+    messages: dict[str, Redirect] = field(default_factory=dict)
     used_at: float = field(default_factory=system.monotonic)
     requests: int = 0
 

@@ -10,10 +10,11 @@ from controllers.api.zone_tree import declared_reach
 from dns_api.cli.console.changes import collect_errors
 from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.forms import EditForm
-from dns_api.cli.console.review import LIFE_CYCLE_WAIT_S, Dialog, Download, review_change
+from dns_api.cli.console.review import LIFE_CYCLE_WAIT_S, Dialog, Download, report, review_change
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.backup.archive import encode_backup
 from dns_api.operations.backup.zone_backup import backup_name, collect_zone_backup, describe_secrets
+from dns_api.operations.change.result import done
 from dns_api.operations.change.revocation import Revocation
 from dns_api.operations.input import reach
 from dns_api.operations.output.errors import CommandError
@@ -32,7 +33,6 @@ from dns_api.operations.zones.settings import (
     read_shared_domains,
 )
 from dns_api.operations.zones.undelete import propose_cancellation
-from lib.base.text import pluralize
 
 
 async def read_own_zone(request: Request) -> StoredZone:
@@ -66,11 +66,11 @@ async def review_settings(request: Request, zone: StoredZone, edits: Edits, dest
     (step,) = await edit_classes(request.cluster.client, [zone], edits)
     proposal = propose_settings([step], request.cluster.system_namespace)
     if step.is_empty and not proposal.warnings:
-        return Redirect(destination, "The settings are unchanged.")
+        return report(done([]), destination)
     verb = "Apply to all these zones" if step.others else "Apply"
-    dialog = Dialog(Redirect(destination, "Saved the settings."), zone, verb=verb, has_form=True)
+    dialog = Dialog(destination, zone, verb=verb, has_form=True)
     if DNSSEC.name in edits:  # Signing and unsigning take several steps.
-        dialog = replace(dialog, done=Redirect(destination, "Saved. Follow the progress below."), wait_s=0)
+        dialog = replace(dialog, notes=["Follow the progress below."], wait_s=0)
     return await review_change(request, proposal, dialog)
 
 
@@ -91,8 +91,7 @@ async def delegation(request: Request) -> Page | Redirect:
             # Turning the delegation on would otherwise reset a reach that the form shows.
             new_reach = form.values[reach.FIELD] if enabled else edits.get(reach.FIELD)
             proposal = await propose_delegation(client, zone, enabled=enabled, ttl=ttl, reach=new_reach, force=False)
-            done = Redirect(f"{zone_path(zone)}/delegation", "Saved. The parent zone follows within a few seconds.")
-            dialog = Dialog(done, zone, always_asks=reach.FIELD in edits, wait_s=0)
+            dialog = Dialog(f"{zone_path(zone)}/delegation", zone, always_asks=reach.FIELD in edits, wait_s=0)
             return await review_change(request, proposal, dialog)
     return form.page("delegation", errors=errors, zone=zone, state=describe_delegation(zone))
 
@@ -102,14 +101,14 @@ async def share(request: Request) -> Page | Redirect:
     form = EditForm(request, {sharing.FIELD: "on" if sharing.allows_all_namespaces(zone) else "off"})
     if form.can_save:
         with collect_errors(errors):
-            done = Redirect(f"{zone_path(zone)}/sharing", "Saved.")
+            path = f"{zone_path(zone)}/sharing"
             if sharing.TAKEOVER_FIELD in request.form:
                 values, remove = [request.field(sharing.TAKEOVER_FIELD)], "remove" in request.form
                 proposal = await sharing.propose_takeovers(client, zone, values, remove=remove, force=False)
-                return await review_change(request, proposal, Dialog(done, zone, always_asks=not remove))
+                return await review_change(request, proposal, Dialog(path, zone, always_asks=not remove))
             is_allowed = form.values[sharing.FIELD] == "on"
             proposal = await sharing.propose_sharing(client, zone, allowed=is_allowed, force=False)
-            return await review_change(request, proposal, Dialog(done, zone, always_asks=False))
+            return await review_change(request, proposal, Dialog(path, zone, always_asks=False))
     shown = {"state": sharing.describe_sharing(zone), "takeovers": sharing.describe_takeovers(zone)}
     return form.page("sharing", errors=errors, zone=zone, **shown)
 
@@ -129,20 +128,17 @@ async def delete(request: Request, *, keep_records: bool = False) -> Page | Redi
     if "revoke" in request.form:  # The checkbox is next to the plan, so the text of the plan must not depend on it.
         proposal = replace(proposal, steps=[*proposal.steps, Revocation(deletion.revocable)])
     is_slow = proposal.delay_s >= LIFE_CYCLE_WAIT_S
-    sentences = [f"The deletion of {deletion.subject} has started." if is_slow else f"Deleted {deletion.subject}."]
     kept = kept_credentials(proposal)
-    for each in deletion.credentials:
-        page = "Keys" if each.key else "Tokens"
-        sentences.append(f"Kept {each}, which you can revoke under {page}." if each in kept else f"Revoked {each}.")
     path = f"{zone_path(zone)}/backup?erasure={deletion.erasure}"
     dialog = Dialog(
-        Redirect("/", " ".join(sentences)),
+        "/",
         zone,
         f"Delete {deletion.subject}",
         "Delete zone",
         wait_s=0 if is_slow else LIFE_CYCLE_WAIT_S,
         backup=Download(backup_name(zone), path, await describe_secrets(client, zone)),
         choices={"revoke": f"Also revoke {', '.join(map(str, deletion.revocable))}"} if deletion.revocable else {},
+        notes=[f"Kept {each}, which you can revoke under {'Keys' if each.key else 'Tokens'}." for each in kept],
     )
     return await review_change(request, proposal, dialog)
 
@@ -166,7 +162,8 @@ async def backup(request: Request) -> web.Response:
 async def undelete(request: Request) -> Page | Redirect:
     zone = await read_own_zone(request)
     if not request.is_post:
-        return Redirect(zone_path(zone), "")
+        return Redirect(zone_path(zone))
     proposal = await propose_cancellation(request.cluster.client, zone, request.cluster.namespace)
-    done = Redirect(zone_path(zone), f"Restored the zone and {pluralize(len(proposal.changes), 'deleted record set')}.")
-    return await review_change(request, proposal, Dialog(done, zone, verb="Undelete zone", always_asks=False))
+    return await review_change(
+        request, proposal, Dialog(zone_path(zone), zone, verb="Undelete zone", always_asks=False)
+    )

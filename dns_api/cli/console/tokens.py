@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dns_api.cli.console.changes import collect_errors
+from dns_api.cli.console.review import report
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.access.tokens import TokenRequest, create_token, revoke_token
 from dns_api.operations.input.values import InputError
@@ -19,8 +20,7 @@ async def tokens(request: Request) -> Page | Redirect:
         with collect_errors(errors):
             if "revoke" not in request.form:
                 return await _create(request)
-            await revoke_token(client, request.field("revoke"))
-            return Redirect("/tokens", f"Revoked {request.field('revoke')}. Its records are kept.")
+            return report(await revoke_token(client, request.field("revoke")), "/tokens")
     missing = await find_missing_zones(client, (each.binding.zone for each in listed))
     return Page("tokens", tokens=listed, missing_zones=missing, revoked=revoked, roles=list(Role), errors=errors)
 

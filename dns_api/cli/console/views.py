@@ -39,9 +39,9 @@ async def sources(request: Request) -> Page | Redirect:
         with collect_errors(errors):
             spec = await _build_patch(client, zone, form.edits)
             proposal = await propose_sources(request.cluster, await PatchZone.build(client, zone, spec, force=False))
-            done = Redirect(f"{zone_path(zone)}/sources", "Saved. The records follow within a few seconds.")
+            path = f"{zone_path(zone)}/sources"
             deletes_records = bool(proposal.steps_of(ConfirmRemoval))
-            return await review_change(request, proposal, Dialog(done, zone, always_asks=deletes_records))
+            return await review_change(request, proposal, Dialog(path, zone, always_asks=deletes_records))
     others = [each.meta.name for each in await list_other_views(client, zone)]
     choices = sorted({*others, included} - {""})
     switches = await read_switches(client, request.cluster.system_namespace)

@@ -4,12 +4,17 @@ from __future__ import annotations
 
 import sys
 from contextlib import aclosing
+from dataclasses import replace
 from typing import Annotated
 
 import typer
 
-from dns_api.cli.connection import ConnectionFlags, run_with_client
+from dns_api.cli.connection import ConnectionFlags, run_for_result
+from dns_api.cli.flags import OutputFormat, OutputFormatOption
+from dns_api.cli.result import STRUCTURED, finish, reserve_stdout, writes
 from dns_api.operations.change.manifests import ApplyOptions, Write, apply_documents
+from dns_api.operations.change.result import Deed, Result, Status, Verb, done, reject_part
+from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import Notice, listen, omit_repeats, warn
 from lib.base.text import pluralize
@@ -27,12 +32,14 @@ FilenamesOption = Annotated[
 ]
 
 
+@writes
 def apply_command(
     filenames: FilenamesOption,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Validate on the server without saving changes.")] = False,
     force: Annotated[
         bool, typer.Option("--force", help="Take ownership of fields owned by other field managers.")
     ] = False,
+    output: OutputFormatOption = OutputFormat.TABLE,
     *,
     flags: ConnectionFlags,
 ) -> None:
@@ -48,12 +55,19 @@ def apply_command(
         print_document_error(error)
     connection = flags.connect()
     settings = ApplyOptions(connection.namespace, flags.namespace is not None, dry_run, force)
-    run_with_client(connection, lambda client: _apply(client, documents, settings, len(load_errors)))
+    with reserve_stdout(output):
+        result = run_for_result(
+            connection, lambda client: _apply(client, documents, settings, load_errors, has_rows=output in STRUCTURED)
+        )
+    finish(result, output, has_text=True)
 
 
-async def _apply(client: Client, documents: list[Document], settings: ApplyOptions, rejected: int) -> int:
+async def _apply(
+    client: Client, documents: list[Document], settings: ApplyOptions, unread: list[DocumentError], *, has_rows: bool
+) -> Result:
+    """Apply manifests, and print a line for each as kubectl does. Nothing waits for DNS, so a change is pending."""
     suffix = " (dry run)" if settings.dry_run else ""
-    applied = 0
+    rejected, deeds = list(unread), list[Deed]()
     writes: list[Write] = []
     notices: list[Notice] = []
     with listen(notices.append):
@@ -61,20 +75,42 @@ async def _apply(client: Client, documents: list[Document], settings: ApplyOptio
             async for outcome in outcomes:
                 if isinstance(outcome, DocumentError):
                     print_document_error(outcome)
-                    rejected += 1
+                    rejected.append(outcome)
                     continue
                 typer.echo(f"{outcome.display_name} {outcome.verb}{suffix}")
-                applied += 1
                 if outcome.verb != "unchanged":
                     writes.append(outcome.write)
-    await _print_warnings(client, settings.namespace, writes, notices)
-    if rejected:
-        typer.echo(f"{rejected:,} of {pluralize(applied + rejected, 'manifest')} rejected", err=True)
-    return int(rejected > 0)
+                    deeds.append(Deed(Verb.SAVE if outcome.write.old else Verb.CREATE, outcome.display_name))
+    warnings = await _print_warnings(client, settings.namespace, writes, notices)
+    result = replace(done(deeds, is_dry_run=settings.dry_run, follows_later=True), warnings=warnings)
+    if has_rows:
+        result = await with_record_rows(result, client, settings.namespace, writes)
+    if not rejected:
+        return result
+    error = CommandError(f"{len(rejected):,} of {pluralize(len(documents) + len(unread), 'manifest')} rejected")
+    typer.echo(error, err=True)
+    return reject_part(result, error, list(map(as_leftover, rejected)))
 
 
-async def _print_warnings(client: Client, namespace: str, writes: list[Write], of_server: list[Notice]) -> None:
-    """Print what the checks say, and what the API server has said besides."""
+async def with_record_rows(result: Result, client: Client, namespace: str, writes: list[Write]) -> Result:
+    """Add the RecordSets among `writes` to a result. That takes more requests, so it is only for -o."""
+    # These modules are slow to import.
+    from dns_api.operations.change.record_edit import PLANNED
+    from dns_api.operations.change.writes import list_record_edits
+    from dns_api.operations.read.reader import CachingReader
+    from dns_api.operations.read.store import ObjectStatus
+
+    status = PLANNED if result.status is Status.PLANNED else ObjectStatus.PENDING
+    return replace(result, records=await list_record_edits(CachingReader(client, namespace), writes, status))
+
+
+def as_leftover(error: DocumentError) -> CommandError:
+    subject = ", ".join(filter(None, (error.location, error.display_name)))
+    return CommandError(f"{subject}: {'; '.join(error.messages)}")
+
+
+async def _print_warnings(client: Client, namespace: str, writes: list[Write], of_server: list[Notice]) -> list[str]:
+    """Print what the checks say, and what the API server has said besides. Return the former."""
     warnings = []
     if writes:
         from dns_api.operations.change.writes import check_applied  # Slow to import.
@@ -85,6 +121,7 @@ async def _print_warnings(client: Client, namespace: str, writes: list[Write], o
     with omit_repeats(warnings):
         for notice in of_server:
             warn(notice.text)
+    return warnings
 
 
 def print_document_error(error: DocumentError) -> None:

@@ -5,24 +5,28 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import groupby
 from typing import Annotated, Final
 
 import typer
 
-from dns_api.cli.connection import ConnectionFlags, SelectorOption, fail, print_error
-from dns_api.cli.flags import parse_duration
-from dns_api.cli.objects.apply import print_document_error
+from dns_api.cli.connection import CommandFailure, ConnectionFlags, SelectorOption, fail, print_error
+from dns_api.cli.flags import OutputFormat, OutputFormatOption, parse_duration
+from dns_api.cli.objects.apply import as_leftover, print_document_error, with_record_rows
 from dns_api.cli.objects.arguments import parse_resource_args
 from dns_api.cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
-from dns_api.operations.output.errors import CommandError, format_api_error
+from dns_api.cli.result import STRUCTURED, finish, reserve_stdout, writes
+from dns_api.operations.change.manifests import Write
+from dns_api.operations.change.result import Deed, Result, Verb, done, reject_part
+from dns_api.operations.output.errors import CommandError, NotInEffectError, format_api_error
 from dns_api.operations.output.notices import warn
 from dns_api.operations.read.conditions import DeletionGoal
 from dns_api.operations.read.discovery import ResourceMapper, complete_resource_type
 from lib.base import system
 from lib.base.ratelimit import map_concurrently
+from lib.base.text import pluralize
 from lib.kube.client import Client, PropagationPolicy
 from lib.kube.documents import Document, read_documents
 from lib.kube.errors import Forbidden, KubeError, NotFound, RetryableError
@@ -43,9 +47,10 @@ class StageResult:
     def accepted(self, stage: Sequence[ObjectRef]) -> list[ObjectRef]:
         return [target for target in stage if target in self.gone or target in self.terminating]
 
-    def print_accepted(self, stage: Sequence[ObjectRef]) -> None:
+    def print_accepted(self, stage: Sequence[ObjectRef], *, is_dry_run: bool) -> None:
         for target in self.accepted(stage):
-            typer.echo(f"{target} {'deleted' if target in self.gone else 'deleting'}")
+            state = "deleted" if target in self.gone else "deleting"
+            typer.echo(f"{target} {'deleted (dry run)' if is_dry_run else state}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,8 +72,11 @@ class DeleteRequest:
     )
     wait: Annotated[bool, typer.Option("--wait/--no-wait", help="Wait for deletion to complete.")] = True
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait, such as 30s or 5m.")] = "5m"
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Check the deletion without making it.")] = False
+    output: OutputFormatOption = OutputFormat.TABLE
 
 
+@writes
 def delete_command(request: DeleteRequest, flags: ConnectionFlags) -> None:
     """Delete objects and wait for deletion to complete.
 
@@ -86,7 +94,7 @@ def delete_command(request: DeleteRequest, flags: ConnectionFlags) -> None:
     for error in load_errors:
         print_document_error(error)
     if load_errors and not documents:
-        raise typer.Exit(1)
+        raise CommandFailure("\n".join(str(as_leftover(each)) for each in load_errors))
     for document in documents:
         found = document.content["metadata"].get("namespace")
         if flags.namespace and found and found != flags.namespace:
@@ -95,10 +103,13 @@ def delete_command(request: DeleteRequest, flags: ConnectionFlags) -> None:
             )
             raise fail(f"{problem}; nothing was deleted")
     try:
-        flags.run(partial(_delete, request, documents, timeout_s, failed=bool(load_errors)))
+        with reserve_stdout(request.output):
+            unread = list(map(as_leftover, load_errors))
+            result = flags.write(partial(_delete, request, documents, timeout_s, unread=unread))
     except KeyboardInterrupt:
         typer.echo("interrupted; deletions that were already requested will continue", err=True)
         raise
+    finish(result, request.output, has_text=True)
 
 
 async def _delete(
@@ -108,29 +119,61 @@ async def _delete(
     client: Client,
     namespace: str,
     *,
-    failed: bool,
-) -> int:
+    unread: Sequence[CommandError],
+) -> Result:
     kinds = await ResourceMapper.discover(client)
     deadline = system.monotonic() + timeout_s
     stages = await _plan_stages(client, kinds, request, documents, namespace)
-    await _warn_about_effects(client, namespace, [each for stage in stages for each in stage])
+    targets = [each for stage in stages for each in stage]
+    await _warn_about_effects(client, namespace, targets)
+    deletions = await _read_record_sets(client, namespace, targets) if request.output in STRUCTURED else []
+    accepted, errors, timeout = list[ObjectRef](), list(unread), None
     for number, stage in enumerate(stages, start=1):
-        result = await _delete_stage(client, request, stage)
-        failed |= bool(result.errors)
-        if not request.wait:
-            result.print_accepted(stage)
+        stage_result = await _delete_stage(client, request, stage)
+        accepted += stage_result.accepted(stage)
+        errors += map(CommandError, stage_result.errors.values())
+        if request.dry_run or not request.wait:
+            stage_result.print_accepted(stage, is_dry_run=request.dry_run)
             continue
         left_s = max(0.0, deadline - system.monotonic())
         remaining = await wait_until(
-            client, result.accepted(stage), DeletionGoal(), left_s, result.terminating, gone=result.gone
+            client,
+            stage_result.accepted(stage),
+            DeletionGoal(),
+            left_s,
+            stage_result.terminating,
+            gone=stage_result.gone,
         )
         if remaining:
             print_unmet(remaining, "is still terminating")
-            skipped = sum(map(len, stages[number:]))
-            rest = f"; deletion of {skipped:,} more was not requested" if skipped else ""
-            print_error(f"timed out after {timeout_s:g}s with {len(remaining):,} still terminating{rest}")
-            return 1
-    return int(failed)
+            skipped = [each for later in stages[number:] for each in later]
+            rest = f"; deletion of {len(skipped):,} more was not requested" if skipped else ""
+            timeout = NotInEffectError(
+                f"timed out after {timeout_s:g}s with {len(remaining):,} still terminating{rest}"
+            )
+            print_error(str(timeout))
+            break
+    deeds = [Deed(Verb.DELETE, str(each)) for each in accepted]
+    result = done(deeds, is_dry_run=request.dry_run, follows_later=not request.wait or timeout is not None)
+    if timeout:
+        result = replace(result, error=timeout, leftovers=[CommandError(f"{each} is not deleted") for each in skipped])
+    if deletions:
+        deleted = {(each.kind.ref, each.key) for each in accepted}
+        deletions = [each for each in deletions if (each.ref, ObjectKey.parse(each.manifest)) in deleted]
+        result = await with_record_rows(result, client, namespace, deletions)
+    if errors:
+        return reject_part(result, CommandError(f"{pluralize(len(errors), 'object')} could not be deleted"), errors)
+    return result
+
+
+async def _read_record_sets(client: Client, namespace: str, targets: Sequence[ObjectRef]) -> list[Write]:
+    from controllers.api.group import RECORD_SETS
+    from dns_api.operations.change.writes import read_deletions
+    from dns_api.operations.read.reader import Reader
+
+    return await read_deletions(
+        Reader(client, namespace), {each.key for each in targets if each.kind.ref == RECORD_SETS}
+    )
 
 
 async def _warn_about_effects(client: Client, namespace: str, targets: Sequence[ObjectRef]) -> None:
@@ -198,7 +241,9 @@ async def _delete_stage(client: Client, request: DeleteRequest, stage: Sequence[
     try:
         await map_concurrently(partial(_delete_one, client, request, result), stage, MAX_CONCURRENT_DELETES)
     except (KubeError, asyncio.CancelledError):
-        result.print_accepted(stage)  # The command ends here, but these deletions have happened.
+        result.print_accepted(
+            stage, is_dry_run=request.dry_run
+        )  # The command ends here, but these deletions have happened.
         raise
     finally:
         for target in stage:
@@ -211,7 +256,9 @@ async def _delete_one(client: Client, request: DeleteRequest, result: StageResul
     """Delete one object, and add the response to `result`. Raises KubeError if the server is unreachable."""
     ref, (namespace, name) = target.kind.ref, target.key
     try:
-        response = await client.delete(ref, namespace=namespace, name=name, propagation=PropagationPolicy.BACKGROUND)
+        response = await client.delete(
+            ref, namespace=namespace, name=name, propagation=PropagationPolicy.BACKGROUND, dry_run=request.dry_run
+        )
     except NotFound as error:
         if not request.ignore_not_found:
             result.errors[target] = error.message

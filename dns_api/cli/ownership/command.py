@@ -29,6 +29,7 @@ from dns_api.cli.ownership.report import (
 )
 from dns_api.cli.progress import show_progress
 from dns_api.cli.remote import RemoteFlags
+from dns_api.cli.result import writes
 from dns_api.operations.imports.zone_transfer import TransferError, read_tsig_key, resolve_server
 from dns_api.operations.read.zone_access import REMOTE_FLAGS
 from lib.base import system
@@ -38,7 +39,7 @@ from ownership.backends.protocol import Backend
 from ownership.backends.rfc2136 import Rfc2136Backend
 from ownership.backends.zone_file import open_zone_file
 from ownership.entry import Entry
-from ownership.errors import FormatError, OwnershipError
+from ownership.errors import FormatError, OutcomeUnknownError, OwnershipError, UnavailableError
 from ownership.legacy import (
     LegacyMarker,
     MigrationPlan,
@@ -59,6 +60,7 @@ from ownership.state import ZoneState, read_state
 
 T = TypeVar("T")
 
+_OUTAGES: Final = (UnavailableError, OutcomeUnknownError)
 BACKEND_FLAGS: Final = ", ".join(("--server", "--zone-file", *REMOTE_FLAGS))
 
 
@@ -228,6 +230,7 @@ def verify(
         raise typer.Exit(EXIT_AMBIGUOUS)
 
 
+@writes
 def migrate_command(
     backend_options: BackendOptions,
     owner: OwnerOption,
@@ -248,20 +251,22 @@ def migrate_command(
         state.get_snapshot(owner_id)
         return plan_migration(await _load_markers(backend, name or ()), owner_id), state
 
-    async def work(backend: Backend) -> MigrationResult:
+    async def work(backend: Backend) -> tuple[MigrationResult, ZoneState]:
+        markers, before = await _load_markers(backend, name or ()), await read_state(backend, (owner_id,))
         with show_progress() as on_progress:
-            return await migrate(backend, owner_id, await _load_markers(backend, name or ()), on_progress)
+            return await migrate(backend, owner_id, markers, on_progress), before
 
-    with exit_on_error(OwnershipError):
+    with exit_on_error(OwnershipError, outages=_OUTAGES):
         owner_id = parse_writer_id(owner)
         if dry_run:
             plan, state = with_backend(backend_options, preview)
-            print_migration(plan, state, None, output)
+            print_migration(plan, state, None, output, splits=state.needs_split(owner_id))
         else:
-            result = with_backend(backend_options, work)
-            print_migration(result.migration, None, result, output)
+            result, state = with_backend(backend_options, work)
+            print_migration(result.migration, None, result, output, splits=state.needs_split(owner_id))
 
 
+@writes
 def restore_command(
     backend_options: BackendOptions,
     owner: OwnerOption,
@@ -285,11 +290,12 @@ def restore_command(
         with show_progress() as on_progress:
             return await restore(backend, owner_id, on_progress)
 
-    with exit_on_error(OwnershipError):
+    with exit_on_error(OwnershipError, outages=_OUTAGES):
         owner_id = parse_owner_id(owner)
         print_restoration(with_backend(backend_options, preview if dry_run else work), output, dry_run=dry_run)
 
 
+@writes
 def release_command(
     backend_options: BackendOptions,
     owner: OwnerOption,
@@ -328,7 +334,7 @@ def release_command(
         with show_progress() as on_progress:
             return await release(backend, owner_id, await found(backend), new_owner, on_progress, selection)
 
-    with exit_on_error(OwnershipError):
+    with exit_on_error(OwnershipError, outages=_OUTAGES):
         owner_id, new_owner = parse_owner_id(owner), parse_writer_id(to) if to is not None else None
         if owner_id == new_owner:
             raise typer.BadParameter("must differ from --owner", param_hint="--to")

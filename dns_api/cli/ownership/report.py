@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 import typer
 
-from dns_api.cli.flags import OutputFormat, print_data
+from dns_api.cli.flags import OutputFormat
+from dns_api.cli.result import finish
+from dns_api.operations.change.result import Deed, Result, Status, Verb, done
+from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.table import TableWriter
 from lib.base.text import pluralize
@@ -206,76 +209,79 @@ EXIT_AMBIGUOUS: Final = 1
 
 
 def print_migration(
-    migration: MigrationPlan, state: ZoneState | None, result: MigrationResult | None, output: OutputFormat
+    migration: MigrationPlan,
+    state: ZoneState | None,
+    result: MigrationResult | None,
+    output: OutputFormat,
+    *,
+    splits: bool,
 ) -> None:
-    """Print a migration, as a dry run if `result` is None. Raises typer.Exit if it is ambiguous or incomplete."""
-    errors = state.ambiguities if state is not None else ()
+    """Print a migration, as a dry run if `result` is None. Raises typer.Exit if it is ambiguous or incomplete.
+
+    `splits` says that entries move to the extended snapshot.
+    """
+    ambiguities = state.ambiguities if state is not None else ()
     incomplete_reason = result.incomplete_reason if result is not None else ""
-    deleted = result.deleted if result is not None else 0
-    if output is not OutputFormat.TABLE:
-        document = {
-            "dryRun": result is None,
-            "moved": [marker_to_json(each) for each in migration.moved],
-            "unclear": [marker_to_json(each) for each in migration.ambiguous],
-            "deleted": deleted,
-            "left": incomplete_reason or None,
-        }
-        print_data(document, output)
-    else:
+    document = {
+        "dryRun": result is None,
+        "moved": [marker_to_json(each) for each in migration.moved],
+        "unclear": [marker_to_json(each) for each in migration.ambiguous],
+        "deleted": result.deleted if result is not None else 0,
+        "left": incomplete_reason or None,
+    }
+    if output is OutputFormat.TABLE:
         print_lines(format_markers((*migration.moved, *migration.ambiguous)))
-        verb = "would move" if result is None else "moved"
-        print_lines(
-            [
-                f"{verb} {pluralize(len(migration.moved), 'marker')} into the snapshot, {len(migration.ambiguous)} skipped as ambiguous"
-            ]
-        )
-        print_lines([f"incomplete: {incomplete_reason}"] if incomplete_reason else [])
-    print_lines(map(format_ambiguity, errors), err=True)
     print_lines(_advise(migration.ambiguous), err=True)
-    if incomplete_reason or errors or migration.ambiguous:
-        raise typer.Exit(EXIT_AMBIGUOUS)
+    moved = f"{pluralize(len(migration.moved), 'marker')} into the snapshot"
+    deeds = [Deed(Verb.MOVE, moved)] if migration.moved else []
+    if splits:
+        deeds.append(Deed(Verb.MOVE, "the entries that dnsweaver cannot read into the extended snapshot"))
+    problems = [incomplete_reason, *map(format_ambiguity, ambiguities), _describe_skipped(migration.ambiguous)]
+    _finish(done(deeds, is_dry_run=result is None), problems, output, document)
 
 
 def print_restoration(result: RestoreResult, output: OutputFormat, *, dry_run: bool) -> None:
-    if output is not OutputFormat.TABLE:
-        entries = [entry_to_json(entry) for entry in result.entries]
-        print_data({"dryRun": dry_run, "restored": entries, "left": result.incomplete_reason or None}, output)
-    else:
+    entries = [entry_to_json(entry) for entry in result.entries]
+    document = {"dryRun": dry_run, "restored": entries, "left": result.incomplete_reason or None}
+    if output is OutputFormat.TABLE:
         print_lines(format_entries(result.entries))
-        verb = "would restore" if dry_run else "restored"
-        print_lines([f"{verb} {pluralize(len(result.entries), 'marker')}"])
-        print_lines([f"incomplete: {result.incomplete_reason}"] if result.incomplete_reason else [])
-    if result.incomplete_reason:
-        raise typer.Exit(EXIT_AMBIGUOUS)
+    deeds = [Deed(Verb.RESTORE, pluralize(len(entries), "marker"))] if entries else []
+    _finish(done(deeds, is_dry_run=dry_run), [result.incomplete_reason], output, document)
 
 
 def print_release(result: ReleaseResult, to: OwnerID | None, output: OutputFormat, *, dry_run: bool) -> None:
     plan = result.plan
-    if output is not OutputFormat.TABLE:
-        document = {
-            "dryRun": dry_run,
-            "entries": [entry_to_json(entry) for entry in plan.entries],
-            "markers": [marker_to_json(each) for each in plan.markers],
-            "unclear": [marker_to_json(each) for each in plan.ambiguous],
-            "to": to,
-            "deleted": result.deleted,
-            "left": result.incomplete_reason or None,
-        }
-        print_data(document, output)
-    else:
+    document = {
+        "dryRun": dry_run,
+        "entries": [entry_to_json(entry) for entry in plan.entries],
+        "markers": [marker_to_json(each) for each in plan.markers],
+        "unclear": [marker_to_json(each) for each in plan.ambiguous],
+        "to": to,
+        "deleted": result.deleted,
+        "left": result.incomplete_reason or None,
+    }
+    if output is OutputFormat.TABLE:
         print_lines([*format_entries(plan.entries), *format_markers((*plan.markers, *plan.ambiguous))])
-        print_lines(
-            [f"incomplete: {result.incomplete_reason}"]
-            if result.incomplete_reason
-            else [_format_release(plan, to, dry_run=dry_run)]
-        )
-    print_lines((f"error: no entry of this owner matches {each}" for each in plan.unmatched), err=True)
     print_lines(_advise(plan.ambiguous), err=True)
     if to is not None and plan.whole_names:
         note = "note: an unversioned marker lists no records, so dns-api changes only those that the new owner adopts"
         print_lines([note], err=True)
-    if result.incomplete_reason or plan.ambiguous or plan.unmatched:
-        raise typer.Exit(EXIT_AMBIGUOUS)
+    unmatched = [f"no entry of this owner matches {each}" for each in plan.unmatched]
+    problems = [result.incomplete_reason, *unmatched, _describe_skipped(plan.ambiguous)]
+    released = done(_describe_release(plan, to), is_dry_run=dry_run, notes=["DNS records are unchanged"])
+    _finish(released, problems, output, document)
+
+
+def _finish(result: Result, problems: Iterable[str], output: OutputFormat, document: Mapping[str, object]) -> None:
+    """Print the result of a command that writes. Any of the `problems` that is not empty makes it exit with 1."""
+    if leftovers := [CommandError(each) for each in problems if each]:
+        status = Status.PLANNED if result.status is Status.PLANNED else Status.REJECTED
+        result = replace(result, status=status, leftovers=leftovers, error=CommandError("the change is incomplete"))
+    finish(result, output, document=document)
+
+
+def _describe_skipped(markers: Sequence[LegacyMarker]) -> str:
+    return f"{pluralize(len(markers), 'marker')} skipped as ambiguous" if markers else ""
 
 
 def _advise(skipped: Sequence[LegacyMarker]) -> Iterator[str]:
@@ -285,12 +291,11 @@ def _advise(skipped: Sequence[LegacyMarker]) -> Iterator[str]:
         yield "note: correct or delete malformed markers at the DNS service"
 
 
-def _format_release(plan: ReleasePlan, to: OwnerID | None, *, dry_run: bool) -> str:
-    verb = ("release" if dry_run else "released") if to is None else ("transfer" if dry_run else "transferred")
-    new_owner = f" to {format_owner(to)}" if to is not None else ""
-    entries, markers = pluralize(len(plan.entries), "entry", "entries"), pluralize(len(plan.markers), "marker")
-    skipped = f"{len(plan.ambiguous)} skipped as ambiguous"
-    return f"{'would ' * dry_run}{verb} {entries} and {markers}{new_owner}, {skipped}; DNS records are unchanged"
+def _describe_release(plan: ReleasePlan, to: OwnerID | None) -> list[Deed]:
+    if not plan.entries and not plan.markers:
+        return []
+    subject = f"{pluralize(len(plan.entries), 'entry', 'entries')} and {pluralize(len(plan.markers), 'marker')}"
+    return [Deed(Verb.RELEASE, subject) if to is None else Deed(Verb.TRANSFER, f"{subject} to {format_owner(to)}")]
 
 
 def format_summary(state: ZoneState, results: Sequence[OwnershipFinding]) -> str:

@@ -45,7 +45,7 @@ def plan_command(
     webhooks, so objects that need conversion are shown as pending. For each RecordWithdrawal, it lists the
     RecordSets that still publish the address.
 
-    Exit codes: 0 no changes; 1 a manifest would be rejected; 2 changes found.
+    Exit codes: 0 no changes; 1 a manifest would be rejected, or any error, including a usage error; 2 changes found.
     """
     documents, load_errors = read_documents(filenames)
     connection = flags.connect()

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import re
-import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
@@ -18,14 +17,17 @@ from controllers.api.ttl import default_ttl_s
 from dns_api.cli.change import ask_always, run_change
 from dns_api.cli.connection import AllNamespacesOption
 from dns_api.cli.flags import OutputFormat, print_data, with_option_groups
+from dns_api.cli.result import finish, writes
 from dns_api.cli.write_flags import CommonFlags, ForceOption, WriteFlags
-from dns_api.operations.change.concern import Severity
+from dns_api.operations.change.outcome import format_enable_command
 from dns_api.operations.change.proposal import Proposal
+from dns_api.operations.change.record_edit import describe_dismissal
 from dns_api.operations.change.records import ADDRESSES, Change
+from dns_api.operations.change.result import Deed, Result, Status, done
 from dns_api.operations.change.review import Plan
 from dns_api.operations.change.steps import propose_edit
 from dns_api.operations.diagnose.audit import DISMISSIBLE, parse_causes, set_dismissed
-from dns_api.operations.input.routing import NO_EDIT, RoutingEdit, routing_of
+from dns_api.operations.input.routing import NO_EDIT, RoutingEdit
 from dns_api.operations.input.values import ALIAS, InputError, Ttl, alias_target, is_alias, parse_record_ttl, parse_type
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
@@ -35,6 +37,7 @@ from dns_api.operations.read.glue import glue_of, read_zone_class
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.proxy import has_proxy, proxy_setting
 from dns_api.operations.read.reader import CachingReader, Reader, get_optional
+from dns_api.operations.read.record_row import build_record_row
 from dns_api.operations.read.search import has_value
 from dns_api.operations.read.selection import with_domain
 from dns_api.operations.read.store import (
@@ -58,7 +61,6 @@ if TYPE_CHECKING:
 
 FIELD_MANAGER: Final = "dns-api-record"
 MAX_ATTEMPTS: Final = 10
-EXIT_INCOMPLETE: Final = 3
 _PROXY_CELLS: Final = {True: "proxied", False: "off", None: "-"}
 
 TtlOption = Annotated[
@@ -174,6 +176,7 @@ class RoutingFlags:
         return RoutingEdit(self.health_check, self.backup or None, self.weight or None, self.routing)
 
 
+@writes
 def add_command(
     record: RecordArguments,
     values: Annotated[list[str], VALUES_ARGUMENT],
@@ -192,6 +195,7 @@ def add_command(
     _edit(record, _Edit("add", values, ttl, comment, routes.edit, ptr=ptr, proxied=proxied), flags)
 
 
+@writes
 def set_command(
     record: RecordArguments,
     values: Annotated[list[str] | None, VALUES_ARGUMENT] = None,
@@ -229,6 +233,7 @@ def set_command(
     _edit(record, _Edit("set", values or [], ttl, comment, routes.edit, disable, ptr, proxied), flags)
 
 
+@writes
 def delete_command(
     record: RecordArguments, values: Annotated[list[str] | None, VALUES_ARGUMENT] = None, *, flags: WriteFlags
 ) -> None:
@@ -303,7 +308,9 @@ async def _find_zone(reader: Reader, record: RecordArguments) -> StoredZone:
 
 
 def _dismiss(record: RecordArguments, texts: Sequence[str], flags: WriteFlags) -> None:
-    async def run(client: Client, namespace: str) -> None:
+    stored: list[Manifest] = []
+
+    async def run(client: Client, namespace: str) -> Result:
         causes, zone = parse_causes(texts), await _find_zone(CachingReader(client, namespace), record)
         name, kind = relative_name(record.name, zone), None if is_alias(record.kind) else parse_type(record.kind)
         listed = await list_records(client, [zone], namespace)
@@ -311,16 +318,15 @@ def _dismiss(record: RecordArguments, texts: Sequence[str], flags: WriteFlags) -
         targets = [each for each in named if flags.includes(each.manifest) and not each.is_rejected]
         if not targets:
             raise InputError("name", f"there is no such record at {name}", cli_fix="see `dns-api record list`")
-        restored, stored = () if causes else DISMISSIBLE, []
+        restored, deeds = () if causes else DISMISSIBLE, list[Deed]()
         for each in targets:
             stored.append(
                 await set_dismissed(client, each.key, FIELD_MANAGER, add=causes, remove=restored, dry_run=flags.dry_run)
             )
-            state = f"{', '.join(sorted(causes))} is dismissed" if causes else "no finding is dismissed"
-            flags.report(f"{each}: {state}{' (dry run)' if flags.dry_run else ''}")
-        flags.print_manifests(stored)
+            deeds += describe_dismissal(str(each), each.manifest, stored[-1])
+        return done(deeds, is_dry_run=flags.dry_run)
 
-    flags.run(run)
+    finish(flags.write(run), flags.output, manifests=stored)
 
 
 def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
@@ -332,23 +338,21 @@ def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
             flags.require_namespace(each.record.manifest, str(each.record))
         return propose_edit(zone, changes, FIELD_MANAGER)
 
-    plan = run_change(flags, propose, attempts=MAX_ATTEMPTS)
-    named = plan.proposal.changes[0]
-    flags.report(f"{named.record} {_describe_state(named, record, plan, flags)}")
-    if flags.wait and not flags.dry_run and named.old is None and named.new is not None:
-        _report_proxy(named.new, flags)
+    run_change(flags, propose, advise=_advise, attempts=MAX_ATTEMPTS)
 
 
-def _report_proxy(created: Record, flags: WriteFlags) -> None:
-    """Say which proxy setting the provider has chosen. The plan cannot, if a hand-made wildcard has decided that."""
-
-    async def run(client: Client, _namespace: str) -> None:
-        stored = await get_optional(client, RECORD_SETS, created.key)
-        if stored is not None and (decision := Record(stored, created.domain).proxy_decision) is not None:
-            flags.report(f"{created} {decision.describe()}")
-
-    if leaves_proxy_open(created.provider_name, created.type, created.options):
-        flags.run(run)
+async def _advise(client: Client, _plan: Plan, result: Result) -> AsyncIterator[str]:
+    edit = result.record
+    if edit is None or edit.change.new is None or result.status is not Status.LIVE:
+        return
+    new = edit.change.new
+    if new.disabled:
+        yield f"serve it with `{format_enable_command(edit)}`"
+    # The plan cannot say which proxy setting the provider chooses, if a hand-made wildcard decides that.
+    if edit.change.old is None and leaves_proxy_open(new.provider_name, new.type, new.options):
+        stored = await get_optional(client, RECORD_SETS, new.key)
+        if stored is not None and (decision := Record(stored, new.domain).proxy_decision) is not None:
+            yield f"{new} {decision.describe()}"
 
 
 async def _read_editor(reader: Reader, zone: StoredZone, flags: WriteFlags, *, force: bool) -> ZoneEditor:
@@ -357,26 +361,6 @@ async def _read_editor(reader: Reader, zone: StoredZone, flags: WriteFlags, *, f
     namespace = record_namespace(flags.namespace, reader.namespace, zone)
     glue = glue_of(zone_class, zone.domain, str(zone.key))
     return ZoneEditor(zone, records, namespace, glue=glue, force=force, default_ttl_s=default_ttl_s(zone_class))
-
-
-def _describe_state(change: Change, typed: RecordArguments, plan: Plan, flags: WriteFlags) -> str:
-    """Say what has become of the record that the user named."""
-    is_override = change.old is None and change.glue is not None and change.glue.is_overridable
-    if not plan.sections and not is_override:
-        return "is unchanged"
-    if flags.dry_run:
-        return "would change (dry run)"
-    if not flags.wait:
-        return "is saved"
-    if change.new is None:
-        return "is deleted"
-    if change.new.disabled:
-        zone_key = plan.proposal.effects[0].zone.key
-        enable = f"dns-api record set {shlex.quote(change.record.fqdn)} {typed.kind} --enable --zone {zone_key}"
-        if change.record.key.namespace != zone_key.namespace:
-            enable += f" -n {change.record.key.namespace}"
-        return f"is disabled; serve it with `{enable}`"
-    return "is saved, but hidden" if plan.has(Severity.HIDDEN) else "is served"
 
 
 def list_command(
@@ -475,32 +459,13 @@ def _in_dns_order(records: Sequence[Record], apex: Sequence[ApexRecord]) -> list
 def _plain_record(
     record: Record | ApexRecord, zones: Mapping[ObjectKey, StoredZone], health: Health
 ) -> dict[str, object]:
-    """Return a record set for scripts. The fields after `zone` appear only if they apply."""
-    plain = {"name": record.fqdn, "type": record.type, "ttl": record.ttl, "values": record.values}
     if isinstance(record, ApexRecord):
-        return {
-            **plain,
-            "status": record.status,
-            "zone": str(record.zone.key),
-            "managedBy": record.manager,
-        }
-    optional = {
-        "managedBy": record.owner.name if record.owner else None,
-        "disabled": record.disabled,
-        "automaticTTL": record.has_automatic_ttl,
-        "alias": record.alias,
-        "routing": routing_of(record.manifest["spec"]),
-        "comment": record.comment,
-        "ptr": None if record.ptr_choice == PtrChoice.AUTO else record.ptr_choice,
-    }
+        plain = {"name": record.fqdn, "type": record.type, "ttl": record.ttl, "values": record.values}
+        return {**plain, "status": record.status, "zone": str(record.zone.key), "managedBy": record.manager}
+    row = build_record_row(record, zones[record.zone_key], health.record_status(record))
     if fault := health.fault_of(record):
-        optional["problem"] = {"cause": str(fault.cause), "message": fault.message, "fix": fault.fix}
-    present: dict[str, object] = {name: each for name, each in optional.items() if each}
-    if (proxied := proxy_setting(record, zones[record.zone_key])) is not None:
-        present["proxied"] = proxied
-    if isinstance(record, Record) and record.proxy_decision is not None:
-        present["proxyReason"] = record.proxy_decision.reason
-    return {**plain, "status": health.record_status(record), "zone": str(record.zone_key), **present}
+        row["problem"] = {"cause": str(fault.cause), "message": fault.message, "fix": fault.fix}
+    return row
 
 
 def _record_rows(
@@ -536,6 +501,7 @@ def _annotated_values(record: Record) -> tuple[str, ...]:
     return first, *others
 
 
+@writes
 def replace_command(
     old: Annotated[str, typer.Argument(metavar="OLD", help="Address, or a network such as 192.0.2.0/24.")],
     new: Annotated[str, typer.Argument(metavar="NEW", help="Address, or a network of the same size.")],
@@ -565,8 +531,4 @@ def replace_command(
                 raise CommandError(f"namespace {flags.namespace} has no zones; set --zone, or omit -n")
         return await renumber.propose_renumbering(reader, mapping, zones, force=force or flags.prints_manifests_only)
 
-    plan = run_change(flags, propose, ask=ask_always)
-    if not flags.dry_run and not plan.is_empty:
-        flags.report(f"the new addresses are {'served' if flags.wait else 'saved'}")
-    if plan.proposal.skipped:
-        raise typer.Exit(EXIT_INCOMPLETE)
+    run_change(flags, propose, ask=ask_always)

@@ -15,14 +15,22 @@ from controllers.providers.shared.source_zone import SourceZone
 from dns_api.cli.change import ask_if_exposed, format_plan, is_confirmed
 from dns_api.cli.connection import print_notice
 from dns_api.cli.progress import show_progress
+from dns_api.operations.change.outcome import carry_out, preview
 from dns_api.operations.change.proposal import WriteContext
-from dns_api.operations.change.review import Plan, apply, review
+from dns_api.operations.change.result import Result, Status, join_results
+from dns_api.operations.change.review import Plan, review
 from dns_api.operations.diagnose.comparison import Comparison
 from dns_api.operations.diagnose.verify import VerifyRequest
-from dns_api.operations.imports.apply import ImportOptions, ProposedImport, propose_import, verify_import
+from dns_api.operations.imports.apply import (
+    ImportOptions,
+    ProposedImport,
+    list_leftovers,
+    propose_import,
+    verify_import,
+)
 from dns_api.operations.imports.importer import ZoneImport, format_problems, format_summary
 from dns_api.operations.imports.pruning import PruningRefusedError
-from dns_api.operations.output.errors import CommandError
+from dns_api.operations.output.errors import CommandError, NotInEffectError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import Notice, listen, omit_repeats, warn
 from dns_api.operations.output.progress import ProgressCallback
@@ -32,7 +40,6 @@ from dns_api.operations.read.warning_headers import defer_warnings, report_warni
 from dns_api.operations.zones.lifecycle import ZoneRequest
 from lib.kube.client import Client
 
-EXIT_SKIPPED: Final = 3
 MAX_PLAN_LINES: Final = 50
 LARGE_IMPORT: Final = 1000
 """The number of new record sets from which an import takes long enough to mention the alternative."""
@@ -45,10 +52,19 @@ class ImportReport:
     Attributes:
         problems: The warnings, the skipped and changed records, and the errors.
         position: How far the import has come, as the end of a sentence that starts with "interrupted".
+        inexact: What has made --strict refuse the import.
     """
 
     problems: list[str] = field(default_factory=list)
     position: str = "before anything was changed"
+    inexact: list[CommandError] = field(default_factory=list)
+
+    def refuse(self, result: ZoneImport) -> None:
+        self.inexact += map(CommandError, format_problems(result))
+
+    @property
+    def refusal(self) -> Result:
+        return Result(Status.REJECTED, leftovers=self.inexact, notes=["nothing was changed because of --strict"])
 
     def receive(self, notice: Notice) -> None:
         if notice.is_warning:
@@ -100,23 +116,22 @@ async def apply_import(
     options: ApplyOptions,
     report: ImportReport,
     save: Callable[[ZoneImport, NamespacedRef], None] | None = None,
-) -> int:
-    """Import a zone and return the exit code. `save` receives the manifests before anything is written.
+) -> Result:
+    """Import a zone, and return the result without printing it. `save` receives the manifests before anything is written.
 
     Raises CommandError, KubeError or ZoneImportError.
     """
     reader = CachingReader(client, request.namespace)
     imported = await propose_exactly(reader, source, request, options, report)
     if imported is None:
-        typer.echo("nothing was changed because of --strict", err=True)
-        return EXIT_SKIPPED
+        return report.refusal
     result = imported.result
     report.problems += format_problems(result)
     if save:
         zone_manifests = tuple(imported.proposal.manifests) or result.zone_manifests
         save(replace(result, zone_manifests=zone_manifests), imported.zone.spec.zone_class_ref)
 
-    exit_code = EXIT_SKIPPED if result.skipped else 0
+    leftovers = list_leftovers(result)
     with omit_repeats([*result.warnings, *result.relative_warnings]):
         plan = await review(reader, imported.proposal, is_thorough=options.dry_run)
         typer.echo(format_plan(plan, None if options.dry_run else MAX_PLAN_LINES))
@@ -129,8 +144,7 @@ async def apply_import(
         if pruning_error and (options.dry_run or options.yes):
             raise pruning_error
         if options.dry_run:
-            typer.echo("nothing was changed because of --dry-run", err=True)
-            return exit_code
+            return replace(preview(plan), leftovers=leftovers, notes=["nothing was changed because of --dry-run"])
         confirmed = None
         if pruning_error:
             _confirm(f"This deletes {imported.pruned}. Continue?", pruning_error)
@@ -146,18 +160,21 @@ async def apply_import(
                 plan = await review(reader, imported.proposal, is_thorough=False)
         report.position = f"in {result.domain}, before its first record set was saved"
         with report.track_progress(result.domain) as on_progress:
-            await _apply_and_wait(WriteContext(client, options.timeout_s, on_progress), plan, confirmed)
+            outcome = await _apply_and_wait(WriteContext(client, options.timeout_s, on_progress), plan, confirmed)
+    if outcome.error:
+        return replace(outcome, leftovers=[*leftovers, *outcome.leftovers])
     if imported.deferred:
-        return await apply_import(client, source, request, options, report)
+        return join_results([outcome, await apply_import(client, source, request, options, report)])
 
     with report.track_progress(result.domain) as on_progress:
         comparison = await verify_import(client, imported, options.verify, on_progress)
     report.position = f"after {result.domain} was imported"
-    for line in format_summary(result, "imported", plan.proposal.removed_values):
-        typer.echo(line, err=True)
-    if comparison is None:
-        return exit_code
-    return _report_comparison(comparison, imported) or exit_code
+    totals = list(format_summary(result, "imported", plan.proposal.removed_values))
+    outcome = replace(outcome, leftovers=leftovers, notes=totals)
+    if comparison is not None and _report_comparison(comparison, imported):
+        error = NotInEffectError(f"the name servers of {result.domain} do not all answer as the source says")
+        return replace(outcome, status=Status.PENDING, error=error)
+    return outcome
 
 
 async def propose_exactly(
@@ -169,10 +186,12 @@ async def propose_exactly(
     except PruningRefusedError as error:
         report.problems += format_problems(error.result)
         if options.strict and not error.result.is_exact:
+            report.refuse(error.result)
             return None
         raise
     if options.strict and not imported.result.is_exact:
         report.problems += format_problems(imported.result)
+        report.refuse(imported.result)
         return None
     return imported
 
@@ -204,11 +223,10 @@ def _suggest_zone_dir(imported: ProposedImport) -> None:
         typer.echo(f"importing {created:,} record sets takes a while; {alternative}", err=True)
 
 
-async def _apply_and_wait(context: WriteContext, plan: Plan, confirmed: str | None) -> None:
+async def _apply_and_wait(context: WriteContext, plan: Plan, confirmed: str | None) -> Result:
     with defer_warnings() as headers:  # The writes are concurrent, so their warnings arrive in any order.
         try:
-            outcome = await apply(context, plan, confirmed)
-            await outcome.wait(context.timeout_s)
+            return await carry_out(context, plan, confirmed, wait_s=context.timeout_s)
         finally:
             report_warnings(headers)
 

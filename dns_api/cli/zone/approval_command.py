@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 
 from dns_api.cli.change import run_change
+from dns_api.cli.result import writes
 from dns_api.cli.write_flags import WriteFlags
 from dns_api.cli.zone.arguments import ZoneArgument
 from dns_api.operations.change.proposal import Proposal
@@ -16,6 +17,7 @@ from dns_api.operations.zones.approval import ConfirmRemoval, propose_approval
 from dns_api.operations.zones.orphans import propose_orphan_removal
 
 
+@writes
 def confirm_command(
     name: ZoneArgument,
     remove_orphans: Annotated[
@@ -41,7 +43,4 @@ def confirm_command(
         deletes = remove_orphans or any(isinstance(each, ConfirmRemoval) for each in proposal.steps)
         return "Delete these records?" if deletes else "Confirm this change?"
 
-    plan = run_change(flags, propose, ask=lambda plan: question(plan.proposal))
-    if not flags.dry_run and not plan.is_empty:
-        subject = "removal of the orphaned records of" if remove_orphans else "change to"
-        flags.report(f"confirmed the {subject} {plan.proposal.effects[0].zone.domain}")
+    run_change(flags, propose, ask=lambda plan: question(plan.proposal))

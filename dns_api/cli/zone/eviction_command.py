@@ -8,6 +8,7 @@ import typer
 
 from controllers.api.zone import Eviction
 from dns_api.cli.change import ask_always, run_change
+from dns_api.cli.result import writes
 from dns_api.cli.write_flags import WriteFlags
 from dns_api.cli.zone.arguments import ZoneArgument
 from dns_api.operations.change.proposal import Proposal
@@ -17,7 +18,6 @@ from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import get_zone
 from dns_api.operations.zones.eviction import (
-    SetEviction,
     describe_eviction,
     evictions_of,
     parse_eviction,
@@ -25,6 +25,7 @@ from dns_api.operations.zones.eviction import (
 )
 
 
+@writes
 def evict_command(
     zone: ZoneArgument,
     tenant: Annotated[str, typer.Argument(metavar="TENANT", help="Namespace whose records are evicted.")],
@@ -52,10 +53,7 @@ def evict_command(
             _require_listed(found, entry)
         return await propose_eviction(reader.client, found, entry, lift=lift)
 
-    (step,) = run_change(flags, propose, ask=_ask_if_records_go).proposal.steps_of(SetEviction)
-    if not flags.dry_run:
-        verb = "lifted the eviction of" if lift else "evicted"
-        flags.report(f"{step.zone.domain}: {verb} {describe_eviction(step.entry)}")
+    run_change(flags, propose, ask=_ask_if_records_go)
 
 
 def _ask_if_records_go(plan: Plan) -> str:

@@ -10,21 +10,19 @@ import typer
 
 from controllers.api.zone_history import RecordChange
 from dns_api.cli.change import ask_always, run_change
-from dns_api.cli.connection import fail
 from dns_api.cli.flags import OutputFormat, parse_duration, print_data
+from dns_api.cli.result import writes
 from dns_api.cli.write_flags import CommonFlags, WriteFlags, print_table
 from dns_api.cli.zone.arguments import ZoneArgument
 from dns_api.operations.change.proposal import Proposal
-from dns_api.operations.change.review import Plan
 from dns_api.operations.history.entries import Entry, compare_change, select_entries
 from dns_api.operations.history.reading import History, read_history, read_visible_history
-from dns_api.operations.history.rollback import RollBack, propose_rollback
-from dns_api.operations.history.undo import Undo, propose_latest_undo, propose_undo
+from dns_api.operations.history.rollback import propose_rollback
+from dns_api.operations.history.undo import propose_latest_undo, propose_undo
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import get_zone, relative_name
-from lib.base.text import pluralize
 from lib.base.timestamp import format_micro_time, utc_now
 from lib.kube.client import Client
 from lib.zonemodel.name import OwnerName, owner_fqdn
@@ -82,6 +80,7 @@ def _history_rows(entries: Sequence[Entry], zone: StoredZone, *, is_full: bool) 
         yield from (("", "", "", line) for line in lines)
 
 
+@writes
 def undo_command(
     zone: ZoneArgument,
     flags: WriteFlags,
@@ -103,9 +102,10 @@ def undo_command(
             return await propose_latest_undo(reader, found.key, owner)
         return await propose_undo(reader, found.key, revision, owner)
 
-    _report(run_change(flags, propose, ask=ask_always), flags)
+    run_change(flags, propose, ask=ask_always)
 
 
+@writes
 def rollback_command(
     zone: ZoneArgument,
     flags: WriteFlags,
@@ -122,7 +122,8 @@ def rollback_command(
     Records that a source or an update key manages are skipped. The change guard applies. If the history lacks
     changes of a namespace, only the other namespaces are rolled back.
 
-    Exit codes: 0 success; 1 the rollback failed, is incomplete, was not confirmed or is blocked; 2 usage error.
+    Exit codes: 0 success; 1 the rollback failed, is incomplete, was not confirmed or is blocked; 2 usage error;
+    3 some records were skipped.
     """
     target = None if to is None else _parse_target(to)
 
@@ -135,29 +136,13 @@ def rollback_command(
         )
         return await propose_rollback(reader, found.key, number)
 
-    _report(run_change(flags, propose, ask=ask_always), flags)
+    run_change(flags, propose, ask=ask_always)
 
 
 async def _find_zone(reader: Reader, zone: str, flags: WriteFlags) -> StoredZone:
     found = await get_zone(reader.client, zone, reader.namespace, destructive=True)
     flags.require_namespace(found.manifest, f"Zone {found.key}")
     return found
-
-
-def _report(plan: Plan, flags: WriteFlags) -> None:
-    (step,) = [*plan.proposal.steps_of(RollBack), *plan.proposal.steps_of(Undo)]
-    is_applied = not flags.dry_run and not plan.is_empty
-    if isinstance(step, RollBack) and step.shortfall:
-        if is_applied:
-            flags.report("The changes in the plan were saved.")
-        raise fail(str(step.shortfall))
-    if is_applied:
-        domain, skipped = step.edits[0].zone.domain, len(plan.proposal.skipped)
-        rest = f", except for {pluralize(skipped, 'skipped record set')}" if skipped else ""
-        if isinstance(step, Undo):
-            flags.report(f"revision {step.revision} of {domain} is {'' if flags.wait else 'being '}undone{rest}")
-        else:
-            flags.report(f"{domain} {'rolled' if flags.wait else 'is rolling'} back to revision {step.revision}{rest}")
 
 
 def _parse_target(text: str) -> int | str:

@@ -16,21 +16,32 @@ from controllers.providers.hosted.config import BINDING
 from controllers.providers.shared.source_zone import SourceZone
 from dns_api.cli.allow_read import AllowReadOption
 from dns_api.cli.connection import (
+    CommandFailure,
     ContextOption,
     KubeconfigOption,
     SystemNamespaceOption,
     connect,
     exit_on_error,
     print_notice,
-    run_with_client,
+    run_for_result,
 )
 from dns_api.cli.flags import as_usage_error, parse_duration
 from dns_api.cli.remote import RemoteFlags
+from dns_api.cli.result import finish, reporting_failure, reserve_stdout
 from dns_api.cli.server_options import parse_server_option
-from dns_api.cli.zone.apply import EXIT_SKIPPED, ApplyOptions, ImportReport, apply_import, propose_exactly
+from dns_api.cli.zone.apply import ApplyOptions, ImportReport, apply_import, propose_exactly
 from dns_api.cli.zone.arguments import parse_object_name, parse_provider_ref
 from dns_api.cli.zone.own_id import find_own_id
+from dns_api.operations.change.action import as_one_action
 from dns_api.operations.change.builder import ImportTarget, ZoneImportError, zone_object_name
+from dns_api.operations.change.result import (
+    EXIT_ERROR,
+    EXIT_INCOMPLETE,
+    Result,
+    Status,
+    failure,
+    join_results,
+)
 from dns_api.operations.diagnose.verify import VerifyRequest
 from dns_api.operations.imports.formats.input_files import STANDARD_INPUT
 from dns_api.operations.imports.formats.master_file import read_master_text
@@ -49,6 +60,7 @@ from dns_api.operations.imports.importer import (
 from dns_api.operations.imports.zone_transfer import TransferError, read_tsig_key, resolve_server, transfer_zone
 from dns_api.operations.input.values import parse_domain
 from dns_api.operations.output.errors import CommandError, format_api_error
+from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.files import require_other_file
 from dns_api.operations.output.manifests import ManifestFormat, dump_manifests
 from dns_api.operations.output.notices import listen
@@ -64,7 +76,7 @@ from lib.base import system
 from lib.base.files import read_key_text, replace_file
 from lib.base.text import pluralize
 from lib.kube.client import Client
-from lib.kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid
+from lib.kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid, KubeError
 from lib.zonemodel.hosted_zone import validate_server_group
 from lib.zonemodel.zonefile.reader import ZoneFileError
 from ownership.errors import BackendError
@@ -72,7 +84,6 @@ from ownership.errors import BackendError
 DEFAULT_PROVIDER: Final = BINDING.provider
 QUERY_TIMEOUT_S: Final = 5
 TRANSFER_TIMEOUT_S: Final = 30
-EXIT_ERROR: Final = 1
 STDIN: Final = tuple(map(Path, ("-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0")))
 
 IMPORT_HELP: Final = (
@@ -326,9 +337,15 @@ class TargetFlags:
 
 @dataclass(frozen=True, slots=True)
 class OutputFlags:
-    output_format: Annotated[ManifestFormat, typer.Option("--output", "-o", "--format", help="Output format.")] = (
-        ManifestFormat.YAML
-    )
+    output_format: Annotated[
+        ManifestFormat | None,
+        typer.Option(
+            "--output",
+            "-o",
+            "--format",
+            help="Output format of the manifests (default: yaml) or, with --apply, of the result.",
+        ),
+    ] = None
     output_file: Annotated[Path | None, typer.Option(help="File to write instead of standard output.")] = None
     limit: Annotated[int | None, typer.Option(min=1, help="Import only the first N record sets of a zone.")] = None
     strict: Annotated[
@@ -352,7 +369,9 @@ class _ManifestWriter:
 
     def write(self) -> None:
         manifests = [each for result, _ in self._zones for each in result.manifests]
-        text = dump_manifests(manifests, self._flags.output_format, "#\n".join(each for _, each in self._zones))
+        text = dump_manifests(
+            manifests, self._flags.output_format or ManifestFormat.YAML, "#\n".join(each for _, each in self._zones)
+        )
         if self._flags.output_file is None:
             typer.echo(text, nl=False)
         else:
@@ -360,6 +379,13 @@ class _ManifestWriter:
 
 
 def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, output: OutputFlags) -> None:
+    result_format = output.output_format if flags.apply else None
+    with reporting_failure(result_format), reserve_stdout(result_format):
+        result = _import(source, flags, target, output)
+    finish(result, result_format, has_text=True)
+
+
+def _import(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, output: OutputFlags) -> Result:
     if output.limit and flags.prune:
         raise typer.BadParameter("cannot be combined with --limit", param_hint="--prune")
     with exit_on_error(CommandError):
@@ -373,7 +399,7 @@ def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, 
     report = ImportReport([*(f"warning: {each}" for each in found.notes), *(f"error: {each}" for each in found.errors)])
     if found.errors and (output.strict or not found.zones):
         _report(*report.problems)
-        raise typer.Exit(EXIT_ERROR)
+        raise CommandFailure("\n".join(map(str, found.errors)))
     writer = _ManifestWriter(output, source.label)
     if not flags.apply:
         codes = _convert_zones(found.zones, flags, target, output, writer, report)
@@ -386,7 +412,7 @@ def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, 
     verify = VerifyRequest("", namespace, servers, (), QUERY_TIMEOUT_S, flags.system_namespace)
     timeout_s = parse_duration(flags.timeout, "--timeout")
 
-    async def work(client: Client) -> int:
+    async def work(client: Client) -> Result:
         server = source.read_server() if parse_provider(target.provider or "") == RFC2136 else None
         options = ApplyOptions(
             limit=output.limit,
@@ -404,15 +430,17 @@ def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, 
         checks_all_first = output.strict and len(found.zones) > 1
         try:
             if checks_all_first and not await _are_exact(client, found.zones, target, options, report):
-                _report("nothing was changed because of --strict")
-                return EXIT_SKIPPED
-            codes = await _apply_zones(client, found.zones, target, options, report, save)
+                _report(*report.refusal.notes)
+                return report.refusal
+            with as_one_action():
+                results = await _apply_zones(client, found.zones, target, options, report, save)
         finally:
             _report(*report.problems)
-        return _combine(found, codes)
+        _combine(found, [each.exit_code for each in results])
+        return join_results([*results, *(failure(CommandError(str(each))) for each in found.errors)])
 
     try:
-        run_with_client(connection, work)
+        return run_for_result(connection, work)
     except KeyboardInterrupt:
         _report(f"interrupted {report.position}; repeat the command to finish the import")
         raise
@@ -451,7 +479,7 @@ def _convert_zones(
             summaries.append(f"the manifests need ZoneClass {names.zone_class.name}; to use another, set --zone-class")
         writer.add(result, names.zone_class)
         is_incomplete = not result.is_exact if output.strict else result.skipped
-        codes.append(EXIT_SKIPPED if is_incomplete else 0)
+        codes.append(EXIT_INCOMPLETE if is_incomplete else 0)
     if output.strict and any(codes):
         _report(*summaries, "no manifests written because of --strict")
     elif set(codes) != {EXIT_ERROR}:
@@ -484,9 +512,9 @@ async def _apply_zones(
     options: ApplyOptions,
     report: ImportReport,
     writer: _ManifestWriter | None,
-) -> list[int]:
-    """Import each zone, even if another one is rejected, and return their exit codes."""
-    codes = []
+) -> list[Result]:
+    """Import each zone, even if another one is rejected, and print and return their results."""
+    results = []
     save = writer.save if writer else None
     for zone in zones:
         if len(zones) > 1:
@@ -494,21 +522,29 @@ async def _apply_zones(
         with report.for_zone(zone.label, is_one_of_several=len(zones) > 1):
             try:
                 request = target.build_request(zone, options.verify.namespace)
-                codes.append(await apply_import(client, zone, request, options, report, save))
-            except (ZoneImportError, CommandError) as error:
-                report.problems.append(f"error: {error}")
-                codes.append(EXIT_ERROR)
-            except (AlreadyExists, BadRequest, Forbidden, Invalid) as error:
-                report.problems.append("error: " + "\n  ".join(format_api_error(error)))
-                codes.append(EXIT_ERROR)
-    return codes
+                result = await apply_import(client, zone, request, options, report, save)
+            except ZoneImportError as error:
+                result = failure(CommandError(str(error)))
+            except (CommandError, AlreadyExists, BadRequest, Forbidden, Invalid) as error:
+                result = failure(error)
+            if isinstance(result.error, KubeError):
+                if Status.after(result.error) is Status.FAILED:  # The other zones would fail too.
+                    raise result.error
+                result = replace(result, error=CommandError("\n  ".join(format_api_error(result.error))))
+            if result.deeds or result.status is Status.UNCHANGED:
+                _report(escape_line(result.message))
+            _report(*result.notes)
+            if result.error:
+                report.problems.append(f"error: {result.error}")
+        results.append(result)
+    return results
 
 
 def _combine(found: FoundZones, codes: Sequence[int]) -> int:
     """Summarize the import of several zones, and return the exit code."""
     failed = len(found.errors) + codes.count(EXIT_ERROR)
     if (total := len(found.errors) + len(codes)) > 1:
-        counts = f"{codes.count(0):,} complete, {codes.count(EXIT_SKIPPED):,} incomplete, {failed:,} failed"
+        counts = f"{codes.count(0):,} complete, {codes.count(EXIT_INCOMPLETE):,} incomplete, {failed:,} failed"
         _report(f"{pluralize(total, 'zone')}: {counts}")
     return EXIT_ERROR if failed else max(codes)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import AsyncIterator, Iterator
 from dataclasses import replace
 from functools import partial
 from typing import Annotated
@@ -11,15 +12,17 @@ import typer
 
 from controllers.api.group import ZONES
 from dns_api.cli.change import run_change
+from dns_api.cli.result import writes
 from dns_api.cli.write_flags import ForceOption, WriteFlags
 from dns_api.cli.zone.arguments import ReachableFromOption, WholeClassOption, ZoneArgument, parse_object_name
 from dns_api.cli.zone.list_command import describe_kind, warn_about_tracking
-from dns_api.cli.zone.secondary_command import SecondaryFlags, describe_transfer
+from dns_api.cli.zone.secondary_command import SecondaryFlags
 from dns_api.cli.zone.settings_command import require_allowed
 from dns_api.operations.backup.zone_backup import first_backup_file, with_backup
 from dns_api.operations.change.concern import Severity
 from dns_api.operations.change.proposal import Proposal, Step, join_proposals
 from dns_api.operations.change.records import is_served
+from dns_api.operations.change.result import Result
 from dns_api.operations.change.review import Plan
 from dns_api.operations.change.steps import AwaitZone
 from dns_api.operations.input.classless import is_classless_zone, reverse_zones
@@ -32,23 +35,23 @@ from dns_api.operations.read.installation import find_up_address
 from dns_api.operations.read.objects import StoredZone, parse_each, servers_of
 from dns_api.operations.read.reader import Reader, fetch_zone
 from dns_api.operations.read.selection import with_domain
-from dns_api.operations.read.store import describe_delegation, dnssec_status, get_zone, list_records, short_name
+from dns_api.operations.read.store import describe_delegation, dnssec_status, get_zone, list_records
 from dns_api.operations.read.views import server_group_of
 from dns_api.operations.zones.creation import CreateZone, describe_network
 from dns_api.operations.zones.deletion import Deletion, Erasure, kept_credentials, propose_deletion
 from dns_api.operations.zones.lifecycle import ZoneRequest, is_requested_zone, parse_provider
 from dns_api.operations.zones.reverse import describe_forward_zones
-from dns_api.operations.zones.secondary import with_primaries
+from dns_api.operations.zones.secondary import describe_transfer, with_primaries
 from dns_api.operations.zones.setting import DNSSEC
-from dns_api.operations.zones.settings import EditClass, edit_classes, is_disabling, is_signed, propose_settings
+from dns_api.operations.zones.settings import edit_classes, is_disabling, is_signed, propose_settings
 from dns_api.operations.zones.split import TakeRecords, with_parents_records
 from dns_api.operations.zones.undelete import propose_cancellation
-from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.zonemodel.hosted_zone import validate_server_group
 from lib.zonemodel.name import Fqdn
 
 
+@writes
 def create_command(
     name: Annotated[
         str, typer.Argument(metavar="DOMAIN", help="Domain, or a network such as 192.0.2.0/24 for a reverse zone.")
@@ -144,6 +147,7 @@ def create_command(
         for request in requests:
             if zone := next((each for each in zones if is_requested_zone(each, request)), None):
                 steps += await _continue_creation(reader, zone, request, delegate)
+                notes.append(f"zone {zone.domain} already exists")
             else:
                 connected = await _with_account(reader.client, request)
                 creation = await CreateZone.build(reader.client, connected, delegate=delegate, key_text=key_text)
@@ -151,9 +155,7 @@ def create_command(
                 steps += await with_parents_records(reader, creation)
         return Proposal(steps, notes=notes)
 
-    plan = run_change(flags, propose, ask=_ask_to_create, then=partial(_report_creation, flags))
-    if flags.dry_run:
-        flags.report("\n".join(_describe_creation(each, "would create") for each in _zone_steps(plan)))
+    run_change(flags, propose, ask=_ask_to_create, advise=partial(_advise_on_creation, flags))
 
 
 async def _with_account(client: Client, request: ZoneRequest) -> ZoneRequest:
@@ -199,16 +201,11 @@ def _ask_to_create(plan: Plan) -> str:
     return "Create the zone anyway?" if plan.has(Severity.OUTAGE) else ""
 
 
-def _describe_creation(step: Step, verb: str) -> str:
-    return f"zone {step.zone.domain} already exists" if isinstance(step, AwaitZone) else f"{verb} {step}"
-
-
-async def _report_creation(flags: WriteFlags, client: Client, plan: Plan) -> None:
-    for step in _zone_steps(plan):
-        flags.report(_describe_creation(step, "created"))
-        if flags.wait:
-            (effect,) = step.effects()
-            _report_served(await fetch_zone(client, effect.zone.key), flags)
+async def _advise_on_creation(flags: WriteFlags, client: Client, plan: Plan, _result: Result) -> AsyncIterator[str]:
+    for step in _zone_steps(plan) if flags.wait else ():
+        (effect,) = step.effects()
+        for line in _describe_served(await fetch_zone(client, effect.zone.key)):
+            yield line
 
 
 def _require_same(zone: StoredZone, request: ZoneRequest, delegate: bool | None) -> None:
@@ -236,28 +233,29 @@ def _require_same(zone: StoredZone, request: ZoneRequest, delegate: bool | None)
         raise CommandError(f"{exists}; to change it, run `dns-api zone set {zone.key} {flag}`")
 
 
-def _report_served(zone: StoredZone, flags: WriteFlags) -> None:
+def _describe_served(zone: StoredZone) -> Iterator[str]:
     if zone.spec.secondary:
-        flags.report(describe_transfer(zone))
+        yield describe_transfer(zone)
         return
     domain, servers = zone.domain, " ".join(zone.status.name_servers)
     if zone.spec.catalog:
-        flags.report(f"catalog {domain} lists the zones of its server group, including later ones")
+        yield f"catalog {domain} lists the zones of its server group, including later ones"
         command = f"dns-api zone set {zone.key} --add --allow-transfer ADDRESS --notify ADDRESS"
-        flags.report(f"let a secondary copy them all with `{command}`")
+        yield f"let a secondary copy them all with `{command}`"
         return
-    flags.report(f"zone {domain} is served by {servers or 'its provider'}")
+    yield f"zone {domain} is served by {servers or 'its provider'}"
     if delegation := describe_delegation(zone):
-        flags.report(delegation)
+        yield delegation
     if zone.spec.reverse is not None:
-        flags.report(f"it gets PTR records {describe_forward_zones(zone)}")
+        yield f"it gets PTR records {describe_forward_zones(zone)}"
     if is_classless_zone(domain):
         parent = domain.partition(".")[2]
-        flags.report(f"lookups reach it only if {parent} has a CNAME for each address, from N to N.{domain}")
-    _report_dnssec(zone, flags)
+        yield f"lookups reach it only if {parent} has a CNAME for each address, from N to N.{domain}"
+    yield from _describe_dnssec(zone)
     warn_about_tracking(zone)
 
 
+@writes
 def delete_command(
     name: ZoneArgument,
     with_records: Annotated[
@@ -293,15 +291,13 @@ def delete_command(
             _refuse_erasing_adopted_zone(proposal)
         return await with_backup(reader, proposal, zone)
 
-    plan = run_change(flags, propose, ask=None if with_records else _ask_to_delete)
-    (deletion,) = plan.proposal.steps_of(Deletion)
-    verb = "deleted" if flags.wait else "deleting"
-    flags.report(f"{'would delete' if flags.dry_run else verb} {_describe_deleted(deletion)}")
-    if not flags.dry_run:
-        flags.report(f"an administrator can get it back with `{_format_restore_command(deletion.zone, flags)}`")
-        kept = kept_credentials(plan.proposal)
-        for each in deletion.credentials:
-            flags.report(f"kept {each}; revoke it with `{each.revoke_command}`" if each in kept else f"revoked {each}")
+    async def advise(_client: Client, plan: Plan, _result: Result) -> AsyncIterator[str]:
+        (deletion,) = plan.proposal.steps_of(Deletion)
+        yield f"an administrator can get it back with `{_format_restore_command(deletion.zone, flags)}`"
+        for each in kept_credentials(plan.proposal):
+            yield f"kept {each}; revoke it with `{each.revoke_command}`"
+
+    run_change(flags, propose, ask=None if with_records else _ask_to_delete, advise=advise)
 
 
 def _refuse_erasing_adopted_zone(proposal: Proposal) -> None:
@@ -332,15 +328,10 @@ def _ask_to_delete(plan: Plan) -> str:
         return ""
     can_keep = not deletion.keeps_records and deletion.can_keep_zone
     hint = "To leave the records at the provider, use --keep-records.\n" if can_keep else ""
-    return f"{hint}Delete {_describe_deleted(deletion)}?"
+    return f"{hint}Delete {deletion.extent}?"
 
 
-def _describe_deleted(deletion: Deletion) -> str:
-    if deletion.keeps_records or deletion.zone.spec.catalog:
-        return deletion.subject
-    return f"{deletion.subject} and {pluralize(len(deletion.records), 'record set')}"
-
-
+@writes
 def undelete_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
     """Cancel the deletion of a Zone that is still terminating, and bring back the records that were deleted with it.
 
@@ -359,11 +350,10 @@ def undelete_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
         # For a moment, the objects exist only in this process.
         return await with_backup(reader, proposal, zone)
 
-    proposal = run_change(flags, propose).proposal
-    detail = f"{proposal.effects[0].zone.domain} and {pluralize(len(proposal.changes), 'deleted record set')}"
-    flags.report(f"{'would restore' if flags.dry_run else 'restored'} zone {detail}")
+    run_change(flags, propose)
 
 
+@writes
 def enable_command(
     name: ZoneArgument, whole_class: WholeClassOption = False, force: ForceOption = False, *, flags: WriteFlags
 ) -> None:
@@ -371,6 +361,7 @@ def enable_command(
     _set_dnssec(name, flags, enabled=True, whole_class=whole_class, force=force)
 
 
+@writes
 def disable_command(
     name: ZoneArgument, whole_class: WholeClassOption = False, force: ForceOption = False, *, flags: WriteFlags
 ) -> None:
@@ -388,22 +379,15 @@ def _set_dnssec(name: str, flags: WriteFlags, *, enabled: bool, whole_class: boo
             [propose_settings([step]), Proposal([AwaitZone(zone, is_signed if enabled else is_disabling)])]
         )
 
-    def report_setting(plan: Plan, verb: str) -> None:
-        (step,) = plan.proposal.steps_of(EditClass)
-        flags.report(f"DNSSEC {verb} {'enabled' if enabled else 'disabled'} in ZoneClass {short_name(step.key)}")
+    async def advise(client: Client, plan: Plan, _result: Result) -> AsyncIterator[str]:
+        for step in plan.proposal.steps_of(AwaitZone) if flags.wait else ():
+            for line in _describe_dnssec(await fetch_zone(client, step.zone.key)):
+                yield line
 
-    async def report(client: Client, plan: Plan) -> None:
-        report_setting(plan, "is")
-        if flags.wait:
-            (step,) = plan.proposal.steps_of(AwaitZone)
-            _report_dnssec(await fetch_zone(client, step.zone.key), flags)
-
-    plan = run_change(flags, propose, then=report)
-    if flags.dry_run:
-        report_setting(plan, "would be")
+    run_change(flags, propose, advise=advise)
 
 
-def _report_dnssec(zone: StoredZone, flags: WriteFlags) -> None:
+def _describe_dnssec(zone: StoredZone) -> Iterator[str]:
     if status := dnssec_status(zone.manifest):
-        flags.report(f"DNSSEC phase {status['phase']}: {status['nextAction']}")
-        flags.report(f"follow it with `dns-api dnssec status {zone.key}`")
+        yield f"DNSSEC phase {status['phase']}: {status['nextAction']}"
+        yield f"follow it with `dns-api dnssec status {zone.key}`"

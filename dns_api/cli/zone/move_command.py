@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
 from typing import Annotated
 
 import typer
 
 from dns_api.cli.change import ask_always, run_change
+from dns_api.cli.result import writes
 from dns_api.cli.write_flags import WriteFlags
 from dns_api.cli.zone.arguments import ZoneArgument
 from dns_api.cli.zone.secondary_command import SecondaryFlags
 from dns_api.cli.zone.settings_command import format_delegation
 from dns_api.operations.change.proposal import Proposal
+from dns_api.operations.change.result import Result
+from dns_api.operations.change.review import Plan
 from dns_api.operations.move.proposals import propose_cancel, propose_finish, propose_start
 from dns_api.operations.move.report import MoveReport, report_move
+from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.read.objects import StoredZone
-from dns_api.operations.read.reader import CachingReader, Reader
+from dns_api.operations.read.reader import CachingReader, Reader, fetch_zone
 from dns_api.operations.read.store import get_zone
 from dns_api.operations.zones.cloud import with_cloud_account
 from dns_api.operations.zones.lifecycle import ZoneRequest, parse_provider
@@ -26,6 +30,7 @@ from lib.kube.client import Client
 from lib.zonemodel.hosted_zone import validate_server_group
 
 
+@writes
 def move_command(
     name: ZoneArgument,
     provider: Annotated[
@@ -82,9 +87,20 @@ def move_command(
         request = await with_cloud_account(reader.client, request)
         return await propose_start(reader, zone, request, erase=delete_records, is_preview=flags.dry_run)
 
-    plan = run_change(flags, propose, ask=ask_always)
-    if flags.wait and not flags.dry_run:
-        _show_status(str(plan.proposal.effects[-1].zone.key), flags)
+    async def advise(client: Client, plan: Plan, _result: Result) -> AsyncIterator[str | CommandError]:
+        if flags.wait:
+            zone = await fetch_zone(client, plan.proposal.effects[-1].zone.key)
+            report = await report_move(CachingReader(client, zone.key.namespace), zone)
+            for line in _format_report(report, f"dns-api zone move {zone.key}"):
+                yield line
+            if _has_problems(report):
+                yield CommandError("the move cannot go on yet", cli_fix=f"see `dns-api zone move {zone.key}`")
+
+    run_change(flags, propose, ask=ask_always, advise=advise)
+
+
+def _has_problems(report: MoveReport) -> bool:
+    return bool(report.problems) or (report.is_open and not report.is_ready)
 
 
 def _check_destination(zone_class: str | None, server_group: str | None, name_servers: list[str] | None) -> None:
@@ -108,8 +124,7 @@ def _show_status(name: str, flags: WriteFlags) -> None:
         command = f"dns-api zone move {zone.key}"
         for line in _format_report(report, command):
             flags.report(line)
-        is_unready = report.is_open and not report.is_ready
-        return 1 if report.problems or is_unready else 0
+        return int(_has_problems(report))
 
     flags.run(show)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated
@@ -10,22 +10,28 @@ from typing import Annotated
 import typer
 
 from dns_api.cli.change import run_change
-from dns_api.cli.connection import run_with_client
+from dns_api.cli.result import finish, writes
 from dns_api.cli.write_flags import ForceOption, WriteFlags
 from dns_api.cli.zone.arguments import ZoneArgument
 from dns_api.operations.change.proposal import Proposal
+from dns_api.operations.change.result import Deed, Result, done, join_results
 from dns_api.operations.change.review import Plan
 from dns_api.operations.change.waiting import with_progress
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
-from dns_api.operations.read.published import secondary_status
-from dns_api.operations.read.reader import Reader, fetch_zone
+from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import find_owner, get_zone
 from dns_api.operations.zones.connection import change_connection, uses_own_server
-from dns_api.operations.zones.secondary import only_primary, request_retransfer, set_primaries, wait_for_transfer
+from dns_api.operations.zones.secondary import (
+    describe_primaries,
+    describe_retransfer,
+    follow_transfer,
+    only_primary,
+    request_retransfer,
+    set_primaries,
+)
 from dns_api.operations.zones.tsig import parse_primary_key
 from lib.base.files import read_key_text
-from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.objects import Manifest
 
@@ -57,71 +63,63 @@ class SecondaryFlags:
         return None if self.tsig_keys is None else read_key_text(self.tsig_keys)
 
 
-async def report_transfer(client: Client, zone: StoredZone, flags: WriteFlags) -> None:
-    """Wait until a secondary zone is served, and say what is served. Raises CommandError if the transfer fails."""
-    await with_progress(wait_for_transfer(client, zone, flags.timeout_s))
-    flags.report(describe_transfer(await fetch_zone(client, zone.key)))
-
-
-def describe_transfer(zone: StoredZone) -> str:
-    status = secondary_status(zone)
-    content = pluralize(status["recordSets"], "record set")
-    return f"zone {zone.domain} is served as a secondary of {status['primary']}: serial {status['serial']}, {content}"
+async def _follow(client: Client, zone: Manifest, deeds: Sequence[Deed], flags: WriteFlags) -> Result:
+    if flags.dry_run:
+        return done(deeds, is_dry_run=True)
+    return await with_progress(follow_transfer(client, zone, deeds, flags.timeout_s if flags.wait else None))
 
 
 def change_source(names: Sequence[str], source: SecondaryFlags, flags: WriteFlags, *, force: bool) -> None:
     """Carry out `zone set --primary` and `--tsig-keys`. No answer changes until a transfer succeeds, so it does not ask."""
-    connection, key_text = flags.connect(), source.read_key()
+    key_text, changed = source.read_key(), list[Manifest]()
 
     async def set_source(client: Client, zone: StoredZone, *, dry_run: bool) -> Manifest:
         return await set_primaries(client, zone, source.primary or (), key_text, dry_run=dry_run)
 
-    async def reconnect(client: Client, zone: StoredZone, *, dry_run: bool) -> str:
+    async def reconnect(client: Client, zone: StoredZone, *, dry_run: bool) -> list[Deed]:
         address = only_primary(source.primary) if source.primary else None
         key = None if key_text is None else parse_primary_key(key_text)
         return await change_connection(client, zone, address, key, dry_run=dry_run)
 
-    async def change(client: Client) -> None:
-        zones = [await get_zone(client, each, connection.namespace) for each in names]
+    async def change(client: Client, namespace: str) -> Result:
+        zones = [await get_zone(client, each, namespace) for each in names]
         for zone in zones:
             flags.require_namespace(zone.manifest, f"zone {zone.domain}")
             if owner := find_owner(zone.manifest):
                 owner.require_editable(f"zone {zone.domain}", force or flags.dry_run)
             await (reconnect if uses_own_server(zone) else set_source)(client, zone, dry_run=True)
+        results = []
         for zone in filter(uses_own_server, zones):
-            server = await reconnect(client, zone, dry_run=flags.dry_run)
-            flags.report(f"changes to {zone.domain} {'would be' if flags.dry_run else 'are'} sent to {server}")
-        changed = [await set_source(client, each, dry_run=flags.dry_run) for each in zones if not uses_own_server(each)]
-        for zone in map(StoredZone.parse, changed):
-            verb = "would be" if flags.dry_run else "is"
-            primaries = ", ".join(zone.primaries)
-            flags.report(f"zone {zone.domain} {verb} transferred from {primaries}")
-            if flags.wait and not flags.dry_run:
-                await report_transfer(client, zone, flags)
-        flags.print_manifests(changed)
+            deeds = await reconnect(client, zone, dry_run=flags.dry_run)
+            results.append(done(deeds, is_dry_run=flags.dry_run, follows_later=True))
+        secondaries = [each for each in zones if not uses_own_server(each)]
+        changed.extend([await set_source(client, each, dry_run=flags.dry_run) for each in secondaries])
+        for zone, stored in zip(secondaries, changed, strict=True):
+            results.append(await _follow(client, stored, describe_primaries(zone, stored), flags))
+        return join_results(results)
 
-    run_with_client(connection, change)
+    finish(flags.write(change), flags.output, manifests=changed)
 
 
+@writes
 def retransfer_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
     """Transfer a secondary zone again, even if the primary's serial is the same or lower.
 
     The current copy is served until the transfer has succeeded.
     """
 
-    async def retransfer(client: Client, namespace: str) -> None:
+    changed: list[Manifest] = []
+
+    async def retransfer(client: Client, namespace: str) -> Result:
         zone = await get_zone(client, name, namespace)
-        domain = zone.domain
-        flags.require_namespace(zone.manifest, f"zone {domain}")
-        changed = await request_retransfer(client, zone, dry_run=flags.dry_run)
-        flags.report(f"{'would request' if flags.dry_run else 'requested'} a full transfer of {domain}")
-        if flags.wait and not flags.dry_run:
-            await report_transfer(client, StoredZone.parse(changed), flags)
-        flags.print_manifests([changed])
+        flags.require_namespace(zone.manifest, f"zone {zone.domain}")
+        changed.append(await request_retransfer(client, zone, dry_run=flags.dry_run))
+        return await _follow(client, changed[0], describe_retransfer(zone), flags)
 
-    flags.run(retransfer)
+    finish(flags.write(retransfer), flags.output, manifests=changed)
 
 
+@writes
 def convert_command(
     name: ZoneArgument,
     accept_losses: Annotated[
@@ -156,9 +154,8 @@ def convert_command(
     def ask(plan: Plan) -> str:
         return "Convert this copy anyway?" if may_be_outdated(plan.proposal) else ""
 
-    proposal = run_change(flags, propose, ask=ask).proposal
-    zone = proposal.effects[0].zone
-    verb = "would convert" if flags.dry_run else "converted"
-    flags.report(f"{verb} {zone.domain} to a primary zone with {pluralize(len(proposal.manifests), 'record set')}")
-    if not flags.dry_run:
-        flags.report(f"to change its name servers, run `dns-api zone set {zone.key} --name-server NAME`")
+    async def advise(_client: Client, plan: Plan, _result: Result) -> AsyncIterator[str]:
+        zone = plan.proposal.effects[0].zone
+        yield f"to change its name servers, run `dns-api zone set {zone.key} --name-server NAME`"
+
+    run_change(flags, propose, ask=ask, advise=advise)

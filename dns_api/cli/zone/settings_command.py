@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Sequence
 from dataclasses import dataclass, fields
 from functools import partial
 from typing import Annotated, Any, Final
@@ -13,11 +13,13 @@ from dns_api.cli.change import ask_always, run_change
 from dns_api.cli.connection import SystemNamespaceOption
 from dns_api.cli.flags import OutputFormat, print_data
 from dns_api.cli.record.faults import warn_about_controllers, warn_about_faults
+from dns_api.cli.result import writes
 from dns_api.cli.write_flags import CommonFlags, ForceOption, WriteFlags
 from dns_api.cli.zone.arguments import ZONE_HELP, ReachableFromOption, WholeClassOption, ZoneArgument
 from dns_api.cli.zone.secondary_command import SecondaryFlags, change_source
 from dns_api.cli.zone.views_command import source_rows
 from dns_api.operations.change.proposal import Proposal, join_proposals
+from dns_api.operations.change.result import Result, Status
 from dns_api.operations.change.review import Plan
 from dns_api.operations.change.steps import PatchZone
 from dns_api.operations.diagnose.health import read_health
@@ -268,6 +270,7 @@ class SettingFlags:
         return edits
 
 
+@writes
 def set_command(
     names: Annotated[list[str], typer.Argument(metavar="ZONE", help=ZONE_HELP)],
     settings: SettingFlags,
@@ -363,8 +366,8 @@ def set_command(
             require_allowed(step, whole_class=whole_class, force=is_forced)
         return propose_settings(steps, system_namespace)
 
-    report = partial(_report_class, settings.edits) if changes_class else _report_patches
-    run_change(flags, propose, ask=ask_always, then=partial(report, flags))
+    advise = partial(_advise_on_name_servers, settings.edits) if changes_class else _describe_delegations
+    run_change(flags, propose, ask=ask_always, advise=advise)
 
 
 async def _find_zones(reader: Reader, names: Sequence[str], flags: WriteFlags) -> list[StoredZone]:
@@ -376,12 +379,10 @@ async def _find_zones(reader: Reader, names: Sequence[str], flags: WriteFlags) -
     return list(zones.values())
 
 
-async def _report_patches(flags: WriteFlags, client: Client, plan: Plan) -> None:
-    delegated = [each.zone for each in plan.proposal.steps_of(PatchZone) if each.until and flags.wait]
-    for zone in delegated:
-        flags.report(describe_delegation(await fetch_zone(client, zone.key)))
-    if not delegated:
-        flags.report("the settings are saved; the records follow within a few seconds")
+async def _describe_delegations(client: Client, plan: Plan, result: Result) -> AsyncIterator[str]:
+    for step in plan.proposal.steps_of(PatchZone):
+        if step.until and result.status is not Status.PENDING:
+            yield describe_delegation(await fetch_zone(client, step.zone.key))
 
 
 def _list_mode(edits: Edits, *, add: bool, remove: bool) -> ListMode:
@@ -403,15 +404,14 @@ def require_allowed(step: EditClass, *, whole_class: bool, force: bool) -> None:
         raise CommandError(f"ZoneClass {step.key} also applies to {step.others}; to change them all, add --whole-class")
 
 
-async def _report_class(edits: Edits, flags: WriteFlags, client: Client, plan: Plan) -> None:
-    flags.report(f"the settings are {'in effect' if flags.wait else 'saved'}")
+async def _advise_on_name_servers(edits: Edits, client: Client, plan: Plan, _result: Result) -> AsyncIterator[str]:
     if NAME_SERVERS.name not in edits:
         return
     headers = (each for step in plan.proposal.steps_of(EditClass) for each in step.zones)
     for zone in (each.zone for each in headers if each.is_requested and each.rows):
         if has_automatic_delegation(zone):
-            flags.report(f"the delegation of {zone.domain} follows automatically")
+            yield f"the delegation of {zone.domain} follows automatically"
             continue
         records = await list_records(client, [zone], zone.key.namespace)
         for line in format_delegation(build_delegation(zone, await read_apex_records(client, zone, records), records)):
-            flags.report(line)
+            yield line

@@ -9,13 +9,14 @@ import typer
 
 from dns_api.cli.change import run_change
 from dns_api.cli.flags import OutputFormat
+from dns_api.cli.result import writes
 from dns_api.cli.write_flags import ForceOption, WriteFlags
 from dns_api.cli.zone.arguments import ZoneArgument
 from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.review import Plan
 from dns_api.operations.change.steps import PatchZone
 from dns_api.operations.change.waiting import unless_blocked
-from dns_api.operations.output.notices import warn
+from dns_api.operations.output.errors import CommandError, LeftoverError
 from dns_api.operations.output.table import TableWriter
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader
@@ -42,6 +43,7 @@ def _list_option(metavar: str, help_text: str) -> Any:
     return typer.Option(metavar=f"{metavar}|{NONE}", help=f"{help_text} Repeatable.")
 
 
+@writes
 def sources_command(
     name: ZoneArgument,
     select: Annotated[list[str] | None, _list_option("SELECTOR", "Sources to publish.")] = None,
@@ -82,26 +84,23 @@ def sources_command(
     given = zip(SOURCE_FIELDS, lists, strict=True)
     edits = {field: texts for field, texts in given if texts}
 
-    def report(zone: StoredZone) -> None:
-        if flags.output is OutputFormat.TABLE:
-            typer.echo("\n".join(TableWriter().format_rows(source_rows(zone))))
-
     async def show(client: Client, namespace: str) -> None:
         zone = await get_zone(client, name, namespace)
-        report(zone)
+        if flags.output is OutputFormat.TABLE:
+            typer.echo("\n".join(TableWriter().format_rows(source_rows(zone))))
         flags.print_manifests([zone.manifest])
 
     async def propose(reader: Reader) -> Proposal:
         zone = await get_zone(reader.client, name, reader.namespace)
         step = await _patch(reader.client, zone, build_sources_patch(zone, edits), force, flags)
-        return await propose_sources(reader, step)
+        proposal = await propose_sources(reader, step)
+        return replace(proposal, notes=[*proposal.notes, *TableWriter().format_rows(source_rows(step.result))])
 
     def ask(plan: Plan) -> str:
         return "Save the settings and delete these records?" if plan.proposal.steps_of(ConfirmRemoval) else ""
 
     if edits:
-        (step,) = run_change(flags, propose, ask=ask).proposal.steps_of(PatchZone)
-        report(step.result)
+        run_change(flags, propose, ask=ask)
     else:
         flags.run(show)
 
@@ -114,6 +113,7 @@ def source_rows(zone: StoredZone) -> list[tuple[str, str]]:
     return [(_LABELS[field], text) for field, entries in texts.items() for text in entries]
 
 
+@writes
 def include_command(
     name: ZoneArgument,
     other: Annotated[str, typer.Argument(metavar=f"OTHER|{NONE}", help="Zone with the same namespace and domain.")],
@@ -129,17 +129,17 @@ def include_command(
     async def propose(reader: Reader) -> Proposal:
         zone = await get_zone(reader.client, name, reader.namespace)
         patch = await build_include_patch(reader.client, zone, None if other == NONE else other)
-        return Proposal([replace(await _patch(reader.client, zone, patch, force, flags), until=_wait_for_copies)])
+        step = await _patch(reader.client, zone, patch, force, flags)
+        step = step.showing("Included Zone", lambda each: each.included_name or NONE)
+        return Proposal([replace(step, until=_wait_for_copies)])
 
-    (step,) = run_change(flags, propose).proposal.steps_of(PatchZone)
-    verb = "would include" if flags.dry_run else "includes"
-    flags.report(f"Zone {step.zone.key} {verb} {'no other Zone' if other == NONE else f'Zone {other}'}")
+    run_change(flags, propose)
 
 
 async def _wait_for_copies(client: Client, zone: StoredZone, timeout_s: float) -> list[str]:
-    """Wait for the included records. Those that are left out do not fail the command."""
-    for problem in await unless_blocked(client, zone, wait_for_included_records(client, zone, timeout_s), timeout_s):
-        warn(problem)
+    """Wait for the included records. Those that are left out become the leftovers of the result."""
+    if problems := await unless_blocked(client, zone, wait_for_included_records(client, zone, timeout_s), timeout_s):
+        raise LeftoverError(list(map(CommandError, problems)))
     return []
 
 

@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 
 from controllers.api.group import ENDPOINT_SLICES, SECRETS
 from controllers.probe.address import Address
+from dns_api.operations.change.result import Deed, Result, Verb, done
 from dns_api.operations.diagnose.doctor.rbac import DEPLOYMENTS
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.conditions import WaitState
@@ -191,3 +192,8 @@ async def revoke_credential(client: Client, server: NameServerInfo, namespace: s
     await client.delete(SECRETS, namespace=namespace, name=secret_key(server.name).name)
     with suppress(NotFound):
         await client.delete(ENDPOINT_SLICES, namespace=namespace, name=registration_name(server.name, server.group))
+
+
+def describe_revocation(name: str) -> Result:
+    """Return the result of `revoke_credential`."""
+    return done([Deed(Verb.REVOKE, f"the credential of {name}")], notes=["It serves its last data until you stop it."])

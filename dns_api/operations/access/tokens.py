@@ -10,6 +10,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from controllers.api.group import NAMESPACES, SECRETS
+from dns_api.operations.change.result import Deed, Result, Verb, done
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.installation import trusted_authorities
@@ -178,8 +179,11 @@ async def _find_api_url(client: Client, api: str, ca_pem: str, notes: list[str])
     return client.url
 
 
-async def revoke_token(client: Client, name: str) -> None:
+async def revoke_token(client: Client, name: str, *, missing_ok: bool = False) -> Result:
     """Delete a token, which ends its watches and console logins. Raises CommandError or KubeError."""
     if not any(each.name == name for each in await list_tokens(client)):
+        if missing_ok:
+            return done([])
         raise CommandError(f"there is no token named {name}", cli_fix="see `dns-api token list`")
     await client.delete(SECRETS, **secret_key(name)._asdict())
+    return done([Deed(Verb.REVOKE, name)], notes=["Its records are kept."])

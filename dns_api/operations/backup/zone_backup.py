@@ -20,6 +20,7 @@ from dns_api.operations.backup.items import is_being_deleted, items_of, owner_of
 from dns_api.operations.change.builder import DEDICATED_ANNOTATION
 from dns_api.operations.change.proposal import Effect, Proposal, Step, WriteContext
 from dns_api.operations.change.records import Change
+from dns_api.operations.change.result import Deed
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.manifests import without
 from dns_api.operations.read.objects import StoredZone, select_active_units
@@ -47,6 +48,9 @@ class SaveBackup(Step):
     """The user's own namespace."""
     file: Path
     erasure: Erasure
+
+    def deeds(self) -> Sequence[Deed]:
+        return ()
 
     def effects(self) -> Sequence[Effect]:
         return ()

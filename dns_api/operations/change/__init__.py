@@ -2,4 +2,5 @@
 
 Read `proposal.py` first, for what an operation asks for, and then `review.py`. A review runs `checks.py` on the effects
 that `predict/` has computed. `steps.py` does the writes, and `waiting.py` waits until they are served.
+`outcome.py` carries out a plan, and returns the `Result` of `result.py`, from which every front end reports.
 """

@@ -186,7 +186,7 @@ async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
         after = ZoneAfterChanges(await evidence.read_records(effect.zone), effect.changes)
         for record, occlusion in after.written_but_hidden(await _read_children(evidence, effect)):
             text = f"{record} is not served, because it is {occlusion}; add it to the zone that answers for it"
-            yield Concern(text, Severity.HIDDEN)
+            yield Concern(text, Severity.HIDDEN, hidden=record.key)
         if hidden := after.newly_hidden():
             yield Concern(f"this change hides {format_list(hidden, _MAX_LISTED)}", Severity.OUTAGE)
 

@@ -24,9 +24,11 @@ class Severity(Enum):
 class Concern:
     """One warning or rejection from the review of a change.
 
-    If the concern is that a controller would reject a RecordSet, `rejected` is the key of that RecordSet.
+    If the concern is that a controller would reject a RecordSet, `rejected` is the key of that RecordSet. Likewise,
+    `hidden` is the key of a RecordSet that will not be served.
     """
 
     text: str
     severity: Severity = Severity.WARNING
     rejected: ObjectKey | None = None
+    hidden: ObjectKey | None = None

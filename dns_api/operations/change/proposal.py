@@ -15,6 +15,7 @@ from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_tree import Servers
 from dns_api.operations.change.diff import Section
 from dns_api.operations.change.records import Change
+from dns_api.operations.change.result import Deed
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.objects import StoredZone
@@ -86,6 +87,25 @@ class Step(ABC):
         """Whether the step has nothing to do, because the objects are already in the requested state."""
         return False
 
+    @property
+    def follows_later(self) -> bool:
+        """Whether DNS follows the step's writes at a time that `write` cannot wait for. The result is then pending."""
+        return False
+
+    @property
+    def is_undoable(self) -> bool:
+        """Whether the history of a zone can take back what the step does to that zone."""
+        return False
+
+    @property
+    def shortfall(self) -> CommandError | None:
+        """The error to report after the writes, if the step is known to do only a part of its job."""
+        return None
+
+    @abstractmethod
+    def deeds(self) -> Sequence[Deed]:
+        """Return what the step changes, for the result. Return nothing if it changes nothing, or only prepares."""
+
     @abstractmethod
     def effects(self) -> Sequence[Effect]:
         """Return what the step does to each zone."""
@@ -137,6 +157,7 @@ class Proposal:
         changing_notes: Those of `notes` that change by themselves, such as an age. A confirmation does not cover them.
         delay_s: How long the change is known to need before it takes effect, because records must first expire from
             resolvers' caches.
+        is_entered: Whether the user has typed the records, and so expects DNS to answer with them.
         action_prefix: Hexadecimal digits for the start of the action's ID, by which the history can recognize it.
     """
 
@@ -149,6 +170,7 @@ class Proposal:
     scope: str = ""
     changing_notes: Sequence[str] = ()
     delay_s: int = 0
+    is_entered: bool = False
     action_prefix: str = ""
 
     @property

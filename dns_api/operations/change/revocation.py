@@ -11,6 +11,7 @@ from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key
 from dns_api.operations.change.checks import describe_override
 from dns_api.operations.change.proposal import Effect, Step, WriteContext
 from dns_api.operations.change.records import Change
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.output.notices import warn
 from dns_api.operations.read.credentials import Credential, list_parts
 from dns_api.operations.read.objects import parse_each, parse_required
@@ -65,6 +66,9 @@ class Revocation(Step):
     @property
     def is_empty(self) -> bool:
         return not self.credentials
+
+    def deeds(self) -> Sequence[Deed]:
+        return [Deed(Verb.REVOKE, str(each)) for each in self.credentials]
 
     def effects(self) -> Sequence[Effect]:
         return ()

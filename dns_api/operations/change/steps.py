@@ -11,6 +11,7 @@ from typing import Final
 from controllers.api.group import ZONES
 from dns_api.operations.change.diff import Row, Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
+from dns_api.operations.change.record_edit import describe_changes
 from dns_api.operations.change.records import (
     REPLACEMENT_TIMEOUT_S,
     Change,
@@ -18,6 +19,7 @@ from dns_api.operations.change.records import (
     check_changes,
     wait_for_changes,
 )
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import as_wait, wait_for_all, wait_unless_blocked
 from dns_api.operations.output.errors import StalePlanError
 from dns_api.operations.output.notices import warn
@@ -55,6 +57,13 @@ class WriteRecords(Step):
     @property
     def is_empty(self) -> bool:
         return not self.changes
+
+    @property
+    def is_undoable(self) -> bool:
+        return True
+
+    def deeds(self) -> Sequence[Deed]:
+        return describe_changes(self.changes)
 
     def effects(self) -> Sequence[Effect]:
         return self.edits
@@ -99,7 +108,8 @@ class WriteRecords(Step):
 
 def propose_edit(zone: StoredZone, changes: Sequence[Change], manager: str) -> Proposal:
     """Return a proposal that writes the changes which a `ZoneEditor` has built for one zone."""
-    return Proposal([WriteRecords([Effect(zone, changes)], manager, discards_rejected=len(changes) == 1)])
+    step = WriteRecords([Effect(zone, changes)], manager, discards_rejected=len(changes) == 1)
+    return Proposal([step], is_entered=True)
 
 
 def split_phases(writes: Sequence[Change]) -> tuple[list[Change], list[Change]]:
@@ -164,7 +174,18 @@ class PatchZone(Step):
 
     @property
     def is_empty(self) -> bool:
-        return self.zone.spec.declared == self.result.spec.declared and self.until is None
+        return not self._changes_spec and self.until is None
+
+    @property
+    def _changes_spec(self) -> bool:
+        return self.zone.spec.declared != self.result.spec.declared
+
+    @property
+    def follows_later(self) -> bool:
+        return self._changes_spec and self.until is None
+
+    def deeds(self) -> Sequence[Deed]:
+        return [Deed(Verb.SAVE, f"the settings of {self.zone.domain}")] if self._changes_spec else []
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone)]
@@ -214,6 +235,9 @@ class AwaitZone(Step):
     zone: StoredZone
     check: Callable[[Manifest | None], WaitState]
     is_declared: bool = False
+
+    def deeds(self) -> Sequence[Deed]:
+        return ()
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone)]

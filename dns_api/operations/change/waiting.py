@@ -11,14 +11,14 @@ from controllers.api.group import ZONES
 from controllers.api.zone import BlockCause
 from dns_api.operations.change.proposal import Wait
 from dns_api.operations.change.records import MAX_CONCURRENT_WRITES, Change, discard_rejected, wait_for_changes
-from dns_api.operations.output.errors import CommandError, NotInEffectError
+from dns_api.operations.output.errors import CommandError, NotInEffectError, RefusedError
 from dns_api.operations.output.notices import inform
 from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.conditions import WaitState
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import fetch_zone
 from dns_api.operations.read.store import blocks_record_changes, guard_message
-from dns_api.operations.read.waiting import wait_for
+from dns_api.operations.read.waiting import Refusal, wait_for
 from lib.base.ratelimit import map_concurrently
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, NotFound
@@ -42,7 +42,12 @@ def wait_error(problems: Sequence[str], *, discarded: bool = False) -> CommandEr
     if discarded:
         return CommandError("\n  ".join(["the change was rejected", *problems]))
     summary = "the change is saved but has not taken effect; see `dns-api doctor`"
-    return NotInEffectError("\n  ".join([summary, *problems]))
+    return unmet_error("\n  ".join([summary, *problems]), problems)
+
+
+def unmet_error(message: str, problems: Sequence[str]) -> NotInEffectError:
+    """Return the error for the `problems` from `wait_for`, which tells a rejection from a delay."""
+    return RefusedError(message) if any(isinstance(each, Refusal) for each in problems) else NotInEffectError(message)
 
 
 def as_wait(find_problems: Callable[[float], Awaitable[list[str]]]) -> Wait:
@@ -72,9 +77,17 @@ async def wait_for_all(waits: Sequence[Callable[[], Awaitable[None]]]) -> None:
         return None
 
     errors = [each for each in await map_concurrently(attempt, waits, MAX_CONCURRENT_WRITES) if each]
+    if len(errors) == 1:
+        raise errors[0]
     if errors:
-        is_pending = all(isinstance(each, NotInEffectError) for each in errors)
-        raise (NotInEffectError if is_pending else CommandError)("\n".join(map(str, errors)))
+        message = "\n".join(map(str, errors))
+        if not all(isinstance(each, NotInEffectError) for each in errors):
+            raise CommandError(message)
+        raise (
+            RefusedError(message)
+            if any(isinstance(each, RefusedError) for each in errors)
+            else NotInEffectError(message)
+        )
 
 
 async def wait_unless_blocked(

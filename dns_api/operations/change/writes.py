@@ -20,6 +20,7 @@ from dns_api.operations.change.concern import Concern
 from dns_api.operations.change.manifests import Write
 from dns_api.operations.change.predict.result import Prediction
 from dns_api.operations.change.proposal import Effect, Fate
+from dns_api.operations.change.record_edit import RecordEdit
 from dns_api.operations.change.records import Change
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.credentials import list_credentials
@@ -68,15 +69,31 @@ async def check_deletions(
     reader: Reader, record_sets: Collection[ObjectKey], zones: Collection[ObjectKey]
 ) -> list[Concern]:
     """Run the checks on the deletion of these RecordSets and Zones, before the objects are deleted."""
+    return await check_writes(reader, await read_deletions(reader, record_sets, zones), Prediction())
+
+
+async def read_deletions(
+    reader: Reader, record_sets: Collection[ObjectKey], zones: Collection[ObjectKey] = ()
+) -> list[Write]:
+    """Return the writes that would delete these objects, as far as they exist and can be read."""
     writes: list[Write] = []
     for ref, keys in ((RECORD_SETS, record_sets), (ZONES, zones)):
         namespaces = sorted({key.namespace for key in keys})
         try:
             listed = await reader.list_visible(ref, *namespaces, where=named(key.name for key in keys))
         except KubeError:
-            return []  # Skip the checks. If the API server is down, the deletion itself reports that.
+            return []  # If the API server is down, the deletion itself reports that.
         writes += (Write(ref, each, None) for each in listed if ObjectKey.parse(each) in keys)
-    return await check_writes(reader, writes, Prediction())
+    return writes
+
+
+async def list_record_edits(reader: Reader, writes: Sequence[Write], status: str) -> list[RecordEdit]:
+    """Return the rows of a result for the RecordSets among `writes`. Without its Zone, a RecordSet has no full name."""
+    try:
+        effects = await _read_effects(reader, writes)
+    except (KubeError, CommandError, ValueError, KeyError):
+        return []
+    return [RecordEdit(effect.zone, each, status) for effect in effects for each in effect.changes]
 
 
 class _ReaderBeforeWrites(CachingReader):

@@ -17,7 +17,9 @@ from dns_api.operations.change.builder import Apex, ImportTarget, ZoneImportErro
 from dns_api.operations.change.diff import Row, Section, compare_lines, compare_remarks
 from dns_api.operations.change.manifests import FIELD_MANAGER
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
+from dns_api.operations.change.record_edit import describe_changes
 from dns_api.operations.change.records import Change, apply_changes, check_changes, find_overridden_copies, is_served
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import wait_error, wait_unless_blocked
 from dns_api.operations.diagnose.comparison import Comparison
 from dns_api.operations.diagnose.verify import VerifyRequest, relies_on_delegation, verify_zone
@@ -97,6 +99,9 @@ class PatchHeader(Step):
     def is_empty(self) -> bool:
         return not self.parameters
 
+    def deeds(self) -> Sequence[Deed]:
+        return [Deed(Verb.SAVE, f"the SOA and NS settings of {self.zone.domain}")] if self.parameters else []
+
     def effects(self) -> Sequence[Effect]:
         return ()
 
@@ -133,6 +138,13 @@ class ImportRecords(Step):
     @property
     def is_empty(self) -> bool:
         return not self.records.changes
+
+    @property
+    def is_undoable(self) -> bool:
+        return True
+
+    def deeds(self) -> Sequence[Deed]:
+        return describe_changes(self.records.changes)
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, self.records.changes, is_chosen=self.is_chosen)]
@@ -266,6 +278,11 @@ async def propose_import(
         holder = held.owner.name if held and held.owner else "a source"
         notes.append(f"Fallback: {record} is served once {holder} no longer publishes that name")
     return ProposedImport(Proposal(steps, title, notes, is_linted=True), zone, result, len(deferred), planned.pruned)
+
+
+def list_leftovers(result: ZoneImport) -> list[CommandError]:
+    """Return an error for each record set of the source that an import skips."""
+    return [CommandError(f"{each.name} {each.type}: {each.reason}; {each.detail}") for each in result.skipped]
 
 
 def _cloud_zone_id(source: SourceZone, request: ZoneRequest, options: ImportOptions) -> str | None:

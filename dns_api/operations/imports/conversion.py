@@ -20,6 +20,7 @@ from dns_api.operations.change.diff import Row, compare_changes, compare_lines
 from dns_api.operations.change.manifests import FIELD_MANAGER
 from dns_api.operations.change.proposal import Effect, Proposal, Step, WriteContext
 from dns_api.operations.change.records import Change, apply_changes, check_changes, is_served
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import wait_error
 from dns_api.operations.imports.apply import ImportRecords, PatchHeader, import_target
 from dns_api.operations.imports.convergence import Convergence, format_glue, format_header, plan_records
@@ -54,6 +55,10 @@ _SIGNED: Final = (
 class StageRecords(ImportRecords):
     """Write the copy's records as RecordSets, and wait until the provider has them all."""
 
+    @property
+    def is_undoable(self) -> bool:
+        return False
+
     def manifests(self) -> Sequence[Manifest]:
         written = [each.record for each in self.records.changes]
         return [each.manifest for each in (*written, *self.records.unchanged)]
@@ -82,6 +87,9 @@ class CheckCopy(Step):
     copy: ZoneData
     problem: str
 
+    def deeds(self) -> Sequence[Deed]:
+        return ()
+
     def effects(self) -> Sequence[Effect]:
         return ()
 
@@ -108,6 +116,9 @@ class BecomePrimary(Step):
 
     zone: StoredZone
     has_losses: bool
+
+    def deeds(self) -> Sequence[Deed]:
+        return [Deed(Verb.CONVERT, f"{self.zone.domain} to a primary zone")]
 
     def effects(self) -> Sequence[Effect]:
         return ()

@@ -11,8 +11,9 @@ from controllers.api.move import MovePhase, MoveStep
 from dns_api.operations.change.diff import Section
 from dns_api.operations.change.proposal import Effect, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.steps import PatchZone
-from dns_api.operations.output.errors import NotInEffectError
+from dns_api.operations.change.waiting import unmet_error
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import inform
 from dns_api.operations.read.conditions import ConditionGoal, WaitState
@@ -23,7 +24,7 @@ from dns_api.operations.read.waiting import wait_for
 from dns_api.operations.zones.connection import Connection, store_connection
 from dns_api.operations.zones.lifecycle import delete_unused_classes
 from lib.kube.client import Client
-from lib.kube.objects import Manifest
+from lib.kube.objects import Manifest, ObjectKey
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +34,9 @@ class CreateClass(Step):
     zone: StoredZone
     zone_class: Manifest | None
     connection: Connection | None
+
+    def deeds(self) -> Sequence[Deed]:
+        return [Deed(Verb.CREATE, f"ZoneClass {ObjectKey.parse(each)}") for each in self.manifests()]
 
     def effects(self) -> Sequence[Effect]:
         return ()
@@ -61,6 +65,11 @@ class DeclareMove(Step):
 
     patch: PatchZone
     goal: MoveStep
+
+    def deeds(self) -> Sequence[Deed]:
+        goals = {MoveStep.PREPARE: "start", MoveStep.CANCEL: "cancellation"}
+        subject = f"the {goals.get(self.goal, 'end')} of the move of {self.patch.zone.domain}"
+        return [] if self.patch.is_empty else [Deed(Verb.REQUEST, subject)]
 
     def effects(self) -> Sequence[Effect]:
         return self.patch.effects()
@@ -95,8 +104,8 @@ class DeclareMove(Step):
 
         zone = self.patch.zone
         if problems := await wait_for(client, ZONES, [zone.manifest], check, timeout_s):
-            raise NotInEffectError(
-                f"the request is saved; follow it with `dns-api zone move {zone.key}`\n  {problems[0]}"
+            raise unmet_error(
+                f"the request is saved; follow it with `dns-api zone move {zone.key}`\n  {problems[0]}", problems
             )
         # A tool that manages the Zone has its classes too, and would create them again.
         if self.goal is not MoveStep.PREPARE and find_owner(zone.manifest) is None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from lib.kube.errors import Conflict, Forbidden, KubeError, NotFound, StatusCause
@@ -40,6 +40,18 @@ class StalePlanError(CommandError):
 
 class NotInEffectError(CommandError):
     """A change is saved, but has not taken effect yet."""
+
+
+class RefusedError(NotInEffectError):
+    """A change is saved, but a controller or provider has refused it. Waiting longer will not help."""
+
+
+class LeftoverError(CommandError):
+    """A change has taken effect, except for `leftovers` that could not be known before it was made."""
+
+    def __init__(self, leftovers: Sequence[CommandError]) -> None:
+        super().__init__("\n".join(map(str, leftovers)))
+        self.leftovers = leftovers
 
 
 def format_api_error(error: KubeError) -> Iterator[str]:

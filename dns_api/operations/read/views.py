@@ -12,7 +12,7 @@ from controllers.api.group import NAMESPACES, ZONES
 from controllers.api.server_group import group_in
 from controllers.api.zone import Zone, parse_zone
 from dns_api.operations.input.values import InputError
-from dns_api.operations.output.errors import CommandError
+from dns_api.operations.output.errors import NotInEffectError
 from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader, fetch_zones
@@ -60,7 +60,7 @@ async def wait_for_included_records(client: Client, zone: StoredZone, timeout_s:
                 await asyncio.sleep(POLL_INTERVAL_S)
             return problems
     describe = f"dns-api describe zone {zone.key.name} -n {zone.key.namespace}"
-    raise CommandError(f"the change is saved but has not taken effect; see `{describe}`")
+    raise NotInEffectError(f"the change is saved but has not taken effect; see `{describe}`")
 
 
 async def _check_included_records(client: Client, manifest: Manifest) -> list[str] | None:

@@ -19,6 +19,12 @@ from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 from lib.kube.watch import WatchScope, list_and_watch
 
 
+class Refusal(str):
+    """The message about an object that will never reach its goal, as opposed to one that has not reached it yet."""
+
+    __slots__ = ()
+
+
 async def wait_for(
     client: Client,
     ref: ResourceRef,
@@ -61,7 +67,8 @@ async def wait_for(
     with suppress(TimeoutError):
         async with asyncio.timeout(timeout_s):
             await asyncio.gather(*map(watch, {key.namespace for key in uids}))
-    return [f"{ref.kind} {short_name(key)}: {state.message}" for key, state in states.items() if not state.reached]
+    unmet = {f"{ref.kind} {short_name(key)}: {each.message}": each for key, each in states.items() if not each.reached}
+    return [Refusal(message) if state.terminal else message for message, state in unmet.items()]
 
 
 def _select_zone(ref: ResourceRef, objects: Sequence[Manifest]) -> str | None:

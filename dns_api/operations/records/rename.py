@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from controllers.api.condition import Reason
 from controllers.api.group import RECORD_SETS
 from dns_api.operations.change.proposal import Effect, Proposal, Wait, WriteContext
 from dns_api.operations.change.records import Change, apply_changes, is_served
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.steps import WriteRecords
 from dns_api.operations.change.waiting import unless_blocked
 from dns_api.operations.output.errors import CommandError, NotInEffectError
@@ -33,6 +35,9 @@ class RenameRecord(WriteRecords):
     zone: StoredZone
     old: Record
     new: Record
+
+    def deeds(self) -> Sequence[Deed]:
+        return [Deed(Verb.RENAME, f"{self.old} to {self.new.fqdn}")]
 
     async def write(self, context: WriteContext) -> Wait:
         """Raise UnfinishedRenameError if both RecordSets remain. After any other error, only the old one exists."""
@@ -83,4 +88,4 @@ def propose_rename(zone: StoredZone, old: Record, new: Record, manager: str) -> 
         raise CommandError(f"{old} cannot be renamed, because it is managed by {old.owner.name}", old.owner.hint)
     note = f"{new} is created first. {old} is deleted only once the provider has the new record."
     effect = Effect(zone, [Change(None, new), Change(old, None)])
-    return Proposal([RenameRecord([effect], manager, zone=zone, old=old, new=new)], notes=[note])
+    return Proposal([RenameRecord([effect], manager, zone=zone, old=old, new=new)], notes=[note], is_entered=True)

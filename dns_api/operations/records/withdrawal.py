@@ -6,7 +6,7 @@ import getpass
 import os
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
 
 from controllers.api.condition import Condition, find_condition
 from controllers.api.group import API_VERSION, DESCRIPTION
@@ -29,6 +29,8 @@ from lib.kube.client import Client
 from lib.kube.errors import NotFound
 from lib.kube.objects import Manifest, ObjectKey
 from lib.zonemodel.records.address import format_address
+
+NOT_YET_FREE: Final = "do not reuse the address until the RecordWithdrawal is Ready"
 
 
 def parse_reservation(text: str, uid: str) -> ReservationRef:

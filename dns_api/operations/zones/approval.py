@@ -13,6 +13,7 @@ from controllers.api.group import CONFIRM_CHANGE, ZONES
 from dns_api.operations.change.diff import Row, Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Fate, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change, wait_for_changes
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import as_wait
 from dns_api.operations.history.entries import format_content
 from dns_api.operations.read.conditions import WaitState
@@ -36,6 +37,9 @@ class Approve(Step):
     zone: StoredZone
     rows: Sequence[Row]
     writes: Sequence[Change]
+
+    def deeds(self) -> Sequence[Deed]:
+        return [Deed(Verb.CONFIRM, f"the change to {self.zone.domain}")]
 
     def effects(self) -> Sequence[Effect]:
         # The confirmation lets a terminating Zone go, and its parent can then get the names of its sources.
@@ -72,6 +76,9 @@ class ConfirmRemoval(Step):
     def _deletions(self) -> list[Change]:
         # Without the owner, because no source will undo these deletions.
         return [Change(replace(each, owner=None), None) for each in self.records]
+
+    def deeds(self) -> Sequence[Deed]:
+        return [Deed(Verb.CONFIRM, f"the change to {self.zone.domain}")]
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, self._deletions)]

@@ -19,6 +19,7 @@ from controllers.api.traits import traits_of
 from controllers.api.zone_class import parse_zone_class
 from controllers.probe.address import parse_server
 from dns_api.operations.change.builder import DEDICATED_ANNOTATION
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.conditions import ConditionGoal, WaitState
 from dns_api.operations.read.connection import RFC2136, RFC2136_IDENTITIES
@@ -247,8 +248,8 @@ def _build_tsig(identity: ObjectKey, key: PrimaryKey) -> Manifest:
 
 async def change_connection(
     client: Client, zone: StoredZone, address: str | None, key: PrimaryKey | None, *, dry_run: bool
-) -> str:
-    """Replace a connected zone's server, its key or both, and return the server. Raises CommandError or KubeError."""
+) -> list[Deed]:
+    """Replace a connected zone's server, its key or both, and return what differs. Raises CommandError or KubeError."""
     name, domain = zone.class_key, zone.domain
     zone_class = await client.get(ZONE_CLASSES, **name._asdict())
     if zone_class["metadata"].get("annotations", {}).get(DEDICATED_ANNOTATION) != domain:
@@ -257,15 +258,20 @@ async def change_connection(
             f"the server of {domain} is set in {RFC2136_IDENTITIES.kind} {identity}; change its manifest"
         )
     spec = (await client.get(RFC2136_IDENTITIES, **name._asdict()))["spec"]
+    before, has_new_key = dict(spec), False
     if address is not None:
         spec["server"] = _parse_address(address)
         patch = {"spec": {"parameters": {"nameServers": [spec["server"]]}}}
         await client.patch_merge(ZONE_CLASSES, patch, **name._asdict(), dry_run=dry_run)
     if key is not None:
         spec["tsig"] = _build_tsig(name, key)
-        await store_generated(client, SECRETS, build_secret(name, domain, key), dry_run=dry_run)
+        secret, has_new_key = build_secret(name, domain, key), True
+        with suppress(NotFound, Forbidden):
+            has_new_key = (await client.get(SECRETS, **secret_key_of(name)._asdict())).get("data") != secret["data"]
+        await store_generated(client, SECRETS, secret, dry_run=dry_run)
     await client.patch_merge(RFC2136_IDENTITIES, {"spec": spec}, **name._asdict(), dry_run=dry_run)
-    return str(spec["server"])
+    is_changed = has_new_key or spec != before
+    return [Deed(Verb.SAVE, f"the connection of {domain} to {spec['server']}")] if is_changed else []
 
 
 async def delete_connection(client: Client, zone: StoredZone) -> None:

@@ -12,6 +12,7 @@ from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_tree import Servers
 from dns_api.operations.change.proposal import Effect, Fate, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change, is_served
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import unless_blocked, wait_error
 from dns_api.operations.read.conditions import ConditionGoal, WaitState
 from dns_api.operations.read.objects import StoredZone, parse_conditions, parse_required
@@ -96,6 +97,9 @@ class CreateZone(Step):
         sharing = ", open to all namespaces like its parent" if is_child and allows_all_namespaces(self.zone) else ""
         sources = " and its parent's source settings" if is_child and self.zone.spec.sources else ""
         return f"Zone {name} with {'the new ' if self.creates_class else ''}ZoneClass {class_name}{sources}{sharing}"
+
+    def deeds(self) -> Sequence[Deed]:
+        return [Deed(Verb.CREATE, str(self))]
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, fate=Fate.CREATED, server_group=self.server_group, zone_class=self.zone_class)]

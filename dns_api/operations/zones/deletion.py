@@ -19,6 +19,7 @@ from dns_api.operations.change.checks import describe_override
 from dns_api.operations.change.diff import Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Fate, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change, apply_changes
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.revocation import Revocation
 from dns_api.operations.change.waiting import as_wait
 from dns_api.operations.output.errors import CommandError
@@ -147,6 +148,16 @@ class Deletion(Step):
     @property
     def _changes(self) -> list[Change]:
         return [] if self.keeps_records else [Change(each, None) for each in self.records]
+
+    @property
+    def extent(self) -> str:
+        """What is deleted, such as `zone example.com and 3 record sets`."""
+        if self.keeps_records or self.zone.spec.catalog:
+            return self.subject
+        return f"{self.subject} and {pluralize(len(self.records), 'record set')}"
+
+    def deeds(self) -> Sequence[Deed]:
+        return [Deed(Verb.DELETE, self.extent)]
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, self._changes, Fate.RELEASED if self._is_still_served else Fate.DELETED)]

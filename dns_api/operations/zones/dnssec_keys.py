@@ -10,6 +10,7 @@ from controllers.api.group import DNSSEC_LABEL, SECRETS
 from controllers.providers.hosted.dnssec.bind import format_key_files
 from controllers.providers.hosted.dnssec.keys import Role, load_private_key
 from controllers.providers.hosted.dnssec.secret import NO_DS_ANNOTATION, RETIRE_ANNOTATION, KeySecret
+from dns_api.operations.change.result import Deed, Result, Verb, done
 from dns_api.operations.output.errors import CommandError
 from lib.base import system
 from lib.kube.client import Client
@@ -17,7 +18,7 @@ from lib.kube.errors import NotFound
 from lib.kube.objects import ObjectKey
 
 
-async def start_rollover(client: Client, zone: str, status: Mapping[str, Any], role: Role) -> int:
+async def start_rollover(client: Client, zone: str, status: Mapping[str, Any], role: Role) -> Result:
     """Request a rollover, and return the tag of the key that is replaced. Raises CommandError during another one."""
     keys = [key for key in status["keys"] if key["role"] == role]
     is_rolling_over = any(key["state"] in ("Published", "Retired") for key in keys)
@@ -25,15 +26,15 @@ async def start_rollover(client: Client, zone: str, status: Mapping[str, Any], r
         raise CommandError(
             f"Zone {zone} cannot start a {role} rollover in phase {status['phase']}: {status['nextAction']}"
         )
-    await mark_keys(client, status["secret"], RETIRE_ANNOTATION, keys)
-    return int(keys[-1]["tag"])
+    is_new = await mark_keys(client, status["secret"], RETIRE_ANNOTATION, keys)
+    return done([Deed(Verb.REQUEST, f"a rollover of {role} {keys[-1]['tag']}")] if is_new else [], follows_later=True)
 
 
 def awaits_ds_removal(status: Mapping[str, Any]) -> bool:
     return bool(status["phase"] == "Disabling" or "confirm-no-ds" in status["nextAction"])
 
 
-async def confirm_no_ds(client: Client, key: ObjectKey, status: Mapping[str, Any]) -> None:
+async def confirm_no_ds(client: Client, key: ObjectKey, status: Mapping[str, Any]) -> Result:
     """Record that nothing refers to the zone's keys. Raises CommandError unless the manager waits for that."""
     if not awaits_ds_removal(status):
         raise CommandError(
@@ -41,10 +42,14 @@ async def confirm_no_ds(client: Client, key: ObjectKey, status: Mapping[str, Any
             "stop signing first",
             cli_fix=f"run `dns-api dnssec disable {key}` first",
         )
-    await mark_keys(client, status["secret"], NO_DS_ANNOTATION, status["keys"])
+    is_new = await mark_keys(client, status["secret"], NO_DS_ANNOTATION, status["keys"])
+    deeds = [Deed(Verb.CONFIRM, f"that no DS record refers to the keys of Zone {key}")] if is_new else []
+    note = "the zone becomes unsigned after cached keys expire, unless the parent returns a DS record"
+    return done(deeds, follows_later=True, notes=[note])
 
 
-async def mark_keys(client: Client, secret: str, annotation: str, keys: list[dict[str, Any]]) -> None:
+async def mark_keys(client: Client, secret: str, annotation: str, keys: list[dict[str, Any]]) -> bool:
+    """List keys in an annotation of their Secret. Return False if they were listed already."""
     namespace, _, name = secret.partition("/")
     ids = {f"{key['role']}-{key['tag']}" for key in keys}
     try:
@@ -56,8 +61,9 @@ async def mark_keys(client: Client, secret: str, annotation: str, keys: list[dic
     ids.update(
         each for each in metadata.get("annotations", {}).get(annotation, "").split() if not each.startswith(roles)
     )
-    patch = {"metadata": {"annotations": {annotation: " ".join(sorted(ids))}}}
-    await client.patch_merge(SECRETS, patch, namespace=namespace, name=name)
+    text = " ".join(sorted(ids))
+    await client.patch_merge(SECRETS, {"metadata": {"annotations": {annotation: text}}}, namespace=namespace, name=name)
+    return bool(text != metadata.get("annotations", {}).get(annotation))
 
 
 @dataclass(frozen=True, slots=True)

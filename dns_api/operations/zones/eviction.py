@@ -14,6 +14,7 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from dns_api.operations.change.diff import Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import as_wait
 from dns_api.operations.input.values import InputError, parse_type
 from dns_api.operations.output.errors import CommandError
@@ -67,6 +68,16 @@ class SetEviction(Step):
             if content := content_of(item):
                 manifest = {"metadata": item.key._asdict(), "spec": content | {"zoneRef": self.zone.key._asdict()}}
                 yield Change(Record(manifest, self.zone.domain), None)
+
+    @property
+    def follows_later(self) -> bool:
+        return not self.is_active
+
+    def deeds(self) -> Sequence[Deed]:
+        subject = describe_eviction(self.entry)
+        if (self.entry in evictions_of(self.zone)) == self.is_active:
+            return []
+        return [Deed(Verb.EVICT, subject) if self.is_active else Deed(Verb.LIFT, f"the eviction of {subject}")]
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, list(self._deletions()))]

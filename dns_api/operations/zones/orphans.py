@@ -12,6 +12,7 @@ from controllers.api.ownership import OrphanedRecords
 from dns_api.operations.change.diff import Row, Section
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import as_wait
 from dns_api.operations.read.conditions import WaitState
 from dns_api.operations.read.objects import SharedZone, StoredZone
@@ -34,6 +35,9 @@ class RemoveOrphans(Step):
     @property
     def removed(self) -> list[OrphanedRecords]:
         return [each for each in self.place.ownership.orphans if not each.retained]
+
+    def deeds(self) -> Sequence[Deed]:
+        return [Deed(Verb.CONFIRM, f"the removal of the orphaned records of {self.place.zone.domain}")]
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.place.zone)]

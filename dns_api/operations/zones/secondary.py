@@ -11,6 +11,7 @@ from controllers.api.group import SECRETS, ZONE_CLASSES, ZONES
 from controllers.api.zone import is_following
 from controllers.api.zone_class import parse_zone_class
 from dns_api.operations.change.records import is_served
+from dns_api.operations.change.result import Deed, Result, Status, Verb, done
 from dns_api.operations.output.errors import CommandError, NotInEffectError
 from dns_api.operations.output.notices import inform
 from dns_api.operations.read.conditions import WaitState
@@ -23,6 +24,7 @@ from dns_api.operations.zones.connection import Connection, parse_connection
 from dns_api.operations.zones.lifecycle import ZoneRequest, create_zone, delete_generated_secret, is_dedicated
 from dns_api.operations.zones.primaries import allow_list, find_disallowed, parse_primaries
 from dns_api.operations.zones.tsig import build_secret, parse_primary_key, store_generated
+from lib.base.text import pluralize
 from lib.base.timestamp import format_micro_time, utc_now
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, KubeError
@@ -43,6 +45,36 @@ async def wait_for_transfer(client: Client, zone: StoredZone, timeout_s: float) 
         summary = f"zone {zone.domain} is saved, but the transfer has not succeeded"
         fix = f"it is retried; to change the primary or the key, run `dns-api zone set {zone.key} --primary ADDRESS`"
         raise NotInEffectError("\n  ".join([summary, *problems, fix]))
+
+
+async def follow_transfer(client: Client, zone: Manifest, deeds: Sequence[Deed], wait_s: float | None) -> Result:
+    """Return the result of `deeds` that start a transfer of `zone`, after waiting up to `wait_s` for that transfer."""
+    result, stored = done(deeds, follows_later=True), StoredZone.parse(zone)
+    if wait_s is None:
+        return result
+    try:
+        await wait_for_transfer(client, stored, wait_s)
+        note = describe_transfer(await fetch_zone(client, stored.key))
+    except (NotInEffectError, KubeError) as error:
+        return replace(result, status=Status.PENDING, error=error)
+    return replace(result, status=Status.LIVE if deeds else Status.UNCHANGED, notes=[note])
+
+
+def describe_transfer(zone: StoredZone) -> str:
+    status = secondary_status(zone)
+    content = pluralize(status["recordSets"], "record set")
+    return f"zone {zone.domain} is served as a secondary of {status['primary']}: serial {status['serial']}, {content}"
+
+
+def describe_primaries(before: StoredZone, after: Manifest) -> list[Deed]:
+    """Return what `set_primaries` has changed. A new key changes the revision in the Zone's reference to it."""
+    if before.manifest["spec"] == after["spec"]:
+        return []
+    return [Deed(Verb.SAVE, f"the primary servers of {before.domain} ({', '.join(StoredZone.parse(after).primaries)})")]
+
+
+def describe_retransfer(zone: StoredZone) -> list[Deed]:
+    return [Deed(Verb.REQUEST, f"a full transfer of {zone.domain}")]
 
 
 def has_tried_transfer(zone: Manifest | None) -> WaitState:

@@ -18,7 +18,9 @@ from dns_api.operations.change.builder import ApexError, head_from_parameters
 from dns_api.operations.change.checks import describe_override
 from dns_api.operations.change.diff import Row, Section, compare_lines
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
+from dns_api.operations.change.record_edit import describe_changes
 from dns_api.operations.change.records import Change, apply_changes, check_changes, is_served, wait_for_changes
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import as_wait
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import CommandError, StalePlanError
@@ -151,6 +153,15 @@ class EditClass(Step):
             yield f"this also changes {self.others}, because ZoneClass {self.key} holds the settings of all of them"
         if self.owner:
             yield describe_override(f"ZoneClass {self.key}", self.owner)
+
+    def deeds(self) -> Sequence[Deed]:
+        settings = [Deed(Verb.SAVE, f"the settings of {self.requested}")] if self.settings else []
+        return [*settings, *describe_changes(self.record_changes)]
+
+    @property
+    def follows_later(self) -> bool:
+        # Signatures go only after the parent's DS records, which can take days.
+        return any(row.name == DNSSEC.label and "off" in row.new for row in self.settings)
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(each.zone, each.changes) for each in self.zones]

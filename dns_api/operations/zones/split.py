@@ -23,6 +23,7 @@ from dns_api.operations.change.diff import Section, compare_changes
 from dns_api.operations.change.occlusion import find_answered_below
 from dns_api.operations.change.proposal import Effect, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change, apply_changes, check_changes, is_served
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.steps import AwaitZone, WriteRecords
 from dns_api.operations.change.waiting import lacks_names, unless_blocked, wait_error, wait_unless_blocked
 from dns_api.operations.read.apex import is_hosted
@@ -34,6 +35,7 @@ from dns_api.operations.read.waiting import wait_for
 from dns_api.operations.zones.creation import CreateZone
 from dns_api.operations.zones.parent import wait_for_delegation
 from dns_api.operations.zones.sharing import inherit_sharing
+from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden
 from lib.kube.objects import Manifest
@@ -52,6 +54,10 @@ class TakeRecords(Step):
     parent: StoredZone
     copies: Sequence[Change]
     deletions: Sequence[Change]
+
+    def deeds(self) -> Sequence[Deed]:
+        count = max(len(self.copies), len(self.deletions))
+        return [Deed(Verb.MOVE, f"{pluralize(count, 'record set')} out of {self.parent.domain}")] if count else []
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.child, self.copies)]  # The deletions change no answer.

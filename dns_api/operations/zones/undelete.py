@@ -26,6 +26,7 @@ from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from dns_api.operations.change.diff import Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.records import MAX_CONCURRENT_WRITES, Change, is_served, wait_for_changes
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import unless_blocked, wait_error
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.notices import warn
@@ -102,6 +103,10 @@ class CancelDeletion(Step):
     def _changes(self) -> list[Change]:
         records = (each.with_declared_proxy() for each in (*self.terminating, *self.gone))
         return [Change(None, Record(_as_new(RECORD_SETS, each.manifest), self.zone.domain)) for each in records]
+
+    def deeds(self) -> Sequence[Deed]:
+        records = pluralize(len(self.terminating) + len(self.gone), "deleted record set")
+        return [Deed(Verb.RESTORE, f"zone {self.zone.domain} and {records}")]
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, self._changes)]

@@ -261,7 +261,8 @@ async def test_rollover_needs_one_settled_key(client: Client, state: Manifest) -
 
 async def test_keys_are_marked_in_their_secret(api: FakeApi, client: Client) -> None:
     store(api, secret("keys", {"annotations": {RETIRE_ANNOTATION: "KSK-5 ZSK-9"}}))
-    assert await start_rollover(client, "z", key_status("Secure", "Active"), Role.KSK) == 1
+    started = await start_rollover(client, "z", key_status("Secure", "Active"), Role.KSK)
+    assert started.summary == "requested a rollover of KSK 1"
     with pytest.raises(CommandError, match="dnssec disable"):
         await confirm_no_ds(client, ObjectKey("team", "z"), key_status("Secure", "Active"))
     await confirm_no_ds(client, ObjectKey("team", "z"), key_status("Disabling", "Active"))

@@ -1,0 +1,91 @@
+"""The changes to record sets as a `Result` reports them."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Final
+
+from controllers.audit.records import parse_dismissed
+from dns_api.operations.change.diff import compare_changes
+from dns_api.operations.change.records import Change
+from dns_api.operations.change.result import Deed, Verb
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.record_row import build_record_row
+from dns_api.operations.read.store import Record
+from lib.base.text import pluralize
+from lib.kube.objects import Manifest
+
+PLANNED: Final = "Planned"
+"""The status of a record set that only a dry run has."""
+
+
+@dataclass(frozen=True, slots=True)
+class RecordEdit:
+    """A change to one record set.
+
+    Attributes:
+        status: What `dns-api record list` would show for the new record set.
+        obstacle: Why DNS does not answer with the new values, as the end of a sentence that starts with "it is".
+    """
+
+    zone: StoredZone
+    change: Change
+    status: str
+    obstacle: str = ""
+
+    def __str__(self) -> str:
+        return str(self.change.record)
+
+    @property
+    def is_disabled(self) -> bool:
+        return self.change.new is not None and self.change.new.disabled
+
+    @property
+    def was_served(self) -> bool:
+        return self.change.old is not None and not self.change.old.disabled
+
+    def to_json(self) -> dict[str, object]:
+        old, new = self.change.old, self.change.new
+        return {
+            "before": build_record_row(old, self.zone, old.status_text) if old else None,
+            "after": build_record_row(new, self.zone, self.status) if new else None,
+        }
+
+
+def has_effect(change: Change) -> bool:
+    """Return whether a change does more than to write the same records again, as a repeated command does."""
+    old, new = change.old, change.new
+    if old is None or new is None or old.key != new.key or old.adoption != new.adoption:
+        return True
+    return bool(compare_changes([change]))
+
+
+def describe_changes(changes: Iterable[Change]) -> list[Deed]:
+    """Return one deed for the saved record sets, one for the disabled ones and one for the deleted ones."""
+    by_verb: dict[Verb, list[Record]] = defaultdict(list)
+    for change in filter(has_effect, changes):
+        by_verb[_verb_of(change)].append(change.record)
+    return [
+        Deed(verb, str(records[0]) if len(records) == 1 else pluralize(len(records), "record set"))
+        for verb in (Verb.SAVE, Verb.DISABLE, Verb.DELETE)
+        if (records := by_verb[verb])
+    ]
+
+
+def _verb_of(change: Change) -> Verb:
+    if change.new is None:
+        return Verb.DELETE
+    return Verb.DISABLE if change.removes_records else Verb.SAVE
+
+
+def describe_dismissal(subject: str, before: Manifest, after: Manifest) -> list[Deed]:
+    """Return which findings of the audit a write of the RecordSet `subject` has dismissed and restored."""
+    old, new = (parse_dismissed(each["metadata"].get("annotations") or {}) for each in (before, after))
+    differences = {Verb.DISMISS: new - old, Verb.RESTORE: old - new}
+    return [
+        Deed(verb, f"the finding {cause} of {subject}")
+        for verb, causes in differences.items()
+        for cause in sorted(causes)
+    ]
