@@ -50,7 +50,9 @@ ServerOption = Annotated[
 ]
 
 
-CreationOutput = StrEnum("CreationOutput", {each.name: each.value for each in (*KeyFormat, *STRUCTURED)})  # type: ignore[misc]  # The members are computed.
+CreationOutput = StrEnum(
+    "CreationOutput", {each.name: each.value for each in (*KeyFormat, OutputFormat.JSON, OutputFormat.YAML)}
+)  # type: ignore[misc]  # The members are computed.
 """What -o of `key create` takes: a client's configuration, or a result that contains one."""
 
 

@@ -84,7 +84,7 @@ def restore_command(
             restored = await restore_backup(client, request, scope, preview)
             deeds = [Deed(Verb.RESTORE, pluralize(restored.objects, "object"))] if restored.objects else []
             deeds += (Deed(Verb.REMOVE, f"RecordSet {key}") for key in restored.pruned)
-            result, failures = done(deeds, follows_later=True), restored.failures
+            result, failures = done(deeds, follows_later=True), tuple(restored.failures)
         _print_warnings(locked_out)
         result = replace(result, warnings=[*scope.warnings, *locked_out])
         leftovers = list(map(CommandError, failures))

@@ -20,7 +20,7 @@ from dns_api.operations.output.manifests import dump_yaml
 from lib.kube.objects import Manifest
 
 _P = ParamSpec("_P")
-STRUCTURED: Final = (OutputFormat.JSON, OutputFormat.YAML)
+STRUCTURED: Final[tuple[str, ...]] = (OutputFormat.JSON, OutputFormat.YAML)
 
 
 def writes(command: Callable[_P, None]) -> Callable[_P, None]:
@@ -31,8 +31,8 @@ def writes(command: Callable[_P, None]) -> Callable[_P, None]:
 
     @functools.wraps(command)
     def wrapper(*args: _P.args, **kwargs: _P.kwargs) -> None:
-        holders = [each for each in kwargs.values() if hasattr(each, "output")]
-        output = holders[0].output if holders else kwargs["output"]  # type: ignore[attr-defined]  # Checked above.
+        holders: list[Any] = [each for each in kwargs.values() if hasattr(each, "output")]
+        output: Any = holders[0].output if holders else kwargs["output"]
         with reporting_failure(output, is_comment=any(hasattr(each, "print_manifests") for each in holders)):
             command(*args, **kwargs)
 

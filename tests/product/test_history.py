@@ -59,7 +59,7 @@ async def test_rollback_needs_confirmation_and_obeys_the_guard(
     await harness.until_condition(ZONE_CLASSES, ZONE_CLASS, "Accepted", "True", "Accepted")
     await harness.apply(MOVED.manifest())
     await until_blocked(harness, "1 changed")
-    assert "rolled back to revision 3" in (await run("rollback", "--yes")).stdout
+    assert "; the change is live" in (await run("rollback", "--yes")).stdout
     await until_unblocked(harness)
     blocked = await run("rollback", "--to", "2", "--yes", code=1)
     harness.assert_answered([WWW])

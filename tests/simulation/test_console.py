@@ -148,7 +148,10 @@ def test_unfinished_rename_keeps_both_records(site: Site, is_interrupted: bool) 
             cluster.user.run(asyncio.wait_for(rename(view, old, "www"), 20))
     else:
         message = cluster.user.run(rename(view, old, "www"))
-        assert "Warning: www.renamed.test A is saved, but wwww.renamed.test A has not been deleted" in message
+        assert (
+            "Warning: Saved www.renamed.test A. www.renamed.test A is saved, but wwww.renamed.test A has not been deleted"
+            in message
+        )
     cluster.restore_managers()
     view.wait_for("www", ADDRESS)
     view.wait_for("wwww", ADDRESS)

@@ -254,9 +254,7 @@ def test_rollback_with_a_full_history(view: View, monkeypatch: pytest.MonkeyPatc
     form = {"to": str(good)}
     token = re.search(r'name="confirm" value="(\w+)"', console.open("/rollback", form))
     assert token
-    assert console.open("/rollback", form | {"confirm": token[1]}, is_post=True).startswith(
-        "Warning: Saved the plan, but"
-    )
+    assert console.open("/rollback", form | {"confirm": token[1]}, is_post=True).startswith("Warning: Rollback of")
     view.wait_for("www", "192.0.2.1")
     with pytest.raises(CommandError, match=f"namespace {SHOP} is not rolled back"):
         console.open("/rollback", form)

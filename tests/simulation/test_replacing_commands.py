@@ -145,7 +145,7 @@ def test_result_names_what_the_plan_left_out(cluster: Cluster) -> None:
     run(cluster, f"record add {DOMAIN} TXT 'v=spf1 ip4:192.0.2.0/31 -all'")
     form = {"value": "192.0.2.1", "new": "192.0.2.2"}
     (token,) = re.findall(r'name="confirm" value="(\w+)"', post(form))
-    assert re.match(rf"Warning: Saved .* Left out: {DOMAIN} TXT", post(form | {"confirm": token}))
+    assert re.match(rf"Warning: Replace .*: saved .* Left undone: {DOMAIN} TXT", post(form | {"confirm": token}))
 
 
 def test_rollback_says_that_it_skipped_a_record(cluster: Cluster) -> None:

@@ -70,13 +70,13 @@ def saved() -> Iterator[Saved]:
 
 @pytest.mark.parametrize("option", ["", "--zone a.test", "--prune"])
 def test_empty_plan_writes_nothing(saved: Saved, option: str) -> None:
-    assert "nothing to restore" in saved.ok(f"restore {saved.file} {option}")
+    assert "nothing was changed" in saved.ok(f"restore {saved.file} {option}")
     assert saved.killer.writes == []
 
     saved.ok("record set www.a.test A 192.0.2.2")
     assert "restored" in saved.ok(f"restore {saved.file} {option}")
     saved.cluster.world.sleep(10)
-    assert "nothing to restore" in saved.ok(f"restore {saved.file} {option}")
+    assert "nothing was changed" in saved.ok(f"restore {saved.file} {option}")
 
 
 def test_plan_is_not_empty_if_only_a_comment_or_the_controllers_state_differs(saved: Saved) -> None:

@@ -14,6 +14,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
 from dns_api.operations.output.errors import CommandError, NotInEffectError, RefusedError
+from lib.base.text import format_list
 from lib.kube.errors import ConfigError, KubeError, ResourceNotServed, RetryableError, Unauthorized
 
 if TYPE_CHECKING:
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 
 EXIT_ERROR: Final = 1
 EXIT_INCOMPLETE: Final = 3
+_MAX_LISTED: Final = 5
 
 
 class Status(StrEnum):
@@ -132,7 +134,7 @@ class Result:
         """What was done, such as `deleted 3 record sets`."""
         if not self.deeds:
             return "nothing would change" if self.status is Status.PLANNED else "nothing was changed"
-        text = ", ".join(each.format(self.status) for each in self.deeds)
+        text = format_list([each.format(self.status) for each in self.deeds], _MAX_LISTED)
         return f"{self.title}: {text}" if self.title else text
 
     @property
@@ -158,7 +160,7 @@ class Result:
                 "the change has not taken effect yet" if self.status is Status.PENDING else f"the change {self._fate}"
             )
         if self.status in (Status.REJECTED, Status.FAILED):
-            return f"{self.summary}, but the change {self._fate}"
+            return f"{self.summary}, but {'the rest' if self.leftovers else 'the change'} {self._fate}"
         if self.record:
             return f"{self.record} {self._describe_record(self.record)}"
         return "; ".join(filter(None, (self.summary, self.state)))

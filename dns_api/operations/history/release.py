@@ -21,6 +21,7 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from dns_api.operations.change.diff import Row, Section
 from dns_api.operations.change.proposal import Effect, Step, Wait, WriteContext
 from dns_api.operations.change.records import MAX_CONCURRENT_WRITES, Change, announce_deletion, is_served
+from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import as_wait
 from dns_api.operations.history.targets import Target
 from dns_api.operations.output.errors import CommandError
@@ -31,6 +32,7 @@ from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import Record, list_units
 from dns_api.operations.read.waiting import wait_for
 from lib.base.ratelimit import map_concurrently
+from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import Conflict, Forbidden, NotFound
 from lib.kube.objects import ObjectKey
@@ -117,6 +119,9 @@ class ReleaseRecords(Step):
     @property
     def is_empty(self) -> bool:
         return not (self.unchanged or self.restored)
+
+    def deeds(self) -> Sequence[Deed]:
+        return [] if self.is_empty else [Deed(Verb.RELEASE, pluralize(len(self.records), "record set"))]
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone)]

@@ -59,6 +59,9 @@ class StageRecords(ImportRecords):
     def is_undoable(self) -> bool:
         return False
 
+    def deeds(self) -> Sequence[Deed]:
+        return ()  # The records are served already. They are a part of the conversion.
+
     def manifests(self) -> Sequence[Manifest]:
         written = [each.record for each in self.records.changes]
         return [each.manifest for each in (*written, *self.records.unchanged)]

@@ -63,9 +63,7 @@ def test_published_address_is_released_only_while_a_waiver_exists(cli: Cli, serv
     dry = json.loads(cli.ok("withdrawal", "waive", "old", *WAIVE, "--dry-run"))
     assert dry["spec"]["reservationRef"]["namespace"] == "team"
     assert row(cli)[6] == "False"
-    assert "created for 192.0.2.7 at www; do not reuse the address until" in cli.ok(
-        "withdrawal", "waive", "old", *WAIVE
-    )
+    assert "for 192.0.2.7 at www\ndo not reuse the address until" in cli.ok("withdrawal", "waive", "old", *WAIVE)
     wait(cli, "old", "Ready")
     assert row(cli)[4:] == ["True", "False", "True", "OperatorAuthorizedRelease"]
     assert cli.run("withdrawal", "list").code == 0

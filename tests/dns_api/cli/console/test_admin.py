@@ -162,7 +162,7 @@ async def test_undelete_and_delete(
     async with sign_in(url) as session:
         assert "Undelete zone" in (await session.send(f"{path}/undelete"))[1]
         page = (await session.send(f"{path}/undelete", {}))[1]
-        assert "Restored the zone" in page
+        assert "Restored zone" in page
         assert "Undelete zone" not in page
         assert resolve(up, name, "A") == ["300 192.0.2.1"]
 
@@ -188,7 +188,9 @@ async def test_find_replace_and_disable(url: str, up: Up, cli: Cli, served_zone:
         while name not in (await session.send("/search?value=10.93.0.0/24"))[1]:
             pass  # The console's cache follows a watch.
         assert (await session.send("/search", {"value": "10.93.0.0/24", "new": "10.94.0.1"}))[0] == 422
-        assert "Saved the new" in await confirm(session, "/search", {"value": "10.93.0.0/24", "new": "10.94.0.0/24"})
+        assert "The change is live" in await confirm(
+            session, "/search", {"value": "10.93.0.0/24", "new": "10.94.0.0/24"}
+        )
         await asyncio.to_thread(poll_until, lambda: resolve(up, name, "A") == ["300 10.94.0.1"], "the new address")
         while "10.94.0.1" not in (await session.send(path))[1]:
             pass
@@ -200,7 +202,7 @@ async def test_reverse_zones_are_offered(url: str, up: Up, namespace: str) -> No
     form = {"zone": "10.79.0.0/23", "namespace": namespace}
     async with sign_in(url) as session:
         assert "needs 2 reverse zones" in (await session.send("/zones/new", form))[1]
-        assert "Created 2 reverse zones" in await confirm(session, "/zones/new", form)
+        assert (await confirm(session, "/zones/new", form)).lower().count("created zone ") == 2
         await asyncio.to_thread(poll_until, lambda: resolve(up, "1.79.10.in-addr.arpa", "SOA"), "the second zone")
 
 

@@ -139,7 +139,8 @@ def test_migrate_writes_only_without_dry_run(published: Path) -> None:
     before = published.read_text()
     dry_run = CLI.run(*at(published, "migrate", "--owner", "prod", "--dry-run"))
     assert dry_run.code == 1, "an ambiguous marker remains"
-    assert "would move 1 marker into the snapshot, 1 skipped as ambiguous" in dry_run.stdout
+    assert "would move 1 marker into the snapshot" in dry_run.stdout
+    assert "left undone: 1 marker skipped as ambiguous" in dry_run.stderr
     assert published.read_text() == before
     done = document(published, "migrate", "--owner", "prod", code=1)
     assert (done["dryRun"], done["deleted"], done["left"]) == (False, 1, None)
@@ -150,10 +151,7 @@ def test_migrate_writes_only_without_dry_run(published: Path) -> None:
 
 def test_migrate_can_be_limited_to_names(published: Path) -> None:
     result = CLI.run(*at(published, "migrate", "--owner", "prod", "--name", "www.example.com"))
-    assert (result.code, result.stdout.splitlines()[-1]) == (
-        0,
-        "moved 1 marker into the snapshot, 0 skipped as ambiguous",
-    )
+    assert (result.code, result.stdout.splitlines()[-1]) == (0, "moved 1 marker into the snapshot")
 
 
 @pytest.mark.parametrize(
@@ -186,8 +184,7 @@ def test_release_writes_only_without_dry_run(published: Path) -> None:
     before = published.read_text()
     dry_run = CLI.run(*at(published, "release", "--owner", "prod", "--dry-run"))
     assert dry_run.code == 0
-    last = "would release 3 entries and 2 markers, 0 skipped as ambiguous; DNS records are unchanged"
-    assert dry_run.stdout.splitlines()[-1] == last
+    assert dry_run.stdout.splitlines()[-2:] == ["would release 3 entries and 2 markers", "DNS records are unchanged"]
     assert "host-2.example.com" in dry_run.stdout
     assert published.read_text() == before
     done = document(published, "release", "--owner", "prod")
@@ -200,8 +197,8 @@ def test_release_writes_only_without_dry_run(published: Path) -> None:
 
 
 def test_release_transfers_entries_to_new_owner(published: Path) -> None:
-    output = CLI.ok(*at(published, "release", "--owner", "test", "--to", "prod")).splitlines()[-1]
-    assert output == "transferred 2 entries and 0 markers to prod, 0 skipped as ambiguous; DNS records are unchanged"
+    output = CLI.ok(*at(published, "release", "--owner", "test", "--to", "prod")).splitlines()[-2:]
+    assert output == ["transferred 2 entries and 0 markers to prod", "DNS records are unchanged"]
     shown = document(published, "show")
     assert [(each["owner"], each["entries"]) for each in shown["owners"]] == [("prod", 4), ("test", 0)]
 
@@ -251,7 +248,7 @@ async def test_commands_work_over_dns_update(tmp_path: Path) -> None:
         where = ("--zone", str(ZONE), "--server", f"{HOST}:{primary.port}", "--tsig-keys", str(keys))
         done = await asyncio.to_thread(CLI.run, "ownership", "migrate", *where, "--owner", "prod")
         assert done.code == 1, done
-        assert "moved 1 marker into the snapshot, 1 skipped as ambiguous" in done.stdout
+        assert "moved 1 marker into the snapshot, but the rest was rejected" in done.stdout
         shown = await asyncio.to_thread(CLI.run, "ownership", "show", *where, "www.example.com", "-o", "json")
         assert [each["target"] for each in json.loads(shown.stdout)["entries"]] == ["192.0.2.1"]
         assert (await asyncio.to_thread(CLI.run, "ownership", "verify", *where)).code == 0

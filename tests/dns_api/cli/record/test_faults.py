@@ -15,7 +15,8 @@ pytestmark = pytest.mark.slow
 
 def add(cli: Cli, zone: str, *lines: str) -> None:
     for each in lines:
-        cli.ok("record", "add", *each.split(), "--zone", zone)
+        result = cli.run("record", "add", *each.split(), "--zone", zone)
+        assert result.code == (3 if "is saved, but hidden" in result.stdout else 0), result
 
 
 def faults(cli: Cli, zone: str) -> dict[str, tuple[str, str]]:

@@ -247,11 +247,13 @@ async def test_rollback_writes_only_after_confirmation(api: FakeApi, run: Run) -
     assert "revision 2" in await run("zone rollback z --to 1s")
     assert "history begins after" in await run("zone rollback z --to 2025-01-01T00:00Z", 1)
     assert requests(api) == []
-    assert "rolled back to revision 1" in await run("zone rollback z --to 2026-01-01T12:00Z --yes")
+    assert "to revision 1: saved" in await run("zone rollback z --to 2026-01-01T12:00Z --yes")
     assert stored(api, "RecordSet")["a"]["spec"]["a"] == OLD["a"]
 
 
-@pytest.mark.parametrize(("flag", "code", "text"), [("", 1, "was rejected"), ("--no-wait", 0, "is rolling back")])
+@pytest.mark.parametrize(
+    ("flag", "code", "text"), [("", 1, "was rejected"), ("--no-wait", 0, "not confirmed as served")]
+)
 async def test_rollback_reports_a_rejection_if_it_waits(
     api: FakeApi, run: Run, flag: str, code: int, text: str
 ) -> None:
