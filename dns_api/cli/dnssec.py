@@ -183,9 +183,7 @@ def import_command(
     """Import all current keys of one zone in BIND format, before you enable DNSSEC. --namespace is that of the Zone."""
 
     async def store(client: Client, zone_namespace: str) -> Result:
-        domain, ring = await import_keys(client, files, zone_namespace, key_namespace, server_group)
-        subject = f"{', '.join(key.id for key in ring.keys)} for {domain} in namespace {zone_namespace}"
-        return done([Deed(Verb.IMPORT, subject)])
+        return await import_keys(client, files, zone_namespace, key_namespace, server_group)
 
     finish(flags.write(store), output)
 

@@ -101,15 +101,18 @@ def create_command(
         RespondWhen | None,
         typer.Option(help="Answer an update once it is served, or once it is stored. Default: served; stored for Kea."),
     ] = None,
-    client_format: Annotated[
-        KeyFormat | None,
-        typer.Option(
-            "--format", help="The client to configure, which also limits the key. Default: nsupdate, or dyndns."
-        ),
-    ] = None,
     output: Annotated[
         CreationOutput | None,
-        typer.Option("--output", "-o", help="Output format: json or yaml for a result, or the same as --format."),
+        typer.Option(
+            "--output",
+            "-o",
+            "--format",
+            help="Output format: the client to configure, which also limits the key, or json or yaml for a result. "
+            "Default: nsupdate, or dyndns.",
+        ),
+    ] = None,
+    client_format: Annotated[
+        KeyFormat | None, typer.Option("--client", help="The client to configure, if --output is json or yaml.")
     ] = None,
     server: ServerOption = None,
     *,
@@ -123,7 +126,7 @@ def create_command(
         raise typer.BadParameter("cannot be combined with --acme", param_hint="--type" if types else "--dyndns")
     if output is not None and output not in STRUCTURED:
         if client_format:
-            raise typer.BadParameter("names a client, as --format does; keep only one", param_hint="--output")
+            raise typer.BadParameter("names a client, as --client does; keep only one", param_hint="--output")
         client_format = KeyFormat(output)
     if client_format is KeyFormat.DYNDNS and not dyndns:
         raise typer.BadParameter("dyndns requires --dyndns", param_hint="--output")

@@ -10,7 +10,6 @@ from typing import Any, Final, ParamSpec
 
 import typer
 
-from controllers.api.action import ACTION_ANNOTATION
 from dns_api.cli.connection import CommandFailure, print_error
 from dns_api.cli.flags import OutputFormat, format_data, print_data
 from dns_api.operations.change.result import Result, Status, failure
@@ -117,6 +116,8 @@ def _print_as_comment(result: Result) -> None:
 
 def declared_fields(obj: Manifest) -> Manifest:
     """Return an object without the fields that the server sets, ready to be committed."""
+    from controllers.api.action import ACTION_ANNOTATION  # Slow to import, and `apply` prints no manifests.
+
     annotations = dict(obj["metadata"].get("annotations", {}))
     annotations.pop("kubectl.kubernetes.io/last-applied-configuration", None)
     annotations.pop(ACTION_ANNOTATION, None)

@@ -143,7 +143,7 @@ class Result:
         if self.status is Status.PENDING:
             if self.record and self.record.obstacle and not self.error:
                 return f"it is {self.record.obstacle}"
-            return "that has not taken effect yet" if self.error else "the change is not confirmed as served yet"
+            return "that has not taken effect yet" if self.error else "the change is pending"
         if self.status is not Status.LIVE or not self.affects_answers:
             return ""
         if self.records and all(each.is_disabled for each in self.records):

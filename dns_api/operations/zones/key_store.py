@@ -24,6 +24,7 @@ from controllers.providers.hosted.dnssec.secret import (
     merge_keys,
     secret_name,
 )
+from dns_api.operations.change.result import Deed, Result, Verb, done
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.notices import warn
 from dns_api.operations.read.objects import StoredZone
@@ -77,8 +78,8 @@ async def generate_first_keys(client: Client, zone: StoredZone) -> KeyRing:
 
 async def import_keys(
     client: Client, files: Sequence[Path], zone_namespace: str, key_namespace: str, server_group: str
-) -> tuple[str, KeyRing]:
-    """Store the keys of one zone from BIND's key files, and return the domain and the keys. Raises CommandError."""
+) -> Result:
+    """Store the keys of one zone from BIND's key files. Raises CommandError."""
     stems = dict.fromkeys(re.sub(r"\.(key|private|state|ds)$", "", str(file)) for file in files)
     domains, keys, pems = zip(*map(read_bind_key, stems), strict=True)
     entries = {key.entry: pem for key, pem in zip(keys, pems, strict=True)}
@@ -92,17 +93,20 @@ async def import_keys(
         ring = KeyRing((*keys, *(replace(key, role=Role.ZSK, state=KeyState.ACTIVE) for key in ksks)))
     secret = ObjectKey(key_namespace, secret_name(zone_namespace, domains[0], server_group))
     manifest = build_secret(secret, ring, entries)
+    subject = f"{', '.join(key.id for key in ring.keys)} for {domains[0]} in namespace {zone_namespace}"
     try:
         await client.create(SECRETS, manifest)
     except AlreadyExists:
         is_for_move = await _has_moving_zone_with(client, zone_namespace, ring)
-        await _add_to_secret(client, secret, domains[0], manifest["data"], is_for_move=is_for_move)
-    return domains[0], ring
+        if not await _add_to_secret(client, secret, domains[0], manifest["data"], is_for_move=is_for_move):
+            return done([])
+    return done([Deed(Verb.IMPORT, subject)])
 
 
 async def _add_to_secret(
     client: Client, secret: ObjectKey, domain: str, imported: Mapping[str, str], *, is_for_move: bool
-) -> None:
+) -> bool:
+    """Return False if the Secret has these keys already."""
     live = await client.get(SECRETS, namespace=secret.namespace, name=secret.name)
     data = merge_keys(live.get("data", {}), imported)
     is_standby = STANDBY_ENTRY in data
@@ -118,6 +122,7 @@ async def _add_to_secret(
     await client.update(SECRETS, live | {"data": data})
     if is_standby:
         warn("the zone keeps its current keys unless the parent refers only to these")
+    return bool(data != live.get("data"))
 
 
 async def _has_moving_zone_with(client: Client, namespace: str, ring: KeyRing) -> bool:

@@ -89,7 +89,7 @@ async def test_settings_change_only_the_edited_fields(url: str, up: Up, cli: Cli
         assert f"also applies to {other}" in page
         was = {name: html.unescape(text) for name, text in re.findall('name="was-([^"]+)" value="([^"]*)"', page)}
         form = was | {f"was-{name}": text for name, text in was.items()}
-        assert "unchanged" in (await session.send(path, form))[1]
+        assert "Nothing was changed" in (await session.send(path, form))[1]
         status, page = await session.send(path, form | {"notify": "nowhere"})
         assert status == 422
         assert re.search('id="notify-hint" class="error">Notify: .*nowhere', page)
@@ -194,7 +194,7 @@ async def test_find_replace_and_disable(url: str, up: Up, cli: Cli, served_zone:
         await asyncio.to_thread(poll_until, lambda: resolve(up, name, "A") == ["300 10.94.0.1"], "the new address")
         while "10.94.0.1" not in (await session.send(path))[1]:
             pass
-        assert "Saved" in await confirm(session, f"{path}/selection", {"all": "", "disable": ""})
+        assert "no longer served" in await confirm(session, f"{path}/selection", {"all": "", "disable": ""})
         await asyncio.to_thread(poll_until, lambda: not resolve(up, name, "A"), "the record to be disabled")
 
 

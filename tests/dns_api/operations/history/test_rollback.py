@@ -251,9 +251,7 @@ async def test_rollback_writes_only_after_confirmation(api: FakeApi, run: Run) -
     assert stored(api, "RecordSet")["a"]["spec"]["a"] == OLD["a"]
 
 
-@pytest.mark.parametrize(
-    ("flag", "code", "text"), [("", 1, "was rejected"), ("--no-wait", 0, "not confirmed as served")]
-)
+@pytest.mark.parametrize(("flag", "code", "text"), [("", 1, "was rejected"), ("--no-wait", 0, "the change is pending")])
 async def test_rollback_reports_a_rejection_if_it_waits(
     api: FakeApi, run: Run, flag: str, code: int, text: str
 ) -> None:

@@ -237,6 +237,7 @@ async def test_eviction_deletes_only_the_selected_records_after_confirmation(api
         "Evict the A records at www of namespace shop:",
         "  - www.z.test 60 A 192.0.2.1",
         "Plan: 0 to create, 0 to change, 1 to delete; removes 1 value",
+        "would evict the A records at www of namespace shop",
     ]
     await run("zone evict z shop", 1, "n\n")
     assert requests(api) == []
@@ -252,7 +253,7 @@ async def test_only_an_existing_eviction_is_lifted(api: FakeApi, run: Run) -> No
     assert "no such eviction" in await run("zone evict z shop --name www --lift", 1)
     assert (await run("zone evict z shop --lift")).splitlines() == [
         "Allow all records of namespace shop again.",
-        "z.test: lifted the eviction of all records of namespace shop",
+        "lifted the eviction of all records of namespace shop; the change is pending",
     ]
     assert stored(api, "Zone")["z"]["spec"]["evictions"] == [{"namespace": "blog"}]
 
@@ -292,7 +293,7 @@ async def test_blocked_change_lists_every_kind_of_write(api: FakeApi, client: Cl
 
 async def test_confirmation_covers_only_the_reviewed_change(api: FakeApi, client: Client, run: Run) -> None:
     store(api, zone())
-    assert await run("zone confirm z") == "no change to z.test needs confirmation\n"
+    assert await run("zone confirm z") == "no change to z.test needs confirmation\nnothing was changed\n"
     (reviewed,) = store(api, zone(state=blocked()))
     await run("zone confirm z --dry-run")
     await run("zone confirm z", 1, "n\n")

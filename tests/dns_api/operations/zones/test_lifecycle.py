@@ -134,7 +134,10 @@ async def test_new_zone_is_awaited(api: FakeApi, run: Run) -> None:
 async def test_creation_without_waiting(api: FakeApi, run: Run, kind: str, flags: str, verb: str, writes: int) -> None:
     report(api, "POST", "zones", REJECTED)
     output = await run(f"zone create z.test --name-server ns.example.net {kind} {flags}")
-    assert output == f"{verb} Zone own/z.test with the new ZoneClass own/z.test\n"
+    assert (
+        output
+        == f"{verb} Zone own/z.test with the new ZoneClass own/z.test{'; the change is pending' if writes else ''}\n"
+    )
     assert len(requests(api)) == writes
 
 

@@ -95,7 +95,7 @@ async def test_primary_and_key_are_replaced(api: FakeApi, run: Run, tmp_path: Pa
     store(api, COPY, zone_class(meta=DEDICATED), secret(meta=DEDICATED))
     (tmp_path / "key").write_text(KEY)
     output = await run("zone set z --primary 192.0.2.8 --dry-run")
-    assert (output, requests(api)) == ("zone z.test would be transferred from 192.0.2.8\n", [])
+    assert (output, requests(api)) == ("would save the primary servers of z.test (192.0.2.8)\n", [])
     assert "is served as a secondary" in await run("zone set z --primary 192.0.2.8")
     assert stored(api, "ZoneClass")["c"]["spec"]["parameters"]["allowedPrimaries"] == ["192.0.2.8"]
     assert "is served" not in await run(f"zone set z --tsig-keys {tmp_path}/key --no-wait")
@@ -148,7 +148,7 @@ async def test_conversion(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatc
         "~ staged.z.test A is not at the primary, but has a RecordSet here",
         "The zone stops following its primary server, and keeps answering throughout.",
         "The age of the copy is unknown. The conversion first transfers any newer zone.",
-        "would convert z.test to a primary zone with 1 record set",
+        "would convert z.test to a primary zone",
     ]
     assert requests(api) == []
     report(api, "PATCH", "recordsets", status("Programmed", "ProviderChangeDeferred"))
@@ -159,11 +159,11 @@ async def test_conversion(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatc
 async def test_losses_must_be_accepted(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     transfer(monkeypatch, SECONDARY_HEAD + RECORDS + SIGNATURE)
     store(api, zone(state=TRANSFERRED), zone_class())  # An earlier attempt has removed spec.secondary.
-    assert "skipped the primary's DNSSEC signatures" in await run("zone convert z --dry-run")
+    assert "skipped the primary's DNSSEC signatures" in await run("zone convert z --dry-run", 3)
     assert "--accept-losses" in await run("zone convert z", 1)
     assert requests(api) == []
     report(api, "PATCH", "zones", CONVERTED)
-    await run("zone convert z --accept-losses --yes")
+    await run("zone convert z --accept-losses --yes", 3)
     steps = [
         each.body["spec"]["secondary"]
         for each in api.requests

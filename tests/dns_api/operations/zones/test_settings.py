@@ -82,7 +82,9 @@ async def test_setting_that_a_zone_lacks_is_refused(
 
 async def test_cloud_class_is_not_validated_as_a_hosted_one(api: FakeApi, run: Run) -> None:
     store(api, zone(provider=ROUTE53), zone_class(provider=ROUTE53, nameServers=None))
-    assert "are saved" in await run("zone set z --record-deletion-policy retain --deletion-protection -y --no-wait")
+    assert "the change is pending" in await run(
+        "zone set z --record-deletion-policy retain --deletion-protection -y --no-wait"
+    )
     spec = stored(api, "ZoneClass")["c"]["spec"]
     assert (spec["parameters"]["recordDeletionPolicy"], spec["deletionProtection"]) == ("Retain", True)
     assert "cannot be retained" in await run("zone set z --zone-deletion-policy delete", 1)
@@ -187,10 +189,10 @@ async def test_sources_are_shown_without_a_write(api: FakeApi, run: Run) -> None
     assert "no other Zone of the domain selects" in await run("zone sources z")
     assert requests(api) == []
     refuse(api, "GET", "endpointrecordsets")
-    warning, partial, shown = (await run("zone sources z --fallback all")).splitlines()
+    warning, partial, shown, _ = (await run("zone sources z --fallback all")).splitlines()
     assert partial.startswith("warning: the preview is partial")
     assert ("you cannot list all sources" in warning, shown.split()) == (True, ["Fallback:", "all"])
-    assert (await run("zone sources z --fallback none --select all")).splitlines()[-1].split() == ["Select:", "all"]
+    assert (await run("zone sources z --fallback none --select all")).splitlines()[-2].split() == ["Select:", "all"]
     assert "Select:" not in await run("zone sources z -o yaml")
 
 
@@ -199,10 +201,10 @@ async def test_include_needs_another_view(api: FakeApi, run: Run) -> None:
     assert "create one first" in await run("zone include z y", 1)
     store(api, zone("public", DELETING))
     assert "choose one of public" in await run("zone include z y", 1)
-    assert await run("zone include z public --dry-run") == "Zone own/z would include Zone public\n"
-    assert await run("zone include z public --no-wait") == "Zone own/z includes Zone public\n"
-    assert "is being deleted" in await run("zone include z public")
-    assert await run("zone include z none") == "Zone own/z includes no other Zone\n"
+    assert "+ Included Zone: public\nwould save the settings" in await run("zone include z public --dry-run")
+    assert "+ Included Zone: public\nsaved the settings" in await run("zone include z public --no-wait")
+    assert "is being deleted" in await run("zone include z public", 3)
+    assert (await run("zone include z none")).endswith("none\nsaved the settings of z.test; the change is live\n")
 
 
 ORIGINAL = record_set("www", meta={"finalizers": [CORE_FINALIZER]})
@@ -228,7 +230,7 @@ async def test_included_records_are_pending_until_the_copies_match(
 
 async def test_dnssec_is_switched_and_awaited(api: FakeApi, run: Run) -> None:
     store(api, zone(state=status(dnssec={"phase": "Error", "nextAction": "Restore the keys."})), zone_class())
-    assert (await run("dnssec enable z --dry-run")).endswith("DNSSEC would be enabled in ZoneClass own/c\n")
+    assert (await run("dnssec enable z --dry-run")).endswith("would save the settings of z.test\n")
     assert requests(api) == []
     await run("dnssec enable z --no-wait")
     assert stored(api, "ZoneClass")["c"]["spec"]["parameters"]["dnssec"] == {"enabled": True}
@@ -236,7 +238,9 @@ async def test_dnssec_is_switched_and_awaited(api: FakeApi, run: Run) -> None:
     store(api, zone(state=SIGNED))
     assert "DNSSEC phase Secure" in await run("dnssec enable z --timeout 30")
     store(api, zone())
-    assert (await run("dnssec disable z --timeout 30")).endswith("DNSSEC is disabled in ZoneClass own/c\n")
+    assert (await run("dnssec disable z --timeout 30")).endswith(
+        "saved the settings of z.test; the change is pending\n"
+    )
 
 
 def test_zone_is_signed_once_it_is_served_with_signatures() -> None:
