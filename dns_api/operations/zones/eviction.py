@@ -75,7 +75,7 @@ class SetEviction(Step):
 
     def deeds(self) -> Sequence[Deed]:
         subject = describe_eviction(self.entry)
-        if (self.entry in evictions_of(self.zone)) == self.is_active:
+        if (self.entry in evictions_of(self.zone)) == self.is_active and not self.items:
             return []
         return [Deed(Verb.EVICT, subject) if self.is_active else Deed(Verb.LIFT, f"the eviction of {subject}")]
 

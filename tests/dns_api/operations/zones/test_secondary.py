@@ -148,7 +148,7 @@ async def test_conversion(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatc
         "~ staged.z.test A is not at the primary, but has a RecordSet here",
         "The zone stops following its primary server, and keeps answering throughout.",
         "The age of the copy is unknown. The conversion first transfers any newer zone.",
-        "would convert z.test to a primary zone",
+        "would save the SOA and NS settings of z.test, would convert z.test to a primary zone",
     ]
     assert requests(api) == []
     report(api, "PATCH", "recordsets", status("Programmed", "ProviderChangeDeferred"))

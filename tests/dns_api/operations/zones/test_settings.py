@@ -189,10 +189,10 @@ async def test_sources_are_shown_without_a_write(api: FakeApi, run: Run) -> None
     assert "no other Zone of the domain selects" in await run("zone sources z")
     assert requests(api) == []
     refuse(api, "GET", "endpointrecordsets")
-    warning, partial, shown, _ = (await run("zone sources z --fallback all")).splitlines()
+    shown, warning, partial, _ = (await run("zone sources z --fallback all")).splitlines()
     assert partial.startswith("warning: the preview is partial")
     assert ("you cannot list all sources" in warning, shown.split()) == (True, ["Fallback:", "all"])
-    assert (await run("zone sources z --fallback none --select all")).splitlines()[-2].split() == ["Select:", "all"]
+    assert (await run("zone sources z --fallback none --select all")).splitlines()[0].split() == ["Select:", "all"]
     assert "Select:" not in await run("zone sources z -o yaml")
 
 
