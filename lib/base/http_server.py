@@ -61,22 +61,36 @@ class HttpLimits:
         buffered_bytes: Received bytes of unanswered requests: headers, bodies, chunk framing and pipelined requests.
         shutdown_s: How long in-flight requests may take once the listener stops.
         lines: CRLF sequences per request. Parsing costs CPU time per chunk, so tiny chunks would starve other clients.
+        header_bytes: The length of one request header.
     """
 
     connections: int
     buffered_bytes: int
     shutdown_s: float
     lines: int = 1024
+    header_bytes: int = 8190
 
 
 class _Connection(web.RequestHandler):
     """An aiohttp connection that meters the decrypted bytes it receives."""
 
     def __init__(
-        self, server: web.Server, sock: socket.socket, address: str, charge: Callable[[_Connection, int], None]
+        self,
+        server: web.Server,
+        sock: socket.socket,
+        address: str,
+        charge: Callable[[_Connection, int], None],
+        header_bytes: int,
     ) -> None:
         loop = asyncio.get_running_loop()
-        super().__init__(server, loop=loop, keepalive_timeout=_IDLE_S, logger=_protocol_log, auto_decompress=False)
+        super().__init__(
+            server,
+            loop=loop,
+            keepalive_timeout=_IDLE_S,
+            logger=_protocol_log,
+            auto_decompress=False,
+            max_field_size=header_bytes,
+        )
         self.address = address
         self.client = client_key(address)
         self.buffered_bytes = 0
@@ -213,7 +227,7 @@ class HttpListener:
                 return
             if len(self._connections) >= self._limits.connections:
                 self._free_connection_slot()
-            connection = _Connection(server, sock, peer[0], self._charge)
+            connection = _Connection(server, sock, peer[0], self._charge, self._limits.header_bytes)
             self._connections[connection] = None
             task = asyncio.create_task(self._serve(sock, connection))
             self._tasks.add(task)

@@ -116,6 +116,7 @@ def site(tmp_path: Path) -> Iterator[Site]:
         # As in the guide.
         "upstream": f"http://127.0.0.1:{console_port}",
         "basic-auth-password": secret,
+        # Dex lists groups only on request.
         "scope": "openid email profile groups",
         # What any site of oauth2-proxy has.
         "provider": "oidc",

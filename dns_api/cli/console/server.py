@@ -47,7 +47,8 @@ MAX_FORM_BYTES: Final = 8 * 2**20
 MAX_USER_FORM_BYTES: Final = 512 * 1024
 """For users other than the owner. All other users wait while a form is parsed."""
 MAX_LOGIN_BYTES: Final = 4096
-LIMITS: Final = HttpLimits(connections=128, buffered_bytes=4 * MAX_FORM_BYTES, shutdown_s=1)
+LIMITS: Final = HttpLimits(connections=128, buffered_bytes=4 * MAX_FORM_BYTES, shutdown_s=1, header_bytes=64 * 1024)
+"""A sign-on proxy forwards its own session, in several cookies of 4 KB, and can list hundreds of groups in one header."""
 _SESSION: Final = web.RequestKey("session", Session)
 _ROOT: Final = f"/{{root:[0-9a-f]{{16}}|{PROXY_ROOT}}}"
 SAVED_SESSION_S: Final = 30 * 86400

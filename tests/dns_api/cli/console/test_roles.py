@@ -150,6 +150,13 @@ async def test_revocation_and_expiry_end_logins(site: Site, namespace: str, doma
     assert (await expiring.send(path))[0] == 401
 
 
+async def test_large_session_of_the_proxy_is_accepted(site: Site, namespace: str, domain: str) -> None:
+    await create_token(site.owner, TokenRequest("large", Role.VIEW, namespace, group="large"))
+    groups = ",".join([*(f"{number:036}" for number in range(1000)), "large"])
+    cookies = "; ".join(f"_oauth2_proxy_{number}={'a' * 4000}" for number in range(10))
+    assert (await site.browse("sso/", proxy_headers(groups) | {"Cookie": cookies}))[0] == 200
+
+
 async def test_only_the_proxy_can_name_a_user(site: Site, namespace: str, domain: str) -> None:
     await create_token(site.owner, TokenRequest("ops", Role.EDIT, namespace, group="ops"))
     await create_token(site.owner, TokenRequest("ops-too", Role.VIEW, group="ops"))
