@@ -78,6 +78,7 @@ from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid, KubeError
 from lib.zonemodel.hosted_zone import validate_server_group
+from lib.zonemodel.records.model import name_text
 from lib.zonemodel.zonefile.reader import ZoneFileError
 from ownership.errors import BackendError
 
@@ -419,6 +420,7 @@ def _import(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, output:
             prune=flags.prune,
             adopted_id=target.adopt_zone,
             source_server=server,
+            domains=frozenset(name_text(each.origin) for each in found.zones),
             strict=output.strict,
             dry_run=flags.dry_run,
             yes=flags.yes,

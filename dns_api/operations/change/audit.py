@@ -32,7 +32,7 @@ from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import StoredRecordSet
 from lib.kube.errors import Forbidden, KubeError
 from lib.kube.objects import Manifest, ObjectKey
-from lib.zonemodel.name import Fqdn
+from lib.zonemodel.name import Fqdn, is_at_or_below
 
 MAX_WARNINGS: Final = 10
 
@@ -45,6 +45,7 @@ async def find_change_warnings(
     deleted_zones: Collection[ObjectKey] = (),
     after_admission: bool = False,
     is_declared: bool = False,
+    expected_domains: Collection[str] = (),
 ) -> list[str]:
     """Return warnings about the records that a change writes, and about other records that the change would break.
 
@@ -56,6 +57,7 @@ async def find_change_warnings(
         after_admission: Leave out the problems that the admission webhook reports as warnings too.
         is_declared: The user edits manifests. For an applied RecordSet, the advice is then to edit the manifest,
             because the next apply would undo a `dns-api record` command.
+        expected_domains: The zones that the command is going to create too. Their names are unknown, and not missing.
     """
     changes = [each for each in changes if _is_relevant(each)]
     if not changes and not written_zones and not deleted_zones:
@@ -66,6 +68,7 @@ async def find_change_warnings(
         zones_after = zones | {each.key: _limit_to_known(each, zones.get(each.key)) for each in written_zones}
         if not deleted_zones and zones_after == zones:
             listed = select_related(zones, listed, written)
+        zones_after |= _assume_children(zones_after.values(), expected_domains)
         own, others = await reader.compute(
             lambda: compare_change(zones, listed, written, deleted_zones, zones_after, is_declared=is_declared)
         )
@@ -94,6 +97,28 @@ def predict_zone(zone: Zone, zone_class: ZoneClass) -> AuditedZone:
         is_complete=predicted.is_complete and zone.spec.include is None,
         key_tags=predicted.key_tags if zone.status.name_servers else None,
     )
+
+
+def _assume_children(zones: Collection[AuditedZone], domains: Collection[str]) -> dict[ObjectKey, AuditedZone]:
+    """Return a zone with unknown records for each of `domains` that is below one of `zones` and does not exist yet."""
+    existing = {(each.view, each.domain) for each in zones}
+    children = {}
+    for parent in zones:
+        for domain in domains:
+            if is_at_or_below(domain, parent.domain) and (parent.view, domain) not in existing:
+                existing.add((parent.view, domain))
+                key = ObjectKey(parent.key.namespace, f"{domain} below {parent.key.name}")  # No Zone has such a name.
+                children[key] = replace(
+                    parent,
+                    key=key,
+                    domain=domain,
+                    is_complete=False,
+                    included=None,
+                    name_servers=(),
+                    key_tags=None,
+                    ds=(),
+                )
+    return children
 
 
 def _is_relevant(change: Change) -> bool:

@@ -402,8 +402,14 @@ async def broken_records(evidence: Evidence) -> AsyncIterator[Concern]:
     effects = evidence.having(Fate.KEPT, Fate.CREATED)
     changes = split_replacements([change for each in effects for change in each.changes])
     zones = [predict_zone(each.zone, each.zone_class) for each in effects if each.zone_class]
+    expected = {domain for each in effects for domain in each.expected_domains}
     warnings = await find_change_warnings(
-        evidence.reader, changes, zones, after_admission=True, is_declared=evidence.is_declared
+        evidence.reader,
+        changes,
+        zones,
+        after_admission=True,
+        is_declared=evidence.is_declared,
+        expected_domains=expected,
     )
     if deleted := [each.zone.key for each in evidence.having(Fate.DELETED)]:
         warnings += await find_change_warnings(evidence.reader, (), deleted_zones=deleted)

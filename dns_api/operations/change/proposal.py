@@ -48,6 +48,7 @@ class Effect:
         server_group: The server group that will serve a new Zone. A new Zone has no status to read the group from.
         zone_class: The ZoneClass that the Zone will have, if the Zone is new or a manifest writes either object.
         is_chosen: Whether the user has entered the records for this Zone. An import picks a Zone by its domain.
+        expected_domains: The zones that the same command imports too, and that may not exist yet.
     """
 
     zone: StoredZone
@@ -56,6 +57,7 @@ class Effect:
     server_group: str = ""
     zone_class: ZoneClass | None = None
     is_chosen: bool = True
+    expected_domains: frozenset[str] = frozenset()
 
     @property
     def servers(self) -> Servers:

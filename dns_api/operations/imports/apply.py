@@ -38,6 +38,7 @@ from dns_api.operations.read.glue import Glue, build_glue, glue_of, header_of, r
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.providers import find_registration
 from dns_api.operations.read.reader import Reader, fetch_zone
+from dns_api.operations.read.selection import with_domain
 from dns_api.operations.read.store import Record, find_owner, list_records, require_writable, short_name
 from dns_api.operations.read.tracking import read_owner_id
 from dns_api.operations.read.views import server_group_of
@@ -60,6 +61,7 @@ from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, NotFound
 from lib.kube.objects import Manifest, ObjectKey
+from lib.zonemodel.name import ancestors
 from lib.zonemodel.protocol.record import is_newer
 from lib.zonemodel.rrset import ZoneData
 
@@ -78,6 +80,7 @@ class ImportOptions:
             if no class fits.
         zone: The Zone to import into, which may be shared from another namespace. By default, the request's Zone is
             found or created.
+        domains: The domains of all zones in the same import. Each zone is judged as if the others existed already.
     """
 
     limit: int | None = None
@@ -86,6 +89,7 @@ class ImportOptions:
     source_server: ServerConnection | None = None
     zone: StoredZone | None = None
     field_manager: str = FIELD_MANAGER
+    domains: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,6 +138,7 @@ class ImportRecords(Step):
     rows: Sequence[Row]
     field_manager: str = FIELD_MANAGER
     is_chosen: bool = True
+    expected_domains: frozenset[str] = frozenset()
 
     @property
     def is_empty(self) -> bool:
@@ -147,7 +152,9 @@ class ImportRecords(Step):
         return describe_changes(self.records.changes)
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect(self.zone, self.records.changes, is_chosen=self.is_chosen)]
+        return [
+            Effect(self.zone, self.records.changes, is_chosen=self.is_chosen, expected_domains=self.expected_domains)
+        ]
 
     def sections(self) -> Sequence[Section]:
         return [Section(self.rows)]
@@ -256,7 +263,8 @@ async def propose_import(
 
     # An alias within the zone needs the zone's ID, which the provider has yet to assign.
     deferred = [each for each in result.skipped if each.reason is SkipReason.ZONE_ID] if destination.is_new else []
-    warnings = _header_warnings(zone_class, request, is_new=destination.creates_class)
+    may_be_foreign = destination.creates_class and not await _are_servers_ours(reader, request, options.domains)
+    warnings = _header_warnings(zone_class, request, may_be_foreign=may_be_foreign)
     result = replace(
         result,
         record_sets=_select_stored(result, planned),
@@ -266,7 +274,14 @@ async def propose_import(
     )
     steps: list[Step] = [
         PatchHeader(zone, header.parameters),
-        ImportRecords(zone, planned, rows, options.field_manager, is_chosen=bool(request.name or options.zone)),
+        ImportRecords(
+            zone,
+            planned,
+            rows,
+            options.field_manager,
+            is_chosen=bool(request.name or options.zone),
+            expected_domains=options.domains,
+        ),
     ]
     title = f"Import into Zone {short_name(zone.key)}"
     if destination.creation:
@@ -514,7 +529,20 @@ async def _find_class_obstacle(client: Client, patch: PatchHeader) -> str | None
     return None
 
 
-def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest, *, is_new: bool) -> Iterator[str]:
+async def _are_servers_ours(reader: Reader, request: ZoneRequest, imported_domains: frozenset[str]) -> bool:
+    """Return whether the source's name servers have addresses in it, or names in other imported or existing zones."""
+    servers = request.apex.parameters["nameServers"]
+    if any("addresses" in each for each in servers):
+        return True
+    domains = imported_domains - {request.domain}
+    parents = [{each["name"], *ancestors(each["name"])} for each in servers]
+    if outside := [names for names in parents if domains.isdisjoint(names)]:
+        with suppress(Forbidden):
+            domains |= {each.domain for each in await reader.list_zones(with_domain(set().union(*outside)))}
+    return not any(map(domains.isdisjoint, parents))
+
+
+def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest, *, may_be_foreign: bool) -> Iterator[str]:
     """Say so if the zone will not have the source's SOA and NS records, or probably should not."""
     if request.with_class or zone_class is None or not request.apex.parameters["nameServers"]:
         return
@@ -522,7 +550,7 @@ def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest, *, is_n
         return  # The existing zone keeps its own SOA and NS records.
     servers = request.apex.parameters["nameServers"]
     header = header_of(zone_class, request.domain)
-    if is_new and header and not any("addresses" in each for each in servers):
+    if may_be_foreign and header:
         names = ", ".join(each["name"] for each in servers)
         yield f"the NS records still name {names}; if those belong to your previous provider, set --name-server"
     with suppress(ZoneImportError):

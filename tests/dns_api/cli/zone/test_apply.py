@@ -138,3 +138,26 @@ def test_dead_alias_does_not_use_up_the_timeout(
     result = run_import("www A 192.0.2.1, @ ALIAS absent", "--timeout=1h")
     assert (result.code, f"apex-a.{domain}" in result.stderr) == (1, True), result
     assert resolve(up, f"www.{domain}", "A") == ["300 192.0.2.1"]
+
+
+@pytest.mark.parametrize("child", ["0", "z"], ids=["child-first", "parent-first"])
+def test_zones_of_one_import_are_judged_together(cli: Cli, up: Up, domain: str, tmp_path: Path, child: str) -> None:
+    servers = f"NS ns1.{domain}.\n NS ns2.{domain}.\n"
+    head = f"$TTL 300\n@ SOA ns1.{domain}. admin.{domain}. 1 7200 900 86400 60\n@ {servers}"
+    parent = f"ns1 A 192.0.2.1\nns2 A 192.0.2.2\ncorp {servers}app CNAME pc.corp\n"
+    (tmp_path / "m").write_text(f"$ORIGIN {domain}.\n{head}{parent}")
+    (tmp_path / child).write_text(f"$ORIGIN corp.{domain}.\n{head}pc A 192.0.2.3\n")
+    (tmp_path / "a").write_text(f"$ORIGIN other-{domain}.\n{head}www CNAME app.{domain}.\n")
+
+    def run(path: Path, *flags: str) -> str:
+        result = cli.run("zone", "import", str(path), "--apply", "--timeout", "60s", *flags)
+        assert result.code == 0, result
+        return result.stderr
+
+    assert "have no zone corp." in run(tmp_path / "m", "--dry-run")
+    assert "previous provider" in run(tmp_path / "a", "--dry-run")
+    assert "warning" not in run(tmp_path, "--dry-run")
+    assert "warning" not in run(tmp_path)
+    assert resolve(up, f"pc.corp.{domain}", "A") == ["300 192.0.2.3"]
+    (tmp_path / "later").write_text(f"$ORIGIN later-{domain}.\n{head}")
+    assert "warning" not in run(tmp_path / "later", "--dry-run")
