@@ -246,7 +246,7 @@ class NameServer:
         if config.client is None:
             return None
         cache = None if config.cache_dir is None else SnapshotCache(config.cache_dir)
-        return HostedZoneWatcher(
+        watcher = HostedZoneWatcher(
             config.client,
             config.namespace,
             config.name,
@@ -256,7 +256,10 @@ class NameServer:
             config.limits.withheld_wait_s,
             config.group,
             config.peers,
+            self.transfers.missing_keys,
         )
+        self.transfers.keys.reload_handlers.append(watcher.report_again)
+        return watcher
 
     def _on_watch_done(self, task: asyncio.Task[None]) -> None:
         if task.cancelled() or self.failed.done():

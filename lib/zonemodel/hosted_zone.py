@@ -7,7 +7,7 @@ sets.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import StrEnum
 from typing import Annotated, Any, Final
 
@@ -302,6 +302,11 @@ class ServerState(StrEnum):
     REJECTED = "Rejected"
 
 
+MAX_MISSING_KEYS: Final = 16
+MISSING_KEYS_FIELD: Final = "missingTransferKeys"
+"""The field of a Zone's `status.provider.data` that has the result of `find_missing_keys`."""
+
+
 class ServerStatus(Model):
     """The status of the zone on one name server. Each server updates only its own entry."""
 
@@ -317,12 +322,32 @@ class ServerStatus(Model):
         int | None,
         Field(ge=0, description="Increases when a primary sends a NOTIFY, which makes the manager refresh the zone."),
     ] = None
+    missing_keys: Annotated[
+        tuple[Annotated[str, Field(max_length=1024)], ...] | None,
+        Field(
+            max_length=MAX_MISSING_KEYS,
+            description="TSIG keys that the zone's transfer rules name and the server lacks.",
+        ),
+    ] = None
     last_transition_time: Annotated[
         str,
         Field(
             description="Time of the last change of this entry (RFC 3339).", json_schema_extra={"format": "date-time"}
         ),
     ]
+
+
+def find_missing_keys(reports: Iterable[ServerStatus]) -> list[str]:
+    """Return the TSIG keys that all reporting servers lack. It is normal that only the primary server has a key."""
+    missing = [set(each.missing_keys or ()) for each in reports]
+    return sorted(set.intersection(*missing)) if missing else []
+
+
+def describe_missing_keys(keys: Sequence[str]) -> str:
+    return (
+        f"The transfer rules name the TSIG key {', '.join(keys)}, which no name server has; "
+        "correct the name, or add the key to --tsig-keys or to the chart's tsigSecretName."
+    )
 
 
 class HostedZoneStatus(Model):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final, TypeVar
@@ -24,6 +24,10 @@ Parsed = TypeVar("Parsed")
 class TransferPolicy:
     acl: TransferAcl
     notify_targets: tuple[Peer, ...]
+
+    def keys_missing_from(self, keyring: Container[WireName]) -> set[WireName]:
+        notify_keys = {target.key for target in self.notify_targets if target.key is not None}
+        return {name for name in self.acl.keys | notify_keys if name not in keyring}
 
 
 class TransferPolicies:

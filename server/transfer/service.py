@@ -9,6 +9,8 @@ from typing import Final
 
 import structlog
 
+from lib.zonemodel.name import WireName
+from lib.zonemodel.presentation import format_name
 from server.observe.counters import TransferCounters
 from server.protocol.address import Address
 from server.protocol.keyring import KeyStore
@@ -49,7 +51,7 @@ class TransferService:
         self._storage = None if cache_dir is None else TransferStorage(cache_dir / _SUBDIRECTORY)
         self.keys = KeyStore(config.key_files)
         self._tasks: list[asyncio.Task[None]] = []
-        policies = TransferPolicies(catalog, config)
+        self._policies = policies = TransferPolicies(catalog, config)
         unknown_keys = UnknownKeyLog(catalog, policies, self.keys)
         catalog.change_handlers.append(unknown_keys.on_zone_change)
         self.keys.reload_handlers.append(unknown_keys.on_keys_change)
@@ -60,6 +62,11 @@ class TransferService:
         quota = TransferQuota(config.outgoing, config.outgoing_per_client)
         outgoing = TransferSender(catalog, self._histories, policies, quota, self.counters, encoder)
         self.delegate = TransferDelegate(catalog, self.keys, outgoing, answer_unsigned, payload_bytes)
+
+    def missing_keys(self, apex: WireName) -> list[str]:
+        """Return the names of the TSIG keys that a zone's rules need and this server lacks."""
+        missing = self._policies.for_zone(apex).keys_missing_from(self.keys.keyring)
+        return sorted(format_name(each).removesuffix(".") for each in missing)
 
     async def load(self) -> None:
         """Load the TSIG keys and open the journal directory. Raises KeyFileError or CacheError."""

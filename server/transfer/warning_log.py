@@ -100,9 +100,7 @@ class UnknownKeyLog:
             self._check(apex)
 
     def _check(self, apex: WireName) -> None:
-        policy = self._policies.for_zone(apex)
-        notify_keys = {target.key for target in policy.notify_targets if target.key is not None}
-        missing = {name for name in policy.acl.keys | notify_keys if name not in self._keys.keyring}
+        missing = self._policies.for_zone(apex).keys_missing_from(self._keys.keyring)
         if not missing:
             self._reported.pop(apex, None)
             return

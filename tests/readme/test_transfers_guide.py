@@ -46,7 +46,8 @@ def test_bind_follows_the_catalog_and_the_name_server_stays_confined(tmp_path: P
             assert ask_bind("ns1.shop.example A") == ["127.0.0.1"]
         assert "can read the data directory" not in product.log.read_text()
         assert "TSIG key" not in product.log.read_text()
-        shell.ok("dns-api zone set shop.example --allow-transfer key:nosuch.example --yes")
+        unknown = shell.run("dns-api zone set shop.example --allow-transfer key:nosuch.example --yes")
+        assert (unknown.returncode, "nosuch.example, which no name server has" in unknown.stdout) == (1, True)
         poll_until(lambda: "nosuch.example" in product.log.read_text(), "the warning about the key")
     finally:
         product.stop()

@@ -1155,6 +1155,13 @@ spec:
                       type: integer
                       description: Increases when a primary sends a NOTIFY, which makes the manager refresh the zone.
                       minimum: 0
+                    missingKeys:
+                      type: array
+                      description: TSIG keys that the zone's transfer rules name and the server lacks.
+                      maxItems: 16
+                      items:
+                        type: string
+                        maxLength: 1024
                     lastTransitionTime:
                       type: string
                       format: date-time

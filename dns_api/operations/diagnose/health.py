@@ -28,6 +28,7 @@ from dns_api.operations.read.store import ObjectStatus, Record, list_records, su
 from dns_api.operations.read.switches import find_disabled_providers
 from lib.kube.errors import Forbidden
 from lib.kube.objects import ObjectKey
+from lib.zonemodel.hosted_zone import MISSING_KEYS_FIELD
 from lib.zonemodel.name import ancestors, with_ancestors
 
 BROKEN: Final = "Broken"
@@ -95,7 +96,8 @@ class Health:
             return PROVIDER_OFF
         status, ownership = summarize_status(zone.manifest), zone.status.ownership
         has_tracking_problem = ownership is not None and ownership.problem is not None
-        return DEGRADED if status == ObjectStatus.LIVE and (zone.key in self.faults or has_tracking_problem) else status
+        has_problem = zone.key in self.faults or has_tracking_problem or MISSING_KEYS_FIELD in zone.provider_data
+        return DEGRADED if status == ObjectStatus.LIVE and has_problem else status
 
 
 async def read_health(reader: Reader, listed: Sequence[StoredZone], records: Sequence[Record]) -> Health:

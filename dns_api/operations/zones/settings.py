@@ -56,7 +56,14 @@ from dns_api.operations.zones.setting import (
 from lib.kube.client import Client
 from lib.kube.errors import Conflict, Forbidden, NotFound
 from lib.kube.objects import Manifest, ObjectKey
-from lib.zonemodel.hosted_zone import SOA, HostedZoneSpec, Transfer
+from lib.zonemodel.hosted_zone import (
+    SOA,
+    HostedZoneSpec,
+    HostedZoneStatus,
+    Transfer,
+    describe_missing_keys,
+    find_missing_keys,
+)
 from lib.zonemodel.name import Fqdn, ancestors, relative_to
 
 FIELD_MANAGER: Final = "dns-api-zone"
@@ -190,6 +197,10 @@ class EditClass(Step):
         for each in self.zones:
             if each.is_requested and each.header and not problems:
                 problems = await _wait_for_header(client, each.zone, each.header, timeout_s, self.system_namespace)
+        if any(row.name in (ALLOW_TRANSFER.label, NOTIFY.label) for row in self.settings):
+            for each in self.zones:
+                if each.is_requested and each.header and not problems:
+                    problems = await _find_missing_keys(client, each.zone)
         for each in self.zones:
             if each.is_requested and not problems and any(row.name == OWNER_ID.label for row in self.settings):
                 check = partial(_is_tracked_as, OWNER_ID.shown(self.spec))
@@ -423,6 +434,15 @@ async def _wait_for_header(
         return WaitState(True) if reported == {each.name for each in header.name_servers} else _not_yet(obj)
 
     return await wait_for(client, ZONES, [zone.manifest], has_name_servers, timeout_s)
+
+
+async def _find_missing_keys(client: Client, zone: StoredZone) -> list[str]:
+    """Return a message if the transfer rules that the name servers have just loaded name a key that none of them has."""
+    if not (snapshot := await read_snapshot(client, zone)):
+        return []
+    reports = HostedZoneStatus.model_validate(snapshot.get("status", {})).servers
+    keys = find_missing_keys(each for each in reports if each.observed_generation == snapshot["metadata"]["generation"])
+    return [f"{zone.domain}: {describe_missing_keys(keys)}"] if keys else []
 
 
 def _is_tracked_as(owner_ids: Sequence[str], zone: Manifest | None) -> WaitState:

@@ -42,6 +42,7 @@ class StatusReport:
     state: ServerState
     message: str = ""
     notifications: int | None = None
+    missing_keys: tuple[str, ...] | None = None
 
 
 class StatusReporter:
@@ -109,6 +110,7 @@ class StatusReporter:
             state=report.state,
             message=report.message,
             notifications=report.notifications,
+            missing_keys=report.missing_keys,
             last_transition_time=format_time(utc_now()),
         )
         return {
@@ -176,5 +178,11 @@ def _build_removal_patch(servers: Sequence[Mapping[str, Any]], indexes: Sequence
 
 def _to_report(entry: ServerStatus) -> StatusReport:
     return StatusReport(
-        entry.observed_generation, entry.serial, entry.digest, entry.state, entry.message, entry.notifications
+        entry.observed_generation,
+        entry.serial,
+        entry.digest,
+        entry.state,
+        entry.message,
+        entry.notifications,
+        entry.missing_keys,
     )

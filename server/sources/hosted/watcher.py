@@ -20,8 +20,8 @@ from lib.kube.client import Client
 from lib.kube.informer import Change, Informer
 from lib.kube.objects import ObjectKey
 from lib.kube.workqueue import WorkerPool
-from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, ServerState, group_selector
-from lib.zonemodel.name import Fqdn, WireName, ancestors, validate_domain_name
+from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, MAX_MISSING_KEYS, ServerState, group_selector
+from lib.zonemodel.name import Fqdn, WireName, ancestors, to_wire, validate_domain_name
 from lib.zonemodel.presentation import format_name
 from lib.zonemodel.protocol.record import is_newer
 from server.peers import CONTACT_TIMEOUT_S, WATCH_POLICY, PeerMonitor
@@ -65,7 +65,9 @@ class HostedZoneWatcher:
         withheld_wait_s: float,
         group: str = DEFAULT_SERVER_GROUP,
         peers: Sequence[Address] = (),
+        missing_keys: Callable[[WireName], Sequence[str]] = lambda _: (),
     ) -> None:
+        self._missing_keys = missing_keys
         self.store = SnapshotStore(catalog, has_master_file)
         self.peers = PeerMonitor(peers, self.is_in_contact)
         self._has_peers = bool(peers)
@@ -179,6 +181,12 @@ class HostedZoneWatcher:
                     await self._synced.wait()
         except TimeoutError:
             log.warning("Timed out waiting for the API server; starting with cached snapshots.", waited_s=timeout_s)
+
+    def report_again(self) -> None:
+        """Update the status of every served zone, because the TSIG keys have changed."""
+        for served in self.store:
+            if self._get_manifest(served.key) is not None:
+                self._queue.add(served.key)
 
     def recheck_precedence(self, apexes: Iterable[WireName]) -> None:
         """Reconcile the HostedZones of domains that a master file has started or stopped serving."""
@@ -340,6 +348,7 @@ class HostedZoneWatcher:
 
     def _report(self, manifest: Manifest, rejection: str) -> None:
         served = self.store.get(manifest.key)
+        missing_keys = self._missing_keys(to_wire(served.content.header.domain)) if served else ()
         report = StatusReport(
             manifest.generation,
             served.content.header.serial if served else 0,
@@ -347,6 +356,7 @@ class HostedZoneWatcher:
             ServerState.REJECTED if rejection else ServerState.SERVING,
             rejection,
             self._notifications.count(manifest.key),
+            tuple(missing_keys[:MAX_MISSING_KEYS]) or None,
         )
         if self._reporter.report(manifest.key, report) and rejection:
             log.warning("Rejected snapshot.", object=str(manifest.key), reason=rejection)

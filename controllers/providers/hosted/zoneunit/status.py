@@ -37,7 +37,13 @@ from controllers.providers.shared.dangling import DANGLING_TARGET
 from controllers.providers.shared.status import ItemResult, ZoneResult, invalid_item_result
 from lib.base.text import format_list
 from lib.kube.objects import ObjectKey
-from lib.zonemodel.hosted_zone import ServerState, ServerStatus
+from lib.zonemodel.hosted_zone import (
+    MISSING_KEYS_FIELD,
+    ServerState,
+    ServerStatus,
+    describe_missing_keys,
+    find_missing_keys,
+)
 
 MAX_SERVERS_IN_MESSAGE: Final = 5
 ZONE_PROGRAMMED: Final = ConditionResult(
@@ -70,7 +76,8 @@ class SnapshotRejection:
 class RolloutStatus:
     """Rollout progress. `served_revision` is the lowest among live servers, or NO_REVISION if any is unknown.
 
-    `current_revision` is the lowest among the live servers that are not stale.
+    `current_revision` is the lowest among the live servers that are not stale. `missing_keys` are the TSIG keys that
+    the transfer rules name and no live server has.
     """
 
     live: int
@@ -80,6 +87,7 @@ class RolloutStatus:
     rejections: tuple[SnapshotRejection, ...]
     stale: StaleServers = field(default_factory=StaleServers)
     current_revision: int = NO_REVISION
+    missing_keys: tuple[str, ...] = ()
 
     def record_condition(self, since: int) -> ConditionResult:
         """Return the Programmed condition of a record set last changed in revision `since`."""
@@ -107,6 +115,9 @@ class RolloutStatus:
     def zone_condition(self, revision: int) -> ConditionResult:
         """Return the zone's Programmed condition for a revision. Its message names the stale servers."""
         condition = self._zone_progress(revision)
+        if self.missing_keys:
+            # The condition stays True, because delegations and moves wait for it, and queries are still answered.
+            condition = replace(condition, message=f"{condition.message} {describe_missing_keys(self.missing_keys)}")
         stale = (*self.stale.live, *self.stale.unready)
         if not stale:
             return condition
@@ -141,6 +152,7 @@ def compute_rollout(
         served_revision=min(revisions.values(), default=NO_REVISION),
         lagging=tuple(name for name, revision in revisions.items() if revision < history.revision),
         rejections=tuple(_rejections(current, generation, history)),
+        missing_keys=tuple(find_missing_keys(current)),
     )
 
 
@@ -250,13 +262,16 @@ def build_zone_result(
 ) -> ZoneResult:
     """Return the zone's result. Publication problems take precedence over server reports."""
     progress = AWAITING_CUT if _is_staged(publication) else rollout.zone_condition(history.revision)
+    data: dict[str, object] = {"hostedZone": key.name} if publication.manifest is not None else {}
+    if rollout.missing_keys:
+        data[MISSING_KEYS_FIELD] = list(rollout.missing_keys)
     return ZoneResult(
         accepted=decision.accepted,
         programmed=decision.programmed or publication.blocked_reason or progress,
         name_servers=tuple(server.name for server in decision.header.name_servers)
         if decision.header is not None
         else (),
-        data={"hostedZone": key.name} if publication.manifest is not None else {},
+        data=data,
         deferrable=True,
     )
 

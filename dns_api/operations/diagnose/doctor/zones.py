@@ -36,7 +36,7 @@ from lib.kube.client import Client
 from lib.kube.errors import KubeError, NotFound, ResourceNotServed
 from lib.kube.objects import ReadOnlyManifest, ResourceRef
 from lib.zonemodel.hosted_zone import GROUP as HOSTED
-from lib.zonemodel.hosted_zone import group_service
+from lib.zonemodel.hosted_zone import MISSING_KEYS_FIELD, describe_missing_keys, group_service
 from lib.zonemodel.name import Fqdn
 
 MAX_REPORTED_OBJECTS: Final = 50
@@ -65,6 +65,10 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
             continue  # It can be an equal request. If not, the check of hostnames reports it.
         total += 1
         reasons = pending_reasons({**obj, "kind": ref.kind}, plain=True)
+        if keys := _missing_transfer_keys(obj):
+            yield warning(
+                "objects", f"{ref.plural}/{_name(obj)}", describe_missing_keys(keys), _remedy(ref.plural, obj)
+            )
         if not reasons:
             problem = _health_problem(obj)
             if problem and unhealthy < MAX_REPORTED_OBJECTS:
@@ -80,6 +84,11 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
     for report, count in pending.items():
         if (more := count - MAX_REPORTED_OBJECTS) > 0:
             yield report("objects", ref.plural, f"{more} more not ready", f"dns-api get {ref.plural} -A")
+
+
+def _missing_transfer_keys(obj: ReadOnlyManifest) -> Sequence[str]:
+    provider = (obj.get("status") or {}).get("provider") or {}
+    return (provider.get("data") or {}).get(MISSING_KEYS_FIELD) or ()
 
 
 def _is_recent_change(obj: ReadOnlyManifest) -> bool:
