@@ -32,6 +32,7 @@ DEBIAN_PACKAGES: Final = {
     "curl": ("curl",),
     "git": ("git",),
     "iproute2": ("ip",),
+    "jq": ("jq",),
     "knot": ("keymgr", "knotd"),
     "knot-dnsutils": ("kdig",),
     "mount": ("mount",),

@@ -363,6 +363,11 @@ spec:
                   error:
                     type: string
                     description: Why the latest refresh failed. Absent if it succeeded.
+              missingTransferKeys:
+                type: array
+                description: TSIG keys that the transfer rules name and no name server has.
+                items:
+                  type: string
     recordSet:
       validationRules:
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || (self.spec.type in [''A'', ''AAAA''] && !(has(self.spec.a)

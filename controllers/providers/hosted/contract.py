@@ -106,6 +106,9 @@ class HostedZoneProviderData(CdsData):
     secondary: Annotated[
         SecondaryStatus | None, Field(description="Transfer state. Absent unless this is a secondary zone.")
     ] = None
+    missing_transfer_keys: Annotated[
+        tuple[str, ...] | None, Field(description="TSIG keys that the transfer rules name and no name server has.")
+    ] = None
 
 
 class AliasTarget(Payload):

@@ -18,7 +18,7 @@ from dns_api.cli.change import ask_always, run_change
 from dns_api.cli.connection import AllNamespacesOption
 from dns_api.cli.flags import OutputFormat, print_data, with_option_groups
 from dns_api.cli.result import finish, writes
-from dns_api.cli.write_flags import CommonFlags, ForceOption, WriteFlags
+from dns_api.cli.write_flags import CommonFlags, ForceOption, IgnoreNotFoundOption, WriteFlags
 from dns_api.operations.change.outcome import format_enable_command
 from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.record_edit import describe_dismissal
@@ -49,6 +49,7 @@ from dns_api.operations.read.store import (
     record_namespace,
     relative_name,
 )
+from dns_api.operations.records.absence import delete_alias_if_present, delete_if_present
 from dns_api.operations.records.editor import ZoneEditor
 from lib.kube.client import Client
 from lib.kube.objects import Manifest, ObjectKey
@@ -235,10 +236,14 @@ def set_command(
 
 @writes
 def delete_command(
-    record: RecordArguments, values: Annotated[list[str] | None, VALUES_ARGUMENT] = None, *, flags: WriteFlags
+    record: RecordArguments,
+    values: Annotated[list[str] | None, VALUES_ARGUMENT] = None,
+    ignore_not_found: IgnoreNotFoundOption = False,
+    *,
+    flags: WriteFlags,
 ) -> None:
     """Delete the given values, or all values of a name and type."""
-    _edit(record, _Edit("delete", values or []), flags)
+    _edit(record, _Edit("delete", values or [], missing_ok=ignore_not_found), flags)
 
 
 @dataclass(frozen=True, slots=True)
@@ -253,6 +258,7 @@ class _Edit:
     disable: bool | None = None
     ptr: PtrChoice | None = None
     proxied: bool | None = None
+    missing_ok: bool = False
 
     def build(self, editor: ZoneEditor, name: OwnerName, kind: str) -> list[Change]:
         if self.disable is not None:
@@ -333,7 +339,14 @@ def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
     async def propose(reader: Reader) -> Proposal:
         zone = await _find_zone(reader, record)
         editor = await _read_editor(reader, zone, flags, force=record.force or flags.prints_manifests_only)
-        changes = edit.build(editor, relative_name(record.name, zone), record.kind)
+        name = relative_name(record.name, zone)
+        if not edit.missing_ok:
+            changes = edit.build(editor, name, record.kind)
+        elif is_alias(record.kind):
+            changes = delete_alias_if_present(editor, zone.domain, name, edit.args)
+        else:
+            kind = parse_type(record.kind)
+            changes = delete_if_present(editor, zone.domain, name, kind, group_values(kind, edit.args))
         for each in changes:
             flags.require_namespace(each.record.manifest, str(each.record))
         return propose_edit(zone, changes, FIELD_MANAGER)

@@ -19,7 +19,7 @@ from lib.kube.objects import ObjectKey
 
 
 async def start_rollover(client: Client, zone: str, status: Mapping[str, Any], role: Role) -> Result:
-    """Request a rollover, and return the tag of the key that is replaced. Raises CommandError during another one."""
+    """Request a rollover. Raises CommandError during another one."""
     keys = [key for key in status["keys"] if key["role"] == role]
     is_rolling_over = any(key["state"] in ("Published", "Retired") for key in keys)
     if status["phase"] in ("Disabling", "Error") or is_rolling_over or not keys:

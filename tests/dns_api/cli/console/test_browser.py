@@ -307,3 +307,23 @@ async def test_broken_record_is_marked_until_it_is_repaired(user: User, cli: Cli
     await user.audit("Degraded")
     await run(cli, "record", "add", f"nas.{user.domain}", "A", "192.0.2.5")
     await user.sees("Live", "#zone")
+
+
+async def test_message_offers_to_undo_the_change(user: User, cli: Cli) -> None:
+    for name in ("one", "two"):
+        await run(cli, "record", "add", f"{name}.{user.domain}", "A", "192.0.2.8", "--comment", f"Host {name}")
+    await user.page.reload()
+    for checkbox in await user.page.locator('input[name^="select:"]').all():
+        await checkbox.check()
+    await user.page.locator('button[name="delete"][form="selection"], #selection button[name="delete"]').click()
+    await user.click("Delete")
+    await user.audit("Deleted 2 record sets")
+    await user.resolves("one")
+
+    await user.page.get_by_role("status").get_by_role("link", name="Undo").click()
+    await user.sees("Undo of revision")
+    await user.resolves("one")  # The link only shows the plan.
+    await user.click("Undo")
+    for name in ("one", "two"):
+        await user.resolves(name, "192.0.2.8")
+        await user.sees(f"Host {name}")
