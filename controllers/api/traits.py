@@ -67,7 +67,7 @@ class ProviderTraits:
         has_automatic_ttl: Whether `options.ttl: Auto` lets the provider choose the TTL.
         has_proxy: Whether `options.proxied` puts a proxy in front of a name, or None if that is unknown.
         max_comment_chars: The length of the longest `options.comment`, or 0 if the provider stores no comments.
-        joins_txt_strings: Whether the provider joins the strings of a TXT record, and splits the text every 255 octets.
+        flattens_cnames: Whether a CNAME can share its name with every type except A, AAAA and a delegation.
         aliases: Whether the provider has aliases, and how they identify their target.
         accepts_translated_weights: Whether weighted routing that was written for another provider means the same here.
         setting_scopes: The groups of source annotations that the provider acts on.
@@ -89,7 +89,7 @@ class ProviderTraits:
     has_automatic_ttl: bool = False
     has_proxy: bool | None = None
     max_comment_chars: int = 0
-    joins_txt_strings: bool = False
+    flattens_cnames: bool = False
     aliases: Aliases = Aliases.UNKNOWN
     accepts_translated_weights: bool = False
     setting_scopes: frozenset[SettingScope] = _ALL_FEATURES
@@ -126,7 +126,7 @@ TRAITS: Final[Mapping[str, ProviderTraits]] = MappingProxyType(
             has_automatic_ttl=True,
             has_proxy=True,
             max_comment_chars=100,
-            joins_txt_strings=True,
+            flattens_cnames=True,
             aliases=Aliases.NONE,
             setting_scopes=frozenset({SettingScope.CLOUDFLARE}),
         ),

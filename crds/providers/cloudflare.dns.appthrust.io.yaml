@@ -147,8 +147,8 @@ spec:
         message: 'spec.adoption.recordIDs: must be set alone, unless adoption.enabled is true instead'
       - rule: '!(has(self.spec.options) && has(self.spec.options.ttl)) || !has(self.spec.ttl)'
         message: 'spec.ttl: must not be set when options.ttl is Auto'
-      - rule: '!has(self.spec.ttl) || (self.spec.ttl >= 60 && self.spec.ttl <= 86400)'
-        message: 'spec.ttl: must be between 60 and 86400 seconds'
+      - rule: '!has(self.spec.ttl) || (self.spec.ttl >= 30 && self.spec.ttl <= 86400)'
+        message: 'spec.ttl: must be between 60 and 86400 seconds, or at least 30 on the Enterprise plan'
       - rule: '!(has(self.spec.options) && has(self.spec.options.proxied) && self.spec.options.proxied) || self.spec.type
           in [''A'', ''AAAA'', ''CNAME'']'
         message: 'spec.options.proxied: requires type A, AAAA or CNAME'
@@ -158,8 +158,9 @@ spec:
       - rule: '!has(self.spec.options) || !has(self.spec.options.tags) || self.spec.options.tags.all(each, !each.lowerAscii().startsWith(''cf-''))'
         message: 'spec.options.tags: the prefix cf- is reserved by Cloudflare'
       - rule: '!has(self.spec.options) || !has(self.spec.options.tags) || self.spec.options.tags.all(one, self.spec.options.tags.filter(other,
-          one.substring(0, one.indexOf('':'')).lowerAscii() == other.substring(0, other.indexOf('':'')).lowerAscii() && one.substring(one.indexOf('':''))
-          == other.substring(other.indexOf('':''))).size() == 1)'
+          (one.contains('':'') ? one.substring(0, one.indexOf('':'')) : one).lowerAscii() == (other.contains('':'') ? other.substring(0,
+          other.indexOf('':'')) : other).lowerAscii() && (one.contains('':'') ? one.substring(one.indexOf('':'')) : '':'')
+          == (other.contains('':'') ? other.substring(other.indexOf('':'')) : '':'')).size() == 1)'
         message: 'spec.options.tags: must be unique (tag names are case-insensitive)'
       - rule: '!has(self.spec.options) || !has(self.spec.options.routing) || self.spec.type in [''A'', ''AAAA'', ''CNAME'']'
         message: spec.options.routing requires type A, AAAA or CNAME.
@@ -221,14 +222,15 @@ spec:
                 pattern: ^[^\r\n]*$
               tags:
                 type: array
-                description: Up to 20 name:value tags for each record. If unset, tags are not managed.
+                description: Up to 20 tags for each record. If unset, tags are not managed.
                 maxItems: 20
                 x-kubernetes-list-type: atomic
                 items:
                   type: string
-                  description: A name:value tag. The name is 1 to 32 letters, digits, - or _. The value is up to 100 characters.
+                  description: A tag, as name or name:value. The name is 1 to 32 letters, digits, - or _. The value is up
+                    to 100 characters.
                   maxLength: 133
-                  pattern: ^[A-Za-z0-9_-]{1,32}:[^\r\n]{0,100}$
+                  pattern: ^[A-Za-z0-9_-]{1,32}(:[^\r\n]{0,100})?$
               routing:
                 type: object
                 description: Health checks and failover.
@@ -393,6 +395,16 @@ spec:
                   wildcard:
                     type: string
                     description: Proxied wildcard that covered the name when it was first published.
+              observed:
+                type: object
+                description: Properties of the records that spec does not state, and that are kept.
+                properties:
+                  flattened:
+                    type: boolean
+                    description: The name answers with the addresses of the CNAME's target, not with the CNAME.
+                  splitDifferently:
+                    type: boolean
+                    description: A TXT value has the declared text, but is divided into other strings.
               health:
                 type: array
                 description: Health of each value, if it has a health check.
@@ -438,7 +450,7 @@ spec:
       keepRecords: true
       disableValidations:
       - name: forbid-cname-coexistence
-        when: self.type == 'CNAME' && other.type in ['TXT', 'MX', 'CAA']
+        when: self.type == 'CNAME' && !(other.type in ['A', 'AAAA', 'NS', 'DS'])
       validationRules:
       - rule: (self.type != 'NS' && other.type != 'NS') || self.type == 'DS' || other.type == 'DS'
         message: an NS record set cannot share its name with other records at Cloudflare, except DS

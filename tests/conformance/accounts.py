@@ -31,6 +31,7 @@ from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
 
 PROVIDER_ENV, ZONE_ENV = "DNS_API_CLOUD", "DNS_API_CLOUD_ZONE"
+SERVER_ENV = "DNS_API_CLOUD_SERVER"
 NO_FAULTS = "Faults cannot be injected into a real service."
 CHANGE_POLL_S = 1.0
 RETRY_S = 1.0
@@ -134,8 +135,11 @@ class Route53Account(AccountDriver):
         else:
             self._change("DELETE", [each for each in self._list() if (each["Name"], each["Type"]) == (f"{name}.", "A")])
 
+    def add(self, record_sets: list[Object]) -> None:
+        self._change("CREATE", record_sets)
+
     def release_zone(self) -> None:
-        self._change("DELETE", self._list())
+        self._change("DELETE", sorted(self._list(), key=lambda each: "AliasTarget" not in each))
 
     def _find_zone_ids(self) -> list[str]:
         zones = self._api.list_hosted_zones_by_name(DNSName=self.domain)["HostedZones"]
@@ -187,6 +191,13 @@ class CloudflareAccount(AccountDriver):
             patches=[{"id": each, **body} for each, body in zip(ids, bodies, strict=False)],
             posts=bodies[len(ids) :],
         )
+
+    def add(self, body: Object, is_paid: bool) -> bool:
+        """Create a record. Return False if it needs a paid plan, and Cloudflare refuses it."""
+        time.sleep(CLOUDFLARE_PAUSE_S)
+        response = self._http.post(f"/zones/{self._zone_id}/dns_records/batch", json={"posts": [body]})
+        assert response.is_success or (is_paid and response.status_code == 400), f"{body}: {response.text}"
+        return response.is_success
 
     def release_zone(self) -> None:
         self._batch(deletes=[{"id": each["id"]} for each in self._list()])

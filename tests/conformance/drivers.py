@@ -248,6 +248,11 @@ def route53_records(record_sets: Iterable[Object]) -> set[Record]:
     return records
 
 
+def route53_answers(zone: HostedZone) -> set[Record]:
+    """Return the records that a name server of the fake answers with. Aliases are not resolved."""
+    return route53_records(each.to_response() for each in zone.sorted() if each.alias is None)
+
+
 def _from_octal(text: str) -> str:
     """Convert Route 53's octal escapes to the decimal escapes of RFC 1035."""
     return re.sub(

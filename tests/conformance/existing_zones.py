@@ -210,7 +210,8 @@ class WebhookDriver(ExistingZoneDriver):
         await runner.setup()
         stack.push_async_callback(runner.cleanup)
         await web.TCPSite(runner, HOST, port).start()
-        fields = {"url": f"http://{HOST}:{port}", "types": self.backend.types, "properties": ["webhook/tier"]}
+        self.url = f"http://{HOST}:{port}"
+        fields = {"url": self.url, "types": self.backend.types, "properties": ["webhook/tier"]}
         endpoints = [{"name": "main", "namespaces": ["*"]}, {"name": "private", "namespaces": ["operators"]}]
         intervals = webhook.Intervals(**INTERVALS, confirm_absence_s=0.2)
         parsed = webhook.load_endpoints(json.dumps([each | fields for each in endpoints]))

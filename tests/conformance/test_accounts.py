@@ -6,24 +6,29 @@ import asyncio
 import os
 import re
 import sys
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
+from tests.conformance.accounts import SERVER_ENV
+from tests.conformance.drivers import Record, route53_answers
 from tests.controllers.providers.cloudflare import harness as cloudflare
+from tests.controllers.providers.cloudflare.fake.answers import served_records
 from tests.controllers.providers.cloudflare.fake.record import TextForm
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
+from tests.support.record_server import serve_records
 from tools.process import ROOT
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 DOMAIN = "throwaway.example"
 # The whole suite takes minutes at the services' request rates. These tests use every operation of the drivers.
-SAMPLE = "advertised_type or adopted_only or outage"
+SAMPLE = "advertised_type or adopted_only or outage or untidy"
 
 
 @dataclass(frozen=True)
@@ -54,10 +59,22 @@ class Account:
 async def account(request: pytest.FixtureRequest) -> AsyncIterator[Account]:
     if request.param == "route53":
         with serving(FakeAws()) as aws:
-            yield _route53_account(aws)
+            account = _route53_account(aws)
+            (zone_id,) = aws.route53.zones
+            async with _with_name_server(account, lambda: route53_answers(aws.route53.zones[zone_id])):
+                yield account
     else:
         async with FakeCloudflare() as fake:
-            yield _cloudflare_account(fake)
+            account = _cloudflare_account(fake)
+            async with _with_name_server(account, lambda: served_records(fake.state, *fake.state.zones)):
+                yield account
+
+
+@asynccontextmanager
+async def _with_name_server(account: Account, read: Callable[[], Iterable[Record]]) -> AsyncIterator[None]:
+    async with serve_records(DOMAIN, read) as address:
+        account.environment[SERVER_ENV] = address
+        yield
 
 
 def _route53_account(aws: FakeAws) -> Account:

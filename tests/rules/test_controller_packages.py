@@ -64,4 +64,6 @@ def test_route53_and_cloudflare_use_the_same_file_names() -> None:
     aliases = {Path("alias.py")}  # At Cloudflare, an alias is an ordinary CNAME.
     searches = {Path("ownership_scan.py")}  # Cloudflare has filters instead
     iam_fallbacks = {Path("permissions.py")}
-    assert route53 - routing_policies - aliases - searches - iam_fallbacks == cloudflare - {Path("proxy.py")}
+    single_records = {Path("desired.py"), Path("found.py")}  # Route 53 stores whole record sets.
+    only_cloudflare = single_records | {Path("proxy.py")}
+    assert route53 - routing_policies - aliases - searches - iam_fallbacks == cloudflare - only_cloudflare

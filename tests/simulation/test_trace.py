@@ -26,6 +26,7 @@ from lib.kube.errors import Forbidden
 from lib.kube.objects import Manifest, ResourceRef
 from server.service import NAMESPACE
 from tests.controllers.probe.fake_network import RESOLVER, FakeNetwork
+from tests.controllers.providers.cloudflare.fake.answers import served_records
 from tests.simulator.cluster import ADDRESSES, NAME_SERVERS, Cluster, Features, run_cluster
 from tests.simulator.site import (
     ANCHOR,
@@ -39,6 +40,7 @@ from tests.simulator.site import (
     create_namespaces,
     wait_until_programmed,
 )
+from tests.support.record_server import answer
 
 pytestmark = pytest.mark.slow
 
@@ -115,6 +117,48 @@ def test_zone_at_another_provider(provider: str, network: FakeNetwork) -> None:
         cluster.backends[provider].set_addresses(site.domain, f"{ANCHOR}.{site.domain}", "192.0.2.66")
         publish(site, network)
         assert f"instead of {ANCHOR_ADDRESS}" in trace(cluster, f"{ANCHOR}.{site.domain}").conclusion
+
+
+def test_answers_that_cloudflare_rewrites_are_no_drift(network: FakeNetwork, monkeypatch: pytest.MonkeyPatch) -> None:
+    with run_cluster(Features(("cloudflare",), frozenset())) as cluster:
+        create_namespaces(cluster)
+        site, backend = Site(cluster, "example", "cloudflare"), cluster.backends["cloudflare"]
+        site.create()
+        wait_until_programmed(cluster, site.public.record_set(Change(PLATFORM, ANCHOR, ANCHOR_ADDRESS)))
+        publish(site, network)
+        domain, delegated = site.domain, network.query
+
+        async def query(server: Address, question: Question, *args: Any) -> Any:
+            is_resolved = server == RESOLVER and question.name.endswith(domain)
+            if server.host != PROVIDER and not is_resolved:
+                return await delegated(server, question, *args)
+            records = served_records(backend._state, backend._zone_id(domain))
+            return answer(dns.message.make_query(question.name, question.type), domain, records)
+
+        def conclude(name: str, kind: str) -> Trace:
+            request = TraceRequest(name, kind, resolvers=[RESOLVER])
+            return cluster.user.run(trace_name(Reader(cluster.client, PLATFORM), request))
+
+        monkeypatch.setattr(network, "query", query)
+        healthy = [
+            (domain, "CAA", '0 issue "ca.example.net"'),
+            (f"shop.{domain}", "A", "93.184.215.14", "--proxied"),
+            (f"blog.{domain}", "CNAME", f"shop.{domain}."),
+            (domain, "MX", f"10 shop.{domain}."),
+            (f"_acme-challenge.{domain}", "TXT", "token"),
+            (f"auto.{domain}", "A", "93.184.215.15", "--ttl", "auto"),
+        ]
+        for record in healthy:
+            cluster.cli.ok("record", "add", *record, "-n", PLATFORM)
+        for name, kind, *_ in healthy:
+            lines = list(conclude(name, "A" if kind == "CNAME" else kind).format_lines())
+            assert not any("instead of" in each or "Problem" in each for each in lines), lines
+
+        for each in backend._state.records[backend._zone_id(domain)].values():
+            if each["type"] == "CAA" or each["name"] == f"auto.{domain}":
+                each["content"] = '0 issue "other.example.net"' if each["type"] == "CAA" else "93.184.215.66"
+        assert "instead of 0 issue" in conclude(domain, "CAA").conclusion
+        assert "instead of 93.184.215.15" in conclude(f"auto.{domain}", "A").conclusion
 
 
 def test_console_keeps_a_tenant_out_of_private_networks(network: FakeNetwork) -> None:

@@ -23,7 +23,6 @@ from tests.simulator.site import HOSTED, PLATFORM, View, create_namespaces, mani
 
 pytestmark = pytest.mark.slow
 
-JOINS: Final = "cloudflare joins the strings"
 WITHOUT_NAME_SERVERS: Final = ("route53", "cloudflare", "webhook")
 """Their backends have an API but answer no DNS queries, so an import cannot compare its answers."""
 KEY: Final = "MIIBIjANBgkqhkiG9w0BAQEFAAOCAQ8AMIIBCgKCAQEA" * 9
@@ -183,14 +182,14 @@ WAYS: Final[Mapping[str, Callable[[View], str | None]]] = {
 """Each way fills a zone of its own, and returns what the user is told, unless no user is present."""
 
 
-def read_served(view: View, *, is_joined: bool) -> dict[tuple[str, str], set[object]]:
-    """Return the values that any server has for each name and type. A TXT value is its strings, or its joined text."""
+def read_served(view: View) -> dict[tuple[str, str], set[object]]:
+    """Return the values that any server has for each name and type. A TXT value is its strings."""
     served: dict[tuple[str, str], set[object]] = {}
     for label, kind in ENTERED:
         values = [each for answer in view.answers(label, kind) for each in answer]
         if kind == "TXT":
             records = [dns.rdata.from_text("IN", "TXT", each).strings for each in values]  # type: ignore[attr-defined]
-            served[label, kind] = {b"".join(each) if is_joined else each for each in records}
+            served[label, kind] = set(records)
         else:
             served[label, kind] = set(values)
     return served
@@ -200,10 +199,9 @@ def read_served(view: View, *, is_joined: bool) -> dict[tuple[str, str], set[obj
 def test_every_way_in_serves_the_same_records(provider: str, monkeypatch: pytest.MonkeyPatch) -> None:
     if provider in WITHOUT_NAME_SERVERS:
         monkeypatch.setattr("dns_api.cli.zone.apply.verify_import", AsyncMock(return_value=None))
-    is_joined = provider == "cloudflare"
     expected: dict[tuple[str, str], set[object]] = {key: {value} for key, value in OTHERS.items()}
     for label, each in TEXTS.items():
-        expected[label, "TXT"] = {b"".join(each.strings) if is_joined else each.strings}
+        expected[label, "TXT"] = {each.strings}
 
     with run_cluster(Features(providers={provider} - {HOSTED}, sources=frozenset({"dnsendpoint"}))) as cluster:
         create_namespaces(cluster)
@@ -211,16 +209,13 @@ def test_every_way_in_serves_the_same_records(provider: str, monkeypatch: pytest
         for view in views:
             if provider != HOSTED:
                 cluster.backends[provider].prepare_zone(view.domain)
-            said = WAYS[view.name](view)
-            if said is not None:
-                warned = set(re.findall(rf"([\w-]+)\.{view.domain} TXT: {JOINS}", said))
-                assert warned == ({"dkim", "long-second"} if is_joined else set()), said
+            WAYS[view.name](view)
         for view in views:
             for _ in range(60):
-                if read_served(view, is_joined=is_joined) == expected:
+                if read_served(view) == expected:
                     break
                 cluster.world.sleep(2.0)
-            assert read_served(view, is_joined=is_joined) == expected, view.name
+            assert read_served(view) == expected, view.name
         assert cluster.world.logged_errors() == ""
 
 
@@ -237,7 +232,7 @@ def test_tracked_zone_serves_several_strings_and_refuses_only_what_is_not_text(p
 
         run(cluster, "record", "add", "binary.tracked.test", "TXT", TEXTS["binary"].entered, "--no-wait")
         run(cluster, "record", "add", "dkim.tracked.test", "TXT", TEXTS["dkim"].entered)
-        assert read_served(view, is_joined=True)["dkim", "TXT"] == {b"".join(TEXTS["dkim"].strings)}
+        assert read_served(view)["dkim", "TXT"] == {TEXTS["dkim"].strings}
         assert "not UTF-8" in run(cluster, "get", "recordsets", "-o", "json")
         run(cluster, "record", "delete", "dkim.tracked.test", "TXT")
         run(cluster, "record", "delete", "binary.tracked.test", "TXT")

@@ -192,7 +192,8 @@ class ZoneBackend(Backend):
     ) -> Listing:
         """Look up missing records by ID. Concurrent edits can hide one between two pages, or give it another name."""
         to_look_up, unverified = _select_lookups(expected_ids, listing.records)
-        records = list(listing.records)
+        # NS records at the apex are no delegation, so they conflict with nothing. No RecordSet can declare them either.
+        records = [each for each in listing.records if (each.name, each.type) != (self.spec.domain_name, "NS")]
         for record_id in to_look_up:
             with suppress(NotFoundError):
                 records.append(await self.account.client.get_record(zone.id, record_id))

@@ -1,8 +1,8 @@
 """Conversion to and from Cloudflare's representation of records, zones, accounts and tokens.
 
-Cloudflare returns internationalized names as U-labels (RFC 5890); they are compared as A-labels. TXT content is
-compared by octets, ignoring quoting and string boundaries. Unparsable record content matches nothing, whereas a
-malformed ID raises InvalidResponseError.
+Cloudflare returns internationalized names as U-labels (RFC 5890); they are compared as A-labels. A TXT record is
+identified by its joined text, which saved fingerprints and ownership entries also have, and its strings are kept beside
+that. Unparsable record content matches nothing, whereas a malformed ID raises InvalidResponseError.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from lib.zonemodel.records import CORE_TYPES, RecordBodies, RecordType, encode_b
 from lib.zonemodel.records.caa import encode_caa
 from lib.zonemodel.records.mx import MXRecord, encode_mx
 from lib.zonemodel.records.rdata import canonical_rdata, join_fields, load_rdata, split_fields
-from lib.zonemodel.records.txt import join_strings, split_strings
+from lib.zonemodel.records.txt import encode_text, join_strings, list_strings
 from ownership.member import Member
 
 ACE_PREFIX: Final = "xn--"
@@ -62,27 +62,31 @@ _ESCAPE: Final = re.compile(r"\\(\d{3}|.)", re.DOTALL)
 
 
 def quote_txt(text: str | bytes) -> str:
-    """Format TXT content as quoted strings of at most 255 octets."""
-    octets = text.encode() if isinstance(text, str) else text
-    return " ".join(f'"{_escape(chunk)}"' for chunk in split_strings(octets))
+    """Format a text as TXT content, in quoted strings of at most 255 octets."""
+    return quote_strings(encode_text(text))
+
+
+def quote_strings(rdata: bytes) -> str:
+    """Format TXT rdata as content."""
+    return " ".join(f'"{_escape(each)}"' for each in list_strings(rdata))
 
 
 def parse_txt_candidates(content: str) -> tuple[bytes, ...]:
-    """Return the possible interpretations of TXT content: unquoted first, then verbatim."""
-    bare = content.encode()
+    """Return the rdata for each possible interpretation of TXT content: as quoted strings first, then verbatim."""
+    bare = encode_text(content)
     quoted = _unquote(content)
-    return (bare,) if quoted is None or quoted == bare else (quoted, bare)
+    return (bare,) if quoted is None else (quoted, bare)
 
 
 def _unquote(content: str) -> bytes | None:
-    """Decode a sequence of quoted strings, or return None if the content is anything else."""
+    """Convert quoted strings to rdata, or return None if the content is anything else. A long string is split."""
     output, position = bytearray(), 0
     end = len(content.rstrip())
     while position < end:
         match = _STRING.match(content, position)
         if match is None:
             return None
-        output += _unescape(match.group(1))
+        output += encode_text(_unescape(match.group(1)))
         position = match.end()
     return bytes(output) if position else None
 
@@ -131,6 +135,7 @@ class CloudflareRecord:
     unparsable. `name` is absolute and lowercase, `ttl_s` is 1 for an automatic TTL, and `tags` is sorted.
     `is_read_only` marks a record that another Cloudflare product maintains, such as Workers or Email Routing.
     `settings` has the names of the further settings that are turned on, such as `flatten_cname`.
+    `txt_rdatas` has the rdata for each of a TXT record's `values`, which lack the boundaries between its strings.
     """
 
     id: str
@@ -144,6 +149,7 @@ class CloudflareRecord:
     created: datetime | None
     is_read_only: bool = False
     settings: tuple[str, ...] = ()
+    txt_rdatas: tuple[bytes, ...] = ()
 
 
 def parse_record(raw: object) -> CloudflareRecord:
@@ -153,6 +159,8 @@ def parse_record(raw: object) -> CloudflareRecord:
     if not isinstance(name, str) or not isinstance(record_type, str):
         raise InvalidResponseError("Cloudflare API returned a record without a name or type")
     ttl, meta, settings = raw.get("ttl"), raw.get("meta"), raw.get("settings")
+    content = raw.get("content")
+    txt_rdatas = parse_txt_candidates(content) if record_type == RecordType.TXT and isinstance(content, str) else ()
     return CloudflareRecord(
         id=str(raw["id"]),
         name=parse_name(name),
@@ -165,6 +173,7 @@ def parse_record(raw: object) -> CloudflareRecord:
         created=parse_time(raw.get("created_on")),
         is_read_only=isinstance(meta, Mapping) and meta.get("read_only") is True,
         settings=tuple(filter(settings.get, settings)) if isinstance(settings, Mapping) else (),
+        txt_rdatas=txt_rdatas,
     )
 
 
@@ -182,6 +191,11 @@ def normalize_tag(tag: str) -> str:
     return f"{name.lower()}{colon}{value}"
 
 
+def comparable_tags(tags: Iterable[str]) -> tuple[str, ...]:
+    """Return tags in a form that is equal for equal tags. `production` and `production:` both have an empty value."""
+    return tuple(sorted(normalize_tag(each if ":" in each else f"{each}:") for each in tags))
+
+
 RecordFields = dict[str, Any]
 """The JSON fields of a record in an API request."""
 
@@ -197,8 +211,23 @@ class CloudflareCodec:
     parse: Callable[[Mapping[str, Any]], tuple[bytes, ...]]
 
 
-def format_records(record_type: RecordType, bodies: RecordBodies) -> dict[bytes, RecordFields]:
-    """Return the API fields of each distinct record in a body, keyed as in `CloudflareRecord.values`.
+@dataclass(frozen=True, slots=True)
+class DesiredRecord:
+    """A record's comparison value, as in `CloudflareRecord.values`, and its API fields.
+
+    `txt_rdata` has the strings that a TXT record must have. It is None if any strings with the same text will do.
+    """
+
+    value: bytes
+    fields: RecordFields
+    txt_rdata: bytes | None = None
+
+    def matches(self, record: CloudflareRecord) -> bool:
+        return self.value in record.values if self.txt_rdata is None else self.txt_rdata in record.txt_rdatas
+
+
+def format_records(record_type: RecordType, bodies: RecordBodies) -> tuple[DesiredRecord, ...]:
+    """Return each distinct record in a body.
 
     Raises:
         ValueError: The body is missing, or Cloudflare cannot store one of its records.
@@ -206,10 +235,9 @@ def format_records(record_type: RecordType, bodies: RecordBodies) -> dict[bytes,
     codec = CODECS.get(record_type)
     if codec is None:
         raise ValueError(f"the Cloudflare provider does not support {record_type} records")
-    if record_type is RecordType.TXT and bodies.rdata:
-        # Cloudflare does not keep the boundaries between strings. The joined octets need not be UTF-8.
-        texts = map(join_strings, encode_bodies(bodies, record_type))
-        return {text: codec.format(text) for text in texts}
+    if record_type is RecordType.TXT and (bodies.rdata or record_values(record_type, bodies)):
+        rdatas = dict.fromkeys(encode_bodies(bodies, record_type))
+        return tuple(DesiredRecord(join_strings(each), {"content": quote_strings(each)}, each) for each in rdatas)
     values = record_values(record_type, bodies)
     if not values:
         raise ValueError("is missing")
@@ -217,22 +245,22 @@ def format_records(record_type: RecordType, bodies: RecordBodies) -> dict[bytes,
     # A record that reads back differently would be rewritten on every reconcile.
     if record_type not in CORE_TYPES and any(key not in codec.parse(fields) for key, fields in records.items()):
         raise ValueError(f"the Cloudflare API cannot represent this {record_type} data exactly")
-    return records
+    return tuple(DesiredRecord(value, fields) for value, fields in records.items())
 
 
 MAX_RECORD_OCTETS: Final = 4096
 MAX_RECORD_SET_CHARS: Final = 8192
 
 
-def check_size(records: Mapping[bytes, RecordFields]) -> None:
+def check_size(records: Sequence[DesiredRecord]) -> None:
     """Raise ValueError if the records exceed a limit from "DNS record types" in Cloudflare's documentation.
 
     Cloudflare does not say whether it counts quotes and headers. They are left out, so that it decides close cases.
     """
-    largest = max(map(len, records))
+    largest = max(len(each.value) for each in records)
     if largest > MAX_RECORD_OCTETS:
         raise ValueError(f"each value must be at most {MAX_RECORD_OCTETS} bytes on Cloudflare, got {largest}")
-    total = sum(min(len(value), len(fields.get("content", ""))) for value, fields in records.items())
+    total = sum(min(len(each.value), len(each.fields.get("content", ""))) for each in records)
     if total > MAX_RECORD_SET_CHARS:
         raise ValueError(f"must have at most {MAX_RECORD_SET_CHARS} characters in all on Cloudflare, got {total}")
 
@@ -259,7 +287,6 @@ def value_to_member(type_name: str, value: bytes) -> Member | None:
 def _comparison_key(record_type: RecordType, value: Any) -> bytes:
     if record_type not in CORE_TYPES:
         return canonical_rdata(record_type.code, value)
-    # Cloudflare may split TXT strings differently, so they are compared by content instead of by rdata.
     return str.encode(value) if record_type is RecordType.TXT else record_type.model.to_rdata(value)
 
 
@@ -284,11 +311,19 @@ def _parse_target(raw: Mapping[str, Any]) -> tuple[bytes, ...]:
 
 
 def _parse_txt(raw: Mapping[str, Any]) -> tuple[bytes, ...]:
-    return parse_txt_candidates(raw["content"]) if isinstance(raw["content"], str) else ()
+    return tuple(map(join_strings, parse_txt_candidates(raw["content"]))) if isinstance(raw["content"], str) else ()
+
+
+def _read_field(raw: Mapping[str, Any], name: str, outside_data: str) -> Any:
+    """Read a field from `data`, or else from the record. Cloudflare has announced that `priority` will move to `data`."""
+    data = raw.get("data")
+    value = data.get(name) if isinstance(data, Mapping) else None
+    return raw[outside_data] if value is None else value
 
 
 def _parse_mx(raw: Mapping[str, Any]) -> tuple[bytes, ...]:
-    return (encode_mx(int(raw["priority"]), parse_name(str(raw["content"]))),)
+    priority, target = _read_field(raw, "priority", "priority"), _read_field(raw, "target", "content")
+    return (encode_mx(int(priority), parse_name(str(target))),)
 
 
 def _parse_caa(raw: Mapping[str, Any]) -> tuple[bytes, ...]:
@@ -312,7 +347,9 @@ def _fields_codec(record_type: str, layout: str, fields: str, outside_data: str 
         return record | {"data": data} if data else record
 
     def parse(raw: Mapping[str, Any]) -> tuple[bytes, ...]:
-        values = [raw[name] if name == outside_data else dict(raw["data"]).get(name) for name in names]
+        values = [
+            _read_field(raw, name, name) if name == outside_data else dict(raw["data"]).get(name) for name in names
+        ]
         values = [parse_name(str(each)) if kind == "n" else each for kind, each in zip(layout, values, strict=True)]
         return (canonical_rdata(model.code, model.from_text(join_fields(layout, values))),)
 

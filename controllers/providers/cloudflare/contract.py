@@ -21,6 +21,7 @@ from controllers.api.endpoint import (
     Unconvertible,
     convert_to_standard_records,
 )
+from controllers.api.observed import Observed
 from controllers.api.provider import (
     IdentityResource,
     ProviderIdentity,
@@ -41,7 +42,7 @@ from controllers.api.proxy import PROXIABLE_TYPES, ProxyDecision
 from controllers.api.release import AdoptionData
 from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone_unit import UnitRecordSet
-from controllers.providers.cloudflare.codec import AUTO_TTL, CODECS, is_valid_id, normalize_tag
+from controllers.providers.cloudflare.codec import AUTO_TTL, CODECS, comparable_tags, is_valid_id
 from controllers.providers.cloudflare.config import BINDING, GROUP
 from controllers.providers.shared.api import (
     CreationPolicy,
@@ -66,7 +67,7 @@ from lib.zonemodel.records import CORE_TYPES, RecordType
 ID_PATTERN: Final = "^[0-9a-f]{32}$"
 MAX_COMMENT_CHARS: Final = 100
 MAX_TAGS: Final = 20
-TAG_PATTERN: Final = "^[A-Za-z0-9_-]{1,32}:[^\\r\\n]{0,100}$"
+TAG_PATTERN: Final = "^[A-Za-z0-9_-]{1,32}(:[^\\r\\n]{0,100})?$"
 LINE_PATTERN: Final = "^[^\\r\\n]*$"
 MAX_RECORD_IDS: Final = 1000
 
@@ -129,12 +130,13 @@ class Options(Payload):
     tags: Annotated[
         tuple[str, ...] | None,
         Field(
-            description="Up to 20 name:value tags for each record. If unset, tags are not managed.",
+            description="Up to 20 tags for each record. If unset, tags are not managed.",
             json_schema_extra={
                 "maxItems": MAX_TAGS,
                 "items": {
                     "type": "string",
-                    "description": "A name:value tag. The name is 1 to 32 letters, digits, - or _. The value is up to 100 characters.",
+                    "description": "A tag, as name or name:value. The name is 1 to 32 letters, digits, - or _. "
+                    "The value is up to 100 characters.",
                     "pattern": TAG_PATTERN,
                     "maxLength": 133,
                 },
@@ -198,13 +200,19 @@ class RecordSetData(AdoptionData):
     proxy: Annotated[
         ProxyDecision | None, Field(description="Set if options.proxied is unset, and the proxy concerns the name.")
     ] = None
+    observed: Annotated[
+        Observed | None, Field(description="Properties of the records that spec does not state, and that are kept.")
+    ] = None
 
 
 MIN_TTL_S: Final = 60
+"""The lowest TTL on every plan. A TTL that dns-api converts is raised to this."""
+MIN_ENTERPRISE_TTL_S: Final = 30
+"""Admission does not know a zone's plan, so it allows this TTL, and Cloudflare refuses it on the other plans."""
 MAX_TTL_S: Final = 86400
 _TAG: Final = re.compile(TAG_PATTERN)
 _TAG_DESCRIPTION: Final = (
-    "name:value on one line, where name is 1 to 32 letters, digits, - or _ and does not start with cf-"
+    "name or name:value on one line, where name is 1 to 32 letters, digits, - or _ and does not start with cf-"
 )
 
 
@@ -230,9 +238,9 @@ def validate_options(source: UnitRecordSet, options: Options) -> Iterator[str]:
     """Yield an error message for each invalid TTL or option."""
     if options.ttl is not None and source.ttl is not None:
         yield f"ttl: must not be set when options.ttl is Auto, got {source.ttl}"
-    if options.ttl is None and (source.ttl is None or not MIN_TTL_S <= source.ttl <= MAX_TTL_S):
+    if options.ttl is None and (source.ttl is None or not MIN_ENTERPRISE_TTL_S <= source.ttl <= MAX_TTL_S):
         found = "nothing" if source.ttl is None else source.ttl
-        yield f"ttl: must be between {MIN_TTL_S} and {MAX_TTL_S} unless options.ttl is Auto, got {found}"
+        yield f"ttl: must be between {MIN_ENTERPRISE_TTL_S} and {MAX_TTL_S} unless options.ttl is Auto, got {found}"
     if options.proxied and source.type not in PROXIABLE_TYPES:
         yield f"options.proxied: requires type A, AAAA or CNAME, got {source.type}"
     if options.proxied and options.ttl is None:
@@ -248,7 +256,7 @@ def _validate_tags(tags: tuple[str, ...]) -> Iterator[str]:
     for tag in tags:
         if not _TAG.fullmatch(tag) or tag.lower().startswith("cf-"):
             yield f"options.tags: must be {_TAG_DESCRIPTION}, got {tag[:40]!r}"
-    if len({normalize_tag(tag) for tag in tags}) != len(tags):
+    if len(set(comparable_tags(tags))) != len(tags):
         yield "options.tags: must be unique (tag names are case-insensitive)"
 
 
@@ -303,10 +311,9 @@ _DESCRIPTION: Final = "Manages zones and DNS records in a Cloudflare account usi
 _HAS_AUTO_TTL: Final = "(has(self.spec.options) && has(self.spec.options.ttl))"
 _IS_PROXIED: Final = "(has(self.spec.options) && has(self.spec.options.proxied) && self.spec.options.proxied)"
 _TAGS: Final = "!has(self.spec.options) || !has(self.spec.options.tags) || self.spec.options.tags"
-_SAME_TAG: Final = (
-    "one.substring(0, one.indexOf(':')).lowerAscii() == other.substring(0, other.indexOf(':')).lowerAscii()"
-    " && one.substring(one.indexOf(':')) == other.substring(other.indexOf(':'))"
-)
+_TAG_NAME: Final = "({0}.contains(':') ? {0}.substring(0, {0}.indexOf(':')) : {0}).lowerAscii()"
+_TAG_VALUE: Final = "({0}.contains(':') ? {0}.substring({0}.indexOf(':')) : ':')"
+_SAME_TAG: Final = " && ".join(f"{part.format('one')} == {part.format('other')}" for part in (_TAG_NAME, _TAG_VALUE))
 
 RECORD_SET_RULES: Final = (
     ValidationRule(
@@ -319,8 +326,9 @@ RECORD_SET_RULES: Final = (
         rule=f"!{_HAS_AUTO_TTL} || !has(self.spec.ttl)", message="spec.ttl: must not be set when options.ttl is Auto"
     ),
     ValidationRule(
-        rule=f"!has(self.spec.ttl) || (self.spec.ttl >= {MIN_TTL_S} && self.spec.ttl <= {MAX_TTL_S})",
-        message=f"spec.ttl: must be between {MIN_TTL_S} and {MAX_TTL_S} seconds",
+        rule=f"!has(self.spec.ttl) || (self.spec.ttl >= {MIN_ENTERPRISE_TTL_S} && self.spec.ttl <= {MAX_TTL_S})",
+        message=f"spec.ttl: must be between {MIN_TTL_S} and {MAX_TTL_S} seconds, "
+        f"or at least {MIN_ENTERPRISE_TTL_S} on the Enterprise plan",
     ),
     ValidationRule(
         rule=f"!{_IS_PROXIED} || self.spec.type in ['A', 'AAAA', 'CNAME']",
@@ -382,7 +390,7 @@ def provider_manifest() -> dict[str, Any]:
             disable_validations=(
                 ValidationToggle(
                     name="forbid-cname-coexistence",
-                    when="self.type == 'CNAME' && other.type in ['TXT', 'MX', 'CAA']",
+                    when="self.type == 'CNAME' && !(other.type in ['A', 'AAAA', 'NS', 'DS'])",
                 ),
             ),
             validation_rules=(

@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from controllers.api.proxy import PROXIABLE_TYPES
-from controllers.providers.cloudflare.codec import AUTO_TTL, CloudflareRecord
+from controllers.providers.cloudflare.codec import AUTO_TTL, CloudflareRecord, comparable_tags
 from controllers.providers.cloudflare.config import BINDING
 from controllers.providers.shared.source_zone import SkipError, SkipReason, SourceZone, to_name, type_code
 from lib.zonemodel.name import WireName
-from lib.zonemodel.records.txt import encode_text
+from lib.zonemodel.records.model import name_text
 
 AUTO_TTL_S: Final = 300
 """The TTL that Cloudflare serves for "Auto"."""
@@ -24,7 +24,7 @@ AUTO_TTL_S: Final = 300
 class Settings:
     """What Cloudflare stores for a record besides its data.
 
-    `proxied` is None if the source does not say. `tags` are name:value pairs. `others` has the names of any further
+    `proxied` is None if the source does not say. `others` has the names of any further
     settings that are turned on, such as CNAME flattening, in the source's spelling.
     """
 
@@ -63,7 +63,7 @@ def add_settings(source: SourceZone, owner: WireName, kind: str, records: Sequen
     if len(ttls) > 1:
         problems.append(f"the records have several TTLs; using {options.get('ttl', ttl_s)}")
 
-    if len({each.tags for each in records}) > 1:
+    if len({comparable_tags(each.tags) for each in records}) > 1:
         problems.append("tags are not imported, because they differ between the records")
     elif records[0].tags:
         options["tags"] = list(records[0].tags)
@@ -106,13 +106,12 @@ def _add_group(source: SourceZone, name: str, group: Sequence[CloudflareRecord])
     if not all(each.values for each in group):
         raise ValueError("the content cannot be parsed")
     owner, kind = source.parse_owner(name), group[0].type
-    rdatas = [encode_text(each.values[0]) if kind == "TXT" else each.values[0] for each in group]
+    rdatas = [(each.txt_rdatas or each.values)[0] for each in group]
+    if (owner, kind) == (source.origin, "NS"):  # Often left from an earlier provider, so not the zone's name servers.
+        servers = ", ".join(sorted(map(name_text, rdatas)))
+        ignored = "Cloudflare ignores them unless multi-provider DNS is on"
+        source.warnings.append(f"the NS records at the apex ({servers}) are not imported or changed; {ignored}")
+        return
     settings = [Settings(each.ttl_s, each.proxied, each.tags, each.comment, each.settings) for each in group]
     add_set(source, owner, kind, rdatas, settings)
-    # Adoption by ID requires records that equal the RecordSet. Records that differ from each other need an update.
-    adoption: dict[str, Any] = {"recordIDs": sorted(each.id for each in group)}
-    if len({each.proxied for each in group}) > 1:
-        adoption = {"enabled": True, "match": "Any"}
-    elif len({each.ttl_s for each in group}) > 1:
-        adoption = {"enabled": True, "match": "Targets"}
-    source.provider_fields.setdefault((owner, kind), {})["adoption"] = adoption
+    source.provider_fields.setdefault((owner, kind), {})["adoption"] = {"recordIDs": sorted(each.id for each in group)}

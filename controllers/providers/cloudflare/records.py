@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final
 
 from controllers.api.condition import Reason, condition_false
@@ -14,14 +13,18 @@ from controllers.providers.cloudflare.codec import (
     AUTO_TTL,
     ApiChange,
     CloudflareRecord,
+    DesiredRecord,
     RecordFields,
     check_size,
     format_records,
     member_to_value,
     normalize_tag,
+    quote_strings,
     value_to_member,
 )
 from controllers.providers.cloudflare.contract import Options, parse_adopted_ids, validate_options
+from controllers.providers.cloudflare.desired import DesiredRecords, fingerprint
+from controllers.providers.cloudflare.found import keep_as_found
 from controllers.providers.cloudflare.proxy import CloudflareProxy, cname_target
 from controllers.providers.shared.api import parse_adoption, parse_payload
 from controllers.providers.shared.lifecycle.abilities import CodecAbilities
@@ -32,55 +35,10 @@ from lib.zonemodel.records import RecordType, body_field
 from ownership.member import Member
 from ownership.policy import Members
 
-_FINGERPRINT_DIGITS: Final = 16
 _ADDRESS_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA})
 AWAITS_DELEGATION: Final = condition_false(
     Reason.PROVIDER_CHANGE_DEFERRED, "Waiting for NS records at this name, which Cloudflare requires for DS records."
 )
-
-
-@dataclass(frozen=True, slots=True)
-class DesiredRecord:
-    """A record's comparison value and API fields."""
-
-    value: bytes
-    fields: RecordFields
-
-
-@dataclass(frozen=True, slots=True)
-class DesiredRecords:
-    """The records of a RecordSet. `ttl_s` is 1 for an automatic TTL. `comment` and `tags` are None if unmanaged."""
-
-    name: Fqdn
-    type: RecordType
-    records: tuple[DesiredRecord, ...]
-    ttl_s: int
-    proxied: bool
-    comment: str | None
-    tags: tuple[str, ...] | None
-
-    def body(self, record: DesiredRecord) -> RecordFields:
-        """Build the API request body for a record."""
-        body: RecordFields = {"type": self.type.value, "name": self.name, "ttl": self.ttl_s, **record.fields}
-        if self.type in PROXIABLE_TYPES:
-            body["proxied"] = self.proxied
-        if self.comment is not None:
-            body["comment"] = self.comment
-        if self.tags is not None:
-            body["tags"] = list(self.tags)
-        return body
-
-    def matches_settings(self, record: CloudflareRecord) -> bool:
-        """Return whether a record has the desired name, type and settings."""
-        return (
-            (record.name, record.type, record.ttl_s, record.proxied) == (self.name, self.type, self.ttl_s, self.proxied)
-            and self.comment in (None, record.comment)
-            and self.tags in (None, record.tags)
-        )
-
-    def fingerprint(self, record: DesiredRecord) -> str:
-        """Return the fingerprint that the record will have once created."""
-        return _fingerprint(record.value, self.ttl_s, self.proxied, self.comment or "", self.tags or ())
 
 
 def _resolve_targets(items: Sequence[Item], zone_id: str, listing: Listing) -> Sequence[Item]:
@@ -129,6 +87,7 @@ class CloudflareRecords(Codec):
     abilities = CodecAbilities(
         proxy=CloudflareProxy(),
         resolve_targets=_resolve_targets,
+        keep_as_found=keep_as_found,
         types_conflict=_types_conflict,
         unmanageable=_unmanageable,
         is_proxied=lambda records: records.proxied,
@@ -158,7 +117,7 @@ class CloudflareRecords(Codec):
         desired = DesiredRecords(
             name=name,
             type=source.type,
-            records=tuple(DesiredRecord(value, fields) for value, fields in records.items()),
+            records=records,
             ttl_s=AUTO_TTL if source.ttl is None else source.ttl,
             proxied=options.proxied is True,
             comment=options.comment,
@@ -169,6 +128,8 @@ class CloudflareRecords(Codec):
     def diff(self, item: Item, records: Sequence[CloudflareRecord]) -> Change | None:
         """Patch records where possible, so that a CNAME keeps its ID. A record whose type has drifted is replaced."""
         desired: DesiredRecords = item.desired
+        if desired.allows_mixed_settings and desired.is_served_by(records):
+            return None
         spare = [record for record in records if record.type == desired.type]
         deletes = [record.id for record in records if record.type != desired.type]
         patches: dict[str, RecordFields] = {}
@@ -180,7 +141,7 @@ class CloudflareRecords(Codec):
                 continue
             spare.remove(match)
             if not desired.matches_settings(match):
-                patches[match.id] = desired.body(wanted)
+                patches[match.id] = desired.body(_with_strings_of(match, wanted))
         while spare and missing:
             patches[spare.pop(0).id] = desired.body(missing.pop(0))
         deletes += [record.id for record in spare]
@@ -194,7 +155,7 @@ class CloudflareRecords(Codec):
         return Change(item, ApiChange(deletes=ids), BatchSize(len(ids)), deleted_ids=ids)
 
     def fingerprints(self, record: CloudflareRecord) -> Sequence[str]:
-        return [_fingerprint(each, record.ttl_s, record.proxied, record.comment, record.tags) for each in record.values]
+        return [fingerprint(each, record.ttl_s, record.proxied, record.comment, record.tags) for each in record.values]
 
     def cname_target(self, record: CloudflareRecord) -> str | None:
         return cname_target(record)
@@ -233,7 +194,7 @@ def _best_match(
     desired: DesiredRecords, wanted: DesiredRecord, records: Iterable[CloudflareRecord]
 ) -> CloudflareRecord | None:
     """Find a record with the wanted value, preferring one that needs no patch."""
-    matches = [each for each in records if wanted.value in each.values]
+    matches = [each for each in records if wanted.matches(each)]
     return min(
         matches,
         key=lambda each: (not desired.matches_settings(each), each.values.index(wanted.value), each.id),
@@ -241,7 +202,8 @@ def _best_match(
     )
 
 
-def _fingerprint(value: bytes, ttl_s: int, proxied: bool, comment: str, tags: Iterable[str]) -> str:
-    """Hash a record's value and settings. The result is persisted."""
-    content = "\0".join((value.hex(), str(ttl_s), str(proxied), comment, *tags))
-    return hashlib.sha256(content.encode()).hexdigest()[:_FINGERPRINT_DIGITS]
+def _with_strings_of(record: CloudflareRecord, wanted: DesiredRecord) -> DesiredRecord:
+    """Keep the strings of a TXT record that matches by its text, so that a change of its TTL does not join them."""
+    if not record.txt_rdatas:
+        return wanted
+    return replace(wanted, fields={"content": quote_strings(record.txt_rdatas[record.values.index(wanted.value)])})

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
 from controllers.api.group import SECRETS
+from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.cloudflare.config import BINDING, REQUESTS_PER_S, ApiEndpoint, CloudflareConfig, rate_limit
 from controllers.providers.cloudflare.contract import ENDPOINT, RECORD_STYLE, provider_manifest
 from controllers.providers.cloudflare.identity.resource import (
@@ -26,6 +28,7 @@ from controllers.providers.registration import (
 )
 from controllers.runtime.rbac import allow
 from lib.kube.informer import Informer
+from lib.zonemodel.name import Fqdn
 
 
 def enable_cloudflare(config: CloudflareConfig) -> EnabledProvider:
@@ -48,6 +51,14 @@ def _configure(options: ProviderOptions) -> EnabledProvider:
     return enable_cloudflare(config)
 
 
+def _find_error(item: UnitRecordSet, domain: Fqdn) -> str:
+    from controllers.providers.cloudflare.records import (
+        CloudflareRecords,  # Slow to import, and only an import needs it.
+    )
+
+    return CloudflareRecords().convert(item, domain).error
+
+
 CLOUDFLARE: Final = ProviderRegistration(
     name="cloudflare",
     title="Cloudflare",
@@ -61,7 +72,7 @@ CLOUDFLARE: Final = ProviderRegistration(
     egress_ports=(443,),
     zone_adoption_key="zoneID",
     zone_id_path=("zone", "id"),
-    records=RECORD_STYLE,
+    records=replace(RECORD_STYLE, find_error=_find_error),
     flags=(
         ProviderFlag("api_url", "", "Override the base URL of the Cloudflare API."),
         ProviderFlag(

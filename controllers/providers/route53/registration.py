@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.registration import (
     AttachedProvider,
     EnabledProvider,
@@ -28,6 +30,7 @@ from controllers.providers.route53.identity.resource import IDENTITY_REASONS, RO
 from controllers.providers.route53.webhook import IDENTITY
 from controllers.providers.shared.api import ProviderBinding
 from lib.kube.informer import Informer
+from lib.zonemodel.name import Fqdn
 
 KINDS: Final = (IDENTITY,)
 DEFAULT_INTERVALS: Final = Intervals()
@@ -80,6 +83,12 @@ def _configure(options: ProviderOptions) -> EnabledProvider:
     )
 
 
+def _find_error(item: UnitRecordSet, domain: Fqdn) -> str:
+    from controllers.providers.route53.records import Route53Records  # Slow to import, and only an import needs it.
+
+    return Route53Records().convert(item, domain).error
+
+
 ROUTE53: Final = ProviderRegistration(
     name="route53",
     title="Route 53",
@@ -93,7 +102,7 @@ ROUTE53: Final = ProviderRegistration(
     zone_adoption_key="hostedZoneId",
     zone_id_path=("hostedZoneID",),
     record_adoption={"enabled": True},
-    records=RECORD_STYLE,
+    records=replace(RECORD_STYLE, find_error=_find_error),
     flags=(
         ProviderFlag(
             "allowed_accounts", "", "Comma-separated AWS account IDs that identities may use. Empty allows all."

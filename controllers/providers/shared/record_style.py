@@ -6,6 +6,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from controllers.api.zone_unit import UnitRecordSet
+from lib.zonemodel.name import Fqdn
 from lib.zonemodel.records import MAX_TTL_S, RecordType
 
 
@@ -52,6 +54,7 @@ class RecordStyle:
         automatic_ttl_options: The `options` that let the provider choose the TTL. A RecordSet with these options must
             not have `spec.ttl`.
         automatic_ttl_s: The number that means an automatic TTL in the provider's zone files.
+        find_error: Returns why the controller would refuse an item that admission accepts, or empty text.
     """
 
     build_alias: Callable[[AliasRequest], dict[str, Any]] = _reject_alias
@@ -59,6 +62,7 @@ class RecordStyle:
     max_ttl_s: int = MAX_TTL_S
     automatic_ttl_options: Mapping[str, Any] = field(default_factory=dict)
     automatic_ttl_s: int | None = None
+    find_error: Callable[[UnitRecordSet, Fqdn], str] = lambda item, domain: ""
 
     def without_automatic_ttl(self, options: Mapping[str, Any]) -> dict[str, Any]:
         """Return `options` without the options that select an automatic TTL, for a RecordSet that gets `spec.ttl`."""

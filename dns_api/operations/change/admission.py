@@ -36,13 +36,13 @@ class SharedNameRules:
 
     def find_conflict(self, one: ReadOnlyManifest, other: ReadOnlyManifest) -> str | None:
         """Return why two valid RecordSets cannot have the same name, or None if they can."""
-        first, second = _unit_item(one), _unit_item(other)
+        first, second = to_unit_item(one), to_unit_item(other)
         if first.type is second.type:
             return "the type is repeated"
         validate_pair = self._rules or validate_cname_exclusivity
         return validate_pair(first, second)
 
 
-def _unit_item(manifest: ReadOnlyManifest) -> UnitRecordSet:
+def to_unit_item(manifest: ReadOnlyManifest) -> UnitRecordSet:
     claim = {"recordSetNamespace": "default", "recordSetName": "candidate", "observedGeneration": 1}
     return UnitRecordSet.model_validate({**manifest["spec"], **claim})

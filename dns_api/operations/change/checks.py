@@ -11,7 +11,7 @@ enforces. To add a check, write its function here and list the function in `CHEC
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
@@ -43,7 +43,6 @@ from lib.base.text import format_list
 from lib.kube.errors import Forbidden
 from lib.zonemodel.name import is_at_or_below, relative_to, with_ancestors
 from lib.zonemodel.records import RecordType
-from lib.zonemodel.records.txt import encode_text, join_strings
 
 _MAX_LISTED: Final = 20
 _RFC2136: Final = f"rfc2136.{GROUP}"
@@ -352,9 +351,9 @@ def find_parents(child: Effect, zones: Sequence[StoredZone]) -> list[StoredZone]
 
 
 async def likely_mistakes(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Warn about mistakes that show in a record alone, and about TXT values that the provider will split differently.
+    """Warn about mistakes that show in a record alone.
 
-    The admission webhook returns most of these warnings too. This check repeats them because the client passes each of
+    The admission webhook returns these warnings too. This check repeats them because the client passes each of
     the API server's warnings on only once.
     """
     from controllers.audit.records import record_set_warnings  # Slow to import.
@@ -364,25 +363,6 @@ async def likely_mistakes(evidence: Evidence) -> AsyncIterator[Concern]:
     for new in (each.new for each in evidence.changes if each.new):
         for text in record_set_warnings(new.manifest, new.domain):
             yield Concern(f"{new}: {text}")
-    for effect in evidence.effects:
-        written = [each.new for each in effect.changes if each.new]
-        for text in find_joined_text(written, effect.zone.spec.provider.name):
-            yield Concern(text)
-
-
-def find_joined_text(records: Iterable[Record], provider: str) -> Iterator[str]:
-    """Yield a warning for each TXT record set whose strings the provider will split differently.
-
-    A TXT value consists of strings of up to 255 bytes. Some providers join the strings and split the text again.
-    """
-    if not traits_of(provider).joins_txt_strings:
-        return
-    for record in records:
-        if record.type is not RecordType.TXT or record.disabled:
-            continue
-        if any(rdata != encode_text(join_strings(rdata)) for rdata in record.rdatas):
-            name = provider.partition(".")[0]
-            yield f"{record}: {name} joins the strings of a value and splits it every 255 bytes; the text is unchanged"
 
 
 async def proxy_changes(evidence: Evidence) -> AsyncIterator[Concern]:

@@ -546,7 +546,8 @@ def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest, *, may_
     """Say so if the zone will not have the source's SOA and NS records, or probably should not."""
     if request.with_class or zone_class is None or not request.apex.parameters["nameServers"]:
         return
-    if zone_class.spec.provider == RFC2136 or request.adopted_id:
+    registration = find_registration(zone_class.spec.provider.name)
+    if request.adopted_id or (registration and registration.finds_zones_by_domain):
         return  # The existing zone keeps its own SOA and NS records.
     servers = request.apex.parameters["nameServers"]
     header = header_of(zone_class, request.domain)

@@ -8,6 +8,7 @@ from typing import Final
 
 from controllers.api.derived import EXPORT_MARK
 from controllers.api.include import overrides
+from controllers.providers.cloudflare.codec import comparable_tags
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.shared.source_zone import SkippedRecordSet, SkipReason
 from dns_api.operations.change.records import Change
@@ -190,8 +191,8 @@ def _is_equal(old: Record, new: Record) -> bool:
 
 def _comparable_options(record: Record) -> dict[str, object]:
     options = options_without_alias(record)
-    if isinstance(options.get("tags"), list):  # The order of Cloudflare's tags has no meaning.
-        options["tags"] = sorted(options["tags"], key=str)
+    if isinstance(options.get("tags"), list):  # The order and spelling of Cloudflare's tags have no meaning.
+        options["tags"] = comparable_tags(map(str, options["tags"]))
     return options
 
 

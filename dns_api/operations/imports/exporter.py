@@ -193,6 +193,7 @@ def _comment_with_settings(record: Record) -> str:
         proxied=record.is_proxied if record.type in PROXIABLE_TYPES else None,
         tags=tuple(record.options.get("tags") or ()),
         comment=comment,
+        others=("cf-flatten-cname",) if record.observed.flattened else (),
     )
     return cloudflare.format_comment(settings)
 

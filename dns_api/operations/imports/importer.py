@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any, Final
 
 import dns.name
@@ -31,7 +32,7 @@ from controllers.providers.shared.source_zone import (
     SourceZone,
     type_name,
 )
-from dns_api.operations.change.admission import SharedNameRules
+from dns_api.operations.change.admission import SharedNameRules, to_unit_item
 from dns_api.operations.change.builder import (
     Apex,
     ImportTarget,
@@ -40,7 +41,6 @@ from dns_api.operations.change.builder import (
     build_zone_manifests,
     read_apex,
 )
-from dns_api.operations.change.checks import find_joined_text
 from dns_api.operations.change.occlusion import OcclusionIndex
 from dns_api.operations.imports.lost_dots import find_lost_dots, find_meant_sets
 from dns_api.operations.input.routing import routing_of
@@ -170,9 +170,17 @@ class _Importer:
         self._same_provider = target.provider.name == source.provider
         self._adopted_id = target.adopted_id or (source.zone_id if self._same_provider else None)
         self._adopts = bool(self._adopted_id or self._provider.finds_zones_by_domain)
+        # The records that are adopted are those of the source, so converting one would change it at the provider.
+        self._is_in_place = self._same_provider and self._adopts
+        if self._is_in_place and source.zone_id:
+            self._assumptions = [f"{each} (the existing records stay as they are)" for each in self._assumptions]
         self._left_alone = self._find_left_alone()
         self._apex = self._read_apex()
         self._zone_manifests = self._build_zone_manifests()
+
+    @cached_property
+    def _existing_ttls(self) -> set[tuple[str, str, int | None]]:
+        return {(each.name, each.type, each.ttl) for each in self._target.records or ()}
 
     def _find_left_alone(self) -> dict[SetName, Writer]:
         """Return the record sets that get no RecordSet because of who writes them.
@@ -235,7 +243,6 @@ class _Importer:
         for each in imported:
             subject = Record(each, self._domain)  # Admission uses the same words, so its repetition can be left out.
             self._warnings += (f"{subject}: {warning}" for warning in record_set_warnings(each, self._domain))
-            self._warnings += find_joined_text([subject], self._target.provider.name)
         keys = {(each["spec"]["name"], each["spec"]["type"]) for each in imported}
         return ZoneImport(
             self._domain,
@@ -304,6 +311,10 @@ class _Importer:
     def _copy_target(self, alias: Alias) -> Manifest | None:
         """Replace an alias of a type other than A and AAAA with the records that it stands for."""
         owner = self._source.relative(alias.owner)
+        if self._is_in_place:
+            detail = f"only A and AAAA aliases can be managed; this one stays as it is, and follows {alias.target}"
+            self._skip(owner, alias.type, SkipReason.ALIAS, detail)
+            return None
         for each in self._source.rrsets:
             if each.rdtype == alias.type.code and name_text(each.owner) == alias.target:
                 self._changed.append(ChangedRecordSet(owner, alias.type, f"the alias becomes a copy of {alias.target}"))
@@ -335,6 +346,8 @@ class _Importer:
             if routing_of(fields):
                 reason = SkipReason.ROUTING
             self._skip(owner, kind, reason, str(errors[0]))
+        elif self._is_in_place and (error := self._style.find_error(to_unit_item(manifest), self._domain)):
+            self._skip(owner, kind, SkipReason.ROUTING if routing_of(fields) else SkipReason.VALUE, f"spec.{error}")
         else:
             return manifest
         return None
@@ -357,9 +370,13 @@ class _Importer:
             return adapted
         if ttl_s == style.automatic_ttl_s:
             return adapted | {"ttl": None, "options": {**adapted.get("options", {}), **style.automatic_ttl_options}}
+        if self._is_in_place:  # Admission decides whether the record is managed with this TTL, or is skipped.
+            return adapted
         allowed_s = min(max(ttl_s, style.min_ttl_s), style.max_ttl_s)
-        if allowed_s != ttl_s:
-            self._changed.append(ChangedRecordSet(owner, kind, f"TTL {ttl_s} becomes {allowed_s}"))
+        # Some plans allow a lower TTL. A record that has it already keeps it, as when its export is imported again.
+        if allowed_s == ttl_s or (owner, kind, ttl_s) in self._existing_ttls:
+            return adapted
+        self._changed.append(ChangedRecordSet(owner, kind, f"TTL {ttl_s} becomes {allowed_s}"))
         return adapted | {"ttl": allowed_s}
 
     def _drop_conflicts(self, manifests: Sequence[Manifest], zone: Manifest) -> list[Manifest]:

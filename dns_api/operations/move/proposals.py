@@ -16,7 +16,6 @@ from controllers.api.traits import traits_of
 from controllers.api.zone import count_switched, pending_move
 from controllers.api.zone_tree import Servers, declared_reach, explain_contradiction
 from controllers.core.state.grant import evaluate_zone_grant
-from dns_api.operations.change.checks import find_joined_text
 from dns_api.operations.change.predict.moves import predict_move
 from dns_api.operations.change.proposal import Effect, Proposal, Step
 from dns_api.operations.change.records import Change
@@ -79,7 +78,6 @@ async def propose_start(
         steps.append(WriteRecords([Effect(zone, addresses)], FIELD_MANAGER))
         notes.append("Other zones use name servers inside this one, so their addresses become records.")
     warnings = [*find_lost_settings(old, new), *await _compare_contents(outside, old, destination)]
-    warnings += find_joined_text(outside.records, new.zone.spec.provider.name)
     if servers_of(zone).is_public and not Servers.of_zone_in(new.zone, new.zone_class).is_public:
         command = f"dns-api zone set {zone.key} --reachable-from internet"
         warnings.append(f"at {new.location}, the zone is protected from private addresses only if you run `{command}`")

@@ -7,7 +7,7 @@ CNAME, and delete the A record. `dns_api.operations.change` reviews and writes t
 from __future__ import annotations
 
 import shlex
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import count
 from typing import Any, Final
@@ -40,7 +40,8 @@ from lib.kube.objects import Manifest, ObjectKey
 from lib.zonemodel.name import APEX, OwnerName, is_at_or_below, owner_fqdn
 from lib.zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
 from lib.zonemodel.records.model import name_text
-from lib.zonemodel.records.rdata import canonical_rdata
+from lib.zonemodel.records.rdata import RdataModel, canonical_rdata
+from lib.zonemodel.records.txt import join_strings
 from lib.zonemodel.zonefile.codec import single_line
 
 _UNCOPIED_ANNOTATIONS: Final = (
@@ -52,6 +53,7 @@ _UNCOPIED_ANNOTATIONS: Final = (
     "kubectl.kubernetes.io/last-applied-configuration",
 )
 _INTERCHANGEABLE: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME})
+_EXCLUDED_BY_ANY_CNAME: Final = _INTERCHANGEABLE | {RecordType.NS}
 
 
 class ZoneEditor:
@@ -387,9 +389,9 @@ class ZoneEditor:
         others = [each for each in (*self._by_name.get(name, ()), *self._glue_at(name)) if each.type is not kind]
         excluded = [each for each in others if RecordType.CNAME in (kind, each.type) and not each.disabled]
         # A provider either rejects a CNAME at the apex, or flattens the CNAME into addresses. A flattened CNAME
-        # conflicts only with A and AAAA records, and not with MX or TXT.
-        if name == APEX:
-            return [each for each in excluded if _are_interchangeable(kind, each.type)]
+        # conflicts only with A and AAAA records, and not with MX or TXT. Cloudflare applies that rule to every name.
+        if name == APEX or traits_of(self._zone.spec.provider.name).flattens_cnames:
+            return [each for each in excluded if {kind, each.type} <= _EXCLUDED_BY_ANY_CNAME]
         return excluded
 
     def _glue_at(self, name: str) -> list[Record]:
@@ -409,6 +411,8 @@ class ZoneEditor:
         if old and set(old.rdatas) == set(rdatas.values()):
             # The values have not changed. Keep them in the order and spelling of the stored RecordSet.
             return {field: old.manifest["spec"].get(field) for field in BODY_FIELDS}
+        if old and kind is RecordType.TXT and _resplits_text(old, rdatas.values()):
+            return {"rdata": RdataModel(kind.code).build_body(sorted(rdatas.values()))}
         try:
             return decode_rrset(kind, rdatas.values())
         except ValueError as error:
@@ -530,6 +534,15 @@ class ZoneEditor:
         stored = dict(zip(old.values, old.rdatas, strict=True)) if old else {}
         wires = [stored.get(each) or parse_value(kind, each, self._domain) for each in values]
         return {canonical_rdata(kind.code, wire): wire for wire in wires}
+
+
+def _resplits_text(old: Record, rdatas: Iterable[bytes]) -> bool:
+    """Return whether an edit divides a TXT value into other strings, as from `"a" "b"` to `"ab"`.
+
+    Such a value needs `rdata`. For `txt.values`, a provider compares only the text, and would see nothing to change.
+    """
+    texts = set(map(join_strings, old.rdatas))
+    return any(each not in old.rdatas and join_strings(each) in texts for each in rdatas)
 
 
 def _cannot_add(field: str, problem: str) -> InputError:

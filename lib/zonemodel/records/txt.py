@@ -129,13 +129,18 @@ def _unescape(escape: re.Match[bytes]) -> bytes:
 
 def join_strings(rdata: bytes) -> bytes:
     """Concatenate the character-strings in TXT rdata."""
+    return b"".join(list_strings(rdata))
+
+
+def list_strings(rdata: bytes) -> list[bytes]:
+    """Return the character-strings in TXT rdata."""
     strings = []
     position = 0
     while position < len(rdata):
         end = position + 1 + rdata[position]
         strings.append(rdata[position + 1 : end])
         position = end
-    return b"".join(strings)
+    return strings
 
 
 def _validate_text(item: Field, printable: bool) -> Iterator[FieldError]:

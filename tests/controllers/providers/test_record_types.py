@@ -74,9 +74,9 @@ def test_route53_value_matches_the_ownership_member(kind: RecordType) -> None:
 @pytest.mark.parametrize("kind", list(map(RecordType, cloudflare.CODECS)))
 def test_cloudflare_record_matches_the_ownership_member(kind: RecordType) -> None:
     (member,) = members_of(kind, sample_bodies(kind))
-    ((value, fields),) = cloudflare.format_records(kind, sample_bodies(kind)).items()
-    record = cloudflare.parse_record({"id": "0" * 32, "name": "www.example.com", "type": kind.value, **fields})
-    assert record.values[0] == value == cloudflare.member_to_value(member.identity)
+    (desired,) = cloudflare.format_records(kind, sample_bodies(kind))
+    record = cloudflare.parse_record({"id": "0" * 32, "name": "www.example.com", "type": kind.value, **desired.fields})
+    assert record.values[0] == desired.value == cloudflare.member_to_value(member.identity)
 
 
 def test_type_without_a_codec_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:

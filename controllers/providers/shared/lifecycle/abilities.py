@@ -14,7 +14,7 @@ from controllers.api.proxy import ProxyDecision
 from controllers.api.replacement import involves_cname
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord, RemoteZone, ZoneSearch
-from controllers.providers.shared.lifecycle.state import ZoneChange
+from controllers.providers.shared.lifecycle.state import RecordSetState, Stored, ZoneChange
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.records import RecordType
 from ownership.backends.protocol import Backend as OwnershipBackend
@@ -94,6 +94,9 @@ class CodecAbilities:
         resolve_targets: Checks the items that refer to other records, such as aliases, against the listing. Returns all
             items, with an `obstacle` on each item that cannot be written yet.
         target_names: Returns the other names that `resolve_targets` reads for an item. Only `PartialListing` needs it.
+        keep_as_found: Lets the records of an item's name and type keep a difference that is no drift. It receives the
+            item's state and what it returned in the last sync, and returns the item to plan and what to save. The saved
+            `data` is a `controllers.api.observed.Observed`.
         types_conflict: Returns whether two different types cannot share a name.
         unmanageable: Returns why a record can never be adopted, such as a setting that a RecordSet cannot express.
         is_proxied: Returns whether the service hides the values of a record or an `Item.desired` from DNS clients.
@@ -106,6 +109,7 @@ class CodecAbilities:
     proxy: ProxyDefaults | None = None
     resolve_targets: Callable[[Sequence[Item], str, Listing], Sequence[Item]] = lambda items, zone_id, listing: items
     target_names: Callable[[Item, str], Collection[str]] = lambda item, zone_id: ()
+    keep_as_found: Callable[[Item, Sequence[Any], RecordSetState, Stored], tuple[Item, Stored]] | None = None
     types_conflict: Callable[[RecordType, RecordType], bool] = involves_cname
     unmanageable: Callable[[Any], str | None] = lambda record: None
     is_proxied: Callable[[Any], bool] = lambda records: False

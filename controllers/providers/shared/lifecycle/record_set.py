@@ -187,6 +187,7 @@ class RecordSetSyncer:
         )
         tracker = self._create_tracker(planner, is_complete=is_complete)
         adjusted = [self._accept_listed_ttl(item, listing) for item in await self.backend.abilities.adjust(items)]
+        adjusted = [self._keep_as_found(item, listing) for item in adjusted]
         holders = self._find_holders(adjusted, listing, is_complete=is_complete)
         plans = list(map(self._with_pending_change, await self._plan(planner, holders, tracker)))
         self.store.observe_ttls(plan.item for plan in plans)
@@ -243,6 +244,14 @@ class RecordSetSyncer:
         # deletion.
         holders = self._find_holders(items, listing, is_complete=False)
         return any(holders.find_leftovers(item) for item in items if not item.deleting and not item.error)
+
+    def _keep_as_found(self, item: Item, listing: Listing) -> Item:
+        keep, store = self.provider.codec.abilities.keep_as_found, self.store
+        if keep is None or item.error or item.deleting:
+            return item
+        state, saved = store.record_sets[item.key], store.as_found[item.key]
+        item, store.as_found[item.key] = keep(item, listing.matching(item), state, saved)
+        return item
 
     def _accept_listed_ttl(self, item: Item, listing: Listing) -> Item:
         """Return the item with the listed TTL, if the service is known to have replaced the item's TTL with that value.

@@ -18,6 +18,8 @@ from controllers.api.condition import (
     condition_false,
     find_condition,
 )
+from controllers.api.meta import as_mapping
+from controllers.api.observed import OBSERVED
 from controllers.api.ownership import OwnershipStatus
 from controllers.api.proxy import PROXY, ProxyDecision, read_proxy_decision
 from controllers.api.release import ADOPTION_OUTCOME, AdoptionOutcome, read_adoption_outcome
@@ -58,6 +60,7 @@ UNFINISHED_REASONS: Final = frozenset(
 SAVED_CLASS_KEY: Final = "zoneClass"
 """The key of the `SavedClass` in `status.zone.provider.state`."""
 OWNER_IDS_KEY: Final = "ownerIDs"
+FOUND_KEY: Final = "asFound"
 IMPORT_KEY: Final = "registryImport"
 ITEM_PROPAGATED_REASONS: Final = ZONE_PROPAGATED_REASONS | {Reason.ZONE_CLASS_NOT_RESOLVED}
 """Zone condition reasons that are copied to its RecordSets."""
@@ -72,6 +75,7 @@ class Result:
     deleted: bool = False
 
 
+_NOTHING: Final = Stored()
 DELETED: Final = Result(PROGRAMMED, RecordSetState(), deleted=True)
 Results = dict[ObjectKey, Result]
 
@@ -95,6 +99,17 @@ def _read_stored(provider: PrivateProviderData | None) -> Stored:
     return Stored(provider.data or {}, provider.state or {}) if provider is not None else Stored()
 
 
+def _read_as_found(stored: Stored) -> Stored:
+    if OBSERVED not in stored.data and FOUND_KEY not in stored.state:
+        return _NOTHING
+    return Stored(as_mapping(stored.data.get(OBSERVED)), as_mapping(stored.state.get(FOUND_KEY)))
+
+
+def _with_as_found(stored: Stored, found: Stored) -> Stored:
+    data = {**stored.data, OBSERVED: found.data} if found.data else stored.data
+    return Stored(data, {**stored.state, FOUND_KEY: found.state} if found.state else stored.state)
+
+
 class StatusStore:
     """The status of all ZoneUnit parts of a zone.
 
@@ -105,6 +120,7 @@ class StatusStore:
         ttl_adjustments: For each item whose TTL differs at the service, the requested and the published TTL.
         proxy_decisions: For each item that has had records, the proxy setting that the provider chose, if any.
         adoption_outcomes: For each item that asked to adopt records, how the provider changed or created them.
+        as_found: For each item, what `CodecAbilities.keep_as_found` has asked to save, if anything.
         saved_class: The ZoneClass settings to save with the zone's state.
         ownership: The state of ownership tracking, to write with the next `report`.
         owner_ids: The current and earlier owner IDs that may have ownership entries for the records. The IDs are kept
@@ -152,6 +168,7 @@ class StatusStore:
             decision = read_proxy_decision(self._stored(item).data)
             if decision is not None or self.record_sets[item.key].has_had_records:
                 self.proxy_decisions[item.key] = decision
+        self.as_found = {item.key: _read_as_found(self._stored(item)) for item in self.items}
         self.adoption_outcomes = {
             item.key: outcome for item in self.items if (outcome := read_adoption_outcome(self._stored(item).data))
         }
@@ -296,7 +313,8 @@ class StatusStore:
     def _dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
         if state.is_empty:
             return Stored(state=ERASED_STATE) if state.has_lost_ids else Stored()
-        return self._format.dump_record_set(item, replace(state, has_lost_ids=False))
+        stored = self._format.dump_record_set(item, replace(state, has_lost_ids=False))
+        return _with_as_found(stored, self.as_found.get(item.key, _NOTHING))
 
     def _dump_zone(self) -> StoredZone:
         data = dict(self._public_data)

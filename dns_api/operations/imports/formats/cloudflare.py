@@ -79,7 +79,7 @@ def format_comment(settings: Settings) -> str:
     words = [settings.comment]
     if (settings.auto_ttl and not settings.proxied) or "cf_ttl=" in settings.comment:
         words.append("cf_ttl=auto" if settings.auto_ttl else "cf_ttl=fixed")
-    tags = list(map(_format_tag, settings.tags))
+    tags = [*map(_format_tag, settings.tags), *settings.others]
     if settings.proxied is not None:
         tags.append(f"cf-proxied:{str(settings.proxied).lower()}")
     if tags or "cf_tags=" in settings.comment:
@@ -97,5 +97,5 @@ def _format_tag(tag: str) -> str:
 
 
 def normalize_tags(tags: Collection[str]) -> tuple[str, ...]:
-    """Sort tags, and give those without a value the colon that `options.tags` requires."""
+    """Sort tags, and give those without a value a colon, so that every format gives the same spelling."""
     return tuple(sorted(each if ":" in each else f"{each}:" for each in tags))

@@ -127,7 +127,7 @@ def zone_id(fake: FakeCloudflare) -> str:
 
 
 def test_apply_reports_all_validation_errors(kubectl: Command) -> None:
-    wrong = record_set("A", "www", {"addresses": ["192.0.2.1"]}, ttl=30, options={"proxied": True, "comment": "a\nb"})
+    wrong = record_set("A", "www", {"addresses": ["192.0.2.1"]}, ttl=5, options={"proxied": True, "comment": "a\nb"})
     stderr = kubectl.fails("apply", "-f", "-", stdin=json.dumps(wrong))
     for part in ("between 60 and 86400", "options.proxied", "options.comment"):
         assert part in stderr

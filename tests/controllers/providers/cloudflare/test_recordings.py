@@ -109,5 +109,5 @@ def test_fake_reports_the_recorded_conflicts(exchanges: list[Exchange], conflict
     assert refused
     for record in map(normalize, refused):
         with pytest.raises(ApiError) as raised:
-            check_conflict(record, [record])  # Each of these requests repeats an earlier one.
+            check_conflict(record, [record], "")  # Each of these requests repeats an earlier one.
         assert raised.value.code == conflict.code

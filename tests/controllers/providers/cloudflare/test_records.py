@@ -134,9 +134,9 @@ def test_disallowed_record_set_can_only_be_deleted() -> None:
 
 
 def test_invalid_record_set_reports_error_and_can_be_deleted() -> None:
-    found = plan(a("www", ttl=30), [record(1)], RecordSetState(ids=(record_id(1),)))
+    found = plan(a("www", ttl=29), [record(1)], RecordSetState(ids=(record_id(1),)))
     assert found.blocked is not None
-    assert "spec.ttl: must be between 60 and 86400 unless options.ttl is Auto, got 30" in found.blocked.message
+    assert "spec.ttl: must be between 30 and 86400 unless options.ttl is Auto, got 29" in found.blocked.message
     null = item("MX", "@", {"records": [{"preference": 0, "exchange": "."}]})
     assert not null.error
     twice = a("www", options={"tags": ["Team:a", "team:a"]})

@@ -184,7 +184,6 @@ def test_cloudflare_rules_are_applied(tmp_path: Path) -> None:
     assert list(found) == ["www A", "@ CNAME", "@ MX", "t TXT"]
     assert (found["www A"].get("ttl"), found["www A"]["options"]) == (None, {"ttl": "Auto"})
     assert "changed: @ MX: TTL 5 becomes 60" in report
-    assert "TXT: cloudflare joins the strings" in report
     assert "skipped: h HINFO: unsupported record type" in report
 
 

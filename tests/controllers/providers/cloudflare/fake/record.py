@@ -59,7 +59,7 @@ _QUOTED = re.compile(r'"((?:[^"\\]|\\.)*)"')
 
 
 class TextForm(Enum):
-    """The format of TXT content in responses."""
+    """The format of TXT content in responses. Strings that the sender has divided on purpose are always kept."""
 
     AS_SENT = auto()
     QUOTED = auto()  # one quoted string, however long
@@ -79,7 +79,7 @@ def apply_patch(record: Record, body: Record) -> Record:
     return changed
 
 
-def validate_record(body: Record, zone_name: str, *, tags_allowed: int) -> Record:
+def validate_record(body: Record, zone_name: str, *, tags_allowed: int, min_ttl_s: int = 60) -> Record:
     """Return the normalized writable fields, or raise ApiError."""
     kind = body.get("type")
     if kind not in TYPES:
@@ -93,7 +93,7 @@ def validate_record(body: Record, zone_name: str, *, tags_allowed: int) -> Recor
     if proxied and kind not in PROXIABLE:
         raise ApiError(400, 9004, "This record type cannot be proxied.")
     kept = {"type": kind, "name": name, "proxied": proxied}
-    kept["ttl"] = 1 if proxied else _ttl(body.get("ttl", 1))
+    kept["ttl"] = 1 if proxied else _ttl(body.get("ttl", 1), min_ttl_s)
     kept["comment"] = _comment(body.get("comment"))
     kept["tags"] = _tags(body.get("tags") or [], tags_allowed)
     kept["settings"] = body.get("settings") or {}
@@ -118,9 +118,9 @@ def _check_content(record: Record) -> None:
         raise ApiError(400, 1004, f"The record exceeds {MAX_RECORD_OCTETS} bytes.")
 
 
-def _ttl(ttl: Any) -> int:
-    if ttl != 1 and not (isinstance(ttl, int) and 60 <= ttl <= 86400):
-        raise ApiError(400, 9021, "Invalid TTL. Must be between 60 and 86400 seconds, or 1 for Automatic.")
+def _ttl(ttl: Any, minimum_s: int) -> int:
+    if ttl != 1 and not (isinstance(ttl, int) and minimum_s <= ttl <= 86400):
+        raise ApiError(400, 9021, f"Invalid TTL. Must be between {minimum_s} and 86400 seconds, or 1 for Automatic.")
     return int(ttl)
 
 
@@ -197,7 +197,7 @@ def _caa(data: Record) -> Record:
     }
 
 
-def check_conflict(record: Record, others: list[Record]) -> None:
+def check_conflict(record: Record, others: list[Record], zone_name: str) -> None:
     """Raise ApiError if the record conflicts with another in the zone."""
     kind = record["type"]
     neighbors = [other for other in others if other["name"] == record["name"]]
@@ -211,7 +211,7 @@ def check_conflict(record: Record, others: list[Record]) -> None:
             raise ADDRESS_OR_CNAME
         if other["type"] == "CNAME" and kind in PROXIABLE:
             raise CNAME
-        if "NS" in pair and pair - {"NS", "DS"}:
+        if "NS" in pair and pair - {"NS", "DS"} and record["name"] != zone_name:
             raise NS
         if kind == other["type"] and _identity(record) == _identity(other):
             raise IDENTICAL
@@ -219,16 +219,18 @@ def check_conflict(record: Record, others: list[Record]) -> None:
 
 def _identity(record: Record) -> tuple[Any, ...]:
     if record["type"] == "TXT":
-        return (txt_octets(record["content"]),)
+        return tuple(txt_strings(record["content"]))
     return record["content"], record.get("priority")
 
 
-def txt_octets(content: str) -> bytes:
-    """Decode quoted or unquoted TXT content."""
-    strings = _QUOTED.findall(content)
-    if not content.startswith('"') or not strings:
-        return content.encode()
-    pieces = re.split(r"\\(\d{3}|.)", "".join(strings))
+def txt_strings(content: str) -> list[bytes]:
+    """Decode quoted or unquoted TXT content into the strings that are served. Only a long string is split."""
+    quoted = _QUOTED.findall(content) if content.startswith('"') else []
+    return [piece for each in list(map(_unescape, quoted)) or [content.encode()] for piece in _split(each)]
+
+
+def _unescape(text: str) -> bytes:
+    pieces = re.split(r"\\(\d{3}|.)", text)
     decoded = (
         bytes((int(piece),)) if number % 2 and len(piece) == 3 else piece.encode()
         for number, piece in enumerate(pieces)
@@ -236,8 +238,18 @@ def txt_octets(content: str) -> bytes:
     return b"".join(decoded)
 
 
+def _split(octets: bytes) -> list[bytes]:
+    return [octets[at : at + CHARACTER_STRING_OCTETS] for at in range(0, len(octets) or 1, CHARACTER_STRING_OCTETS)]
+
+
+def txt_octets(content: str) -> bytes:
+    return b"".join(txt_strings(content))
+
+
 def to_response(record: Record, form: TextForm) -> Record:
     if record["type"] != "TXT" or form is TextForm.AS_SENT:
+        return dict(record)
+    if txt_strings(record["content"]) != _split(txt_octets(record["content"])):
         return dict(record)
     try:
         decoded = txt_octets(record["content"]).decode()

@@ -216,7 +216,7 @@ class State:
 
     def _put(self, zone_id: str, draft: dict[str, Record], before: Record, body: Record) -> Record:
         fields = self._normalize(zone_id, body)
-        check_conflict(fields, [record for key, record in draft.items() if key != before["id"]])
+        check_conflict(fields, [record for key, record in draft.items() if key != before["id"]], self.domain(zone_id))
         own = {key: before[key] for key in ("id", "meta", "created_on")}
         draft[before["id"]] = record = {**own, **fields, "modified_on": timestamp()}
         return record
@@ -224,7 +224,7 @@ class State:
     def _post(self, zone_id: str, draft: dict[str, Record], body: Record) -> Record:
         zone = self.zones[zone_id]
         fields = self._normalize(zone_id, body)
-        check_conflict(fields, list(draft.values()))
+        check_conflict(fields, list(draft.values()), self.domain(zone_id))
         if len(draft) >= self.quotas[zone["plan"]["legacy_id"]]:
             raise QUOTA
         now = timestamp()
@@ -232,10 +232,14 @@ class State:
         draft[record["id"]] = record
         return record
 
+    def domain(self, zone_id: str) -> str:
+        return str(self.zones[zone_id]["name"].encode("idna").decode())
+
     def _normalize(self, zone_id: str, body: Record) -> Record:
-        zone = self.zones[zone_id]
-        record = validate_record(
-            body, zone["name"].encode("idna").decode(), tags_allowed=TAG_LIMITS[zone["plan"]["legacy_id"]]
-        )
+        plan = self.zones[zone_id]["plan"]["legacy_id"]
+        min_ttl_s = 30 if plan == "enterprise" else 60
+        record = validate_record(body, self.domain(zone_id), tags_allowed=TAG_LIMITS[plan], min_ttl_s=min_ttl_s)
+        if record["settings"].get("flatten_cname") and plan == "free":
+            raise ApiError(400, 1004, "CNAME flattening for single records needs a paid plan.")
         self.alter(record)
         return record

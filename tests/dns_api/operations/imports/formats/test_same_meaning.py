@@ -229,17 +229,10 @@ def test_every_format_has_a_row() -> None:
     assert modules == listed, "add a new format to READERS, or say in WITHOUT_SETTINGS why it has no row"
 
 
-@pytest.mark.parametrize(
-    ("other", "adoption"),
-    [
-        (OTHER, {"recordIDs": [record_id(0), record_id(1)]}),
-        (replace(OTHER, ttl=60), {"enabled": True, "match": "Targets"}),
-        (replace(OTHER, proxied=True), {"enabled": True, "match": "Any"}),
-    ],
-)
-def test_adoption_allows_only_the_update_that_is_needed(tmp_path: Path, other: Line, adoption: object) -> None:
+@pytest.mark.parametrize("other", [OTHER, replace(OTHER, ttl=60), replace(OTHER, proxied=True)])
+def test_adoption_allows_no_update(tmp_path: Path, other: Line) -> None:
     (record_set,) = convert(from_api([ORIGIN, other], tmp_path), "cloudflare").record_sets
-    assert record_set["spec"]["adoption"] == adoption
+    assert record_set["spec"]["adoption"] == {"recordIDs": [record_id(0), record_id(1)]}
 
 
 def test_settings_for_single_values_in_octodns_are_reported(tmp_path: Path) -> None:
