@@ -17,7 +17,6 @@ import dns.rdata
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from dns_api.cli.zone.apply import EXIT_SKIPPED
 from tests.conformance.accounts import SERVER_ENV, AccountDriver, CloudflareAccount, Route53Account
 from tests.conformance.drivers import CloudflareDriver, Object, Route53Driver, SharedZoneDriver, route53_answers, rrset
 from tests.conformance.existing_zones import Rfc2136Driver, WebhookDriver
@@ -32,6 +31,8 @@ from tests.support.name_servers import HOST
 from tests.support.record_server import serve_records
 
 pytestmark = pytest.mark.slow
+
+EXIT_SKIPPED = 3
 
 everywhere = pytest.mark.parametrize("provider", [each.name for each in DRIVERS if each.name in ZONES])
 on_fake_cloudflare = pytest.mark.parametrize("provider", [each.name for each in DRIVERS if each is CloudflareDriver])
