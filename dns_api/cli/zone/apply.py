@@ -39,6 +39,7 @@ from dns_api.operations.read.reader import CachingReader, Reader
 from dns_api.operations.read.warning_headers import defer_warnings, report_warnings
 from dns_api.operations.zones.lifecycle import ZoneRequest
 from lib.kube.client import Client
+from lib.zonemodel.audit import FROM_CLIPBOARD
 
 MAX_PLAN_LINES: Final = 50
 LARGE_IMPORT: Final = 1000
@@ -126,7 +127,11 @@ async def apply_import(
     if imported is None:
         return report.refusal
     result = imported.result
-    report.problems += format_problems(result)
+    for line in format_problems(result):
+        if FROM_CLIPBOARD in line:  # The report comes after the writes, and such a value may replace a working one.
+            typer.echo(line, err=True)
+        else:
+            report.problems.append(line)
     if save:
         zone_manifests = tuple(imported.proposal.manifests) or result.zone_manifests
         save(replace(result, zone_manifests=zone_manifests), imported.zone.spec.zone_class_ref)

@@ -48,3 +48,19 @@ async def test_other_pages_are_served_while_an_import_is_parsed(
     assert (await owner.send(f"/zones/{namespace}/zone"))[0] == 200
     may_finish.set()
     assert (await preview)[0] == 200
+
+
+@pytest.mark.parametrize(
+    ("text", "status", "shown"),
+    [
+        ("pc [AGE:3636449] 1200 A 192.0.2.42", 200, "192.0.2.42"),
+        ("check TXT MS=\u200bms1", 200, "invisible character U+200B"),
+        ("192.0.2.5 nas.lan", 422, "looks like a hosts file"),
+    ],
+)
+async def test_preview_of_foreign_text(
+    site: Site, namespace: str, domain: str, text: str, status: int, shown: str
+) -> None:
+    owner = (await site.browse("?token=t"))[1]
+    answered, page = await owner.send(f"/zones/{namespace}/zone/import", {"text": text})
+    assert (answered, shown in page) == (status, True)

@@ -161,3 +161,11 @@ def test_zones_of_one_import_are_judged_together(cli: Cli, up: Up, domain: str, 
     assert resolve(up, f"pc.corp.{domain}", "A") == ["300 192.0.2.3"]
     (tmp_path / "later").write_text(f"$ORIGIN later-{domain}.\n{head}")
     assert "warning" not in run(tmp_path / "later", "--dry-run")
+
+
+def test_clipboard_characters_are_reported_before_the_writes(cli: Cli, domain: str, run_import: Import) -> None:
+    printed = run_import("@ TXT \u201cMS=ms1\u201d").stderr
+    assert printed.count("curly quote U+201C") == 1
+    assert printed.index("curly quote") < printed.index("imported")
+    added = cli.run("record", "add", f"mail.{domain}", "TXT", "\u201cv=spf1 mx -all\u201d", "--dry-run")
+    assert "curly quote U+201C" in added.stderr
