@@ -11,7 +11,7 @@ import pytest
 
 from dns_api.cli.console.command import VIEWS
 from dns_api.cli.main import COMMANDS
-from tests.dns_api.cli.command import Cli, load_command, write_kubeconfig
+from tests.dns_api.cli.command import Cli, load_command, run_process, write_kubeconfig
 from tests.rules.source import ROOT
 from tests.simulation.writes import ROWS, read_schema
 
@@ -70,13 +70,16 @@ def test_unreachable_server_gives_a_result(line: str, tmp_path: Path) -> None:
     fields = {"z": "z.test", "dir": tmp_path, "hosted": "", "primary": "192.0.2.1"}
     cli = Cli({"KUBECONFIG": str(write_kubeconfig(tmp_path / "kubeconfig")), "HOME": str(tmp_path)})
 
-    run = cli.run(*line.format(**fields).split(), "-o", "json")
+    args = [*line.format(**fields).split(), "-o", "json"]
+    reads_missing_file_first = line.startswith(("restore", "dnssec import"))
+
+    # Only a process has the entry point that reports an unreadable file.
+    run = run_process(*args, environment=cli.environment) if reads_missing_file_first else cli.run(*args)
 
     result = json.loads(run.stdout)["result"]
     jsonschema.validate(result, read_schema())
     assert (run.code, result["exitCode"], result["changed"]) == (1, 1, False)
     assert result["error"].splitlines()[0] in run.stderr
-    reads_missing_file_first = line.startswith(("restore", "dnssec import"))
     assert result["status"] == ("rejected" if reads_missing_file_first else "failed"), result
 
 

@@ -51,7 +51,7 @@ class Site:
     @classmethod
     @contextmanager
     def prepare(cls, row: Row) -> Iterator[Site]:
-        with run_cluster(Features(providers=row.providers)) as cluster:
+        with run_cluster(Features(row.providers, sources=frozenset(), conversion_apis=False)) as cluster:
             create_namespaces(cluster)
             site = cls(cluster, "site.test", cluster.folder / "files")
             site.folder.mkdir()
