@@ -120,7 +120,7 @@ class Site:
     def roll_back(self, revision: int) -> str:
         """Return all output of the command."""
         result = self.run("zone", "rollback", DOMAIN, f"--to={revision}", "--yes")
-        assert result.code == 0, result
+        assert result.code == (3 if "  skipped " in result.stdout else 0), result
         return result.stdout + result.stderr
 
     def back_up(self) -> None:

@@ -155,7 +155,7 @@ def test_rollback_says_that_it_skipped_a_record(cluster: Cluster) -> None:
     dynamic = next(each for each in cluster.list(RECORD_SETS) if each["spec"]["name"] == "pc")
     cluster.patch(dynamic, {"metadata": {"labels": {DYNAMIC_LABEL: "true"}}})
     cluster.world.sleep(5)
-    assert "except for 1 skipped record set" in run(cluster, f"zone rollback {DOMAIN} --to 0 --yes")
+    assert f"left undone: pc.{DOMAIN} A" in run(cluster, f"zone rollback {DOMAIN} --to 0 --yes", 3)
 
 
 def test_console_does_not_change_primaries_that_a_tool_would_change_back(cluster: Cluster) -> None:

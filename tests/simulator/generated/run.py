@@ -69,6 +69,7 @@ class Run:
         self.checker = Checker(cluster, self.model, self.report)
         self.findings: list[Finding] = []
         self.last_output = ""
+        self.last_code = 0
         self.commands: set[str] = set()
         self.situations: Counter[Situation] = Counter()
         self.compares_previews = False
@@ -167,7 +168,7 @@ class Run:
         except _KilledError:
             result = Result(KILLED, "", "killed")
             self.world.sleep(0.1)  # Its last request is still on its way.
-        self.last_output = result.stdout
+        self.last_output, self.last_code = result.stdout, result.code
         if result.code == 0:
             self.commands |= {arguments[0], " ".join(arguments[:2])}
         else:

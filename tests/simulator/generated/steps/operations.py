@@ -52,7 +52,12 @@ def roll_back(run: Run, dice: Dice) -> None:
     command, arguments = "zone rollback", ("--to", checkpoint)
     if dice.chance("undo", 0.4) and (revision := _find_revision(run, record, checkpoint)):
         command, arguments = "zone undo", ("--revision", str(revision))
-    if not run.insist(record.zone, command, *arguments, "--yes", interruption=interruption):
+
+    def has_skipped() -> bool:
+        """A rollback skips what a source has changed since the checkpoint, and then exits with 3."""
+        return run.last_code == 3
+
+    if not run.insist(record.zone, command, *arguments, "--yes", interruption=interruption, is_done=has_skipped):
         return
     # If a killed attempt has saved everything, the next has an empty plan. It neither waits nor reports a rollback.
     has_empty_plan = "Plan: 0 to create, 0 to change, 0 to delete" in run.last_output
