@@ -326,6 +326,7 @@ class ServerStatus(Model):
         tuple[Annotated[str, Field(max_length=1024)], ...] | None,
         Field(
             max_length=MAX_MISSING_KEYS,
+            json_schema_extra={"x-kubernetes-list-type": "atomic"},
             description="TSIG keys that the zone's transfer rules name and the server lacks.",
         ),
     ] = None

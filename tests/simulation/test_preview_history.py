@@ -28,7 +28,9 @@ def delete_namespace(site: Site, name: str) -> None:
 
 def roll_back(site: Site, to_s: float) -> str:
     age_s = round(site.cluster.user.monotonic() - to_s)
-    return site.cluster.cli.ok("zone", "rollback", site.domain, f"--to={age_s}s", "--yes", "-n", PLATFORM)
+    result = site.cluster.cli.run("zone", "rollback", site.domain, f"--to={age_s}s", "--yes", "-n", PLATFORM)
+    assert result.code == (3 if "  skipped " in result.stdout else 0), result
+    return result.stdout
 
 
 @pytest.mark.parametrize("are_deleted", [False, True])

@@ -1159,6 +1159,7 @@ spec:
                       type: array
                       description: TSIG keys that the zone's transfer rules name and the server lacks.
                       maxItems: 16
+                      x-kubernetes-list-type: atomic
                       items:
                         type: string
                         maxLength: 1024

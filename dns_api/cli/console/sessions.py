@@ -6,7 +6,7 @@ import secrets
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from aiohttp import web
 
@@ -18,9 +18,6 @@ from dns_api.standalone.up.console_login import Login, LoginStore
 from lib.base import system
 from lib.kube.client import Client
 from lib.kube.errors import Unauthorized
-
-if TYPE_CHECKING:
-    from dns_api.cli.console.server import Redirect
 
 COOKIE: Final = "dns-api-console"
 PROXY_ROOT: Final = "sso"
@@ -44,7 +41,7 @@ class Session:
     login: Login
     user: str = ""
     credential: object = field(default=None, repr=False)
-    messages: dict[str, Redirect] = field(default_factory=dict)
+    messages: dict[str, object] = field(default_factory=dict)
     used_at: float = field(default_factory=system.monotonic)
     requests: int = 0
 
