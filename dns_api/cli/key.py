@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from enum import StrEnum
-from typing import Annotated
+from typing import Annotated, Final
 
 import typer
 
@@ -50,9 +50,8 @@ ServerOption = Annotated[
 ]
 
 
-CreationOutput = StrEnum(
-    "CreationOutput", {each.name: each.value for each in (*KeyFormat, OutputFormat.JSON, OutputFormat.YAML)}
-)  # type: ignore[misc]  # The members are computed.
+_OUTPUTS: Final = {each.name: each.value for each in (*KeyFormat, OutputFormat.JSON, OutputFormat.YAML)}
+CreationOutput = StrEnum("CreationOutput", _OUTPUTS)  # type: ignore[misc]  # The members are computed.
 """What -o of `key create` takes: a client's configuration, or a result that contains one."""
 
 

@@ -420,7 +420,7 @@ ROWS: Final = (
     ),
     Row("reset", "dnssec reset {z}", given=["dnssec enable {z}", lose_keys], status="pending"),
     Row("generate", "dnssec generate sub.{z}", given=[add_stale_ds], status="pending", second="rejected"),
-    Row("import keys", f"dnssec import {{dir}}/K.key -n {SHOP}", given=[export_keys]),
+    Row("import keys", f"dnssec import {{dir}}/K.key -n {SHOP}", given=[export_keys], second="rejected"),
     Row("apply", "apply -f {dir}/new.yaml", given=[write_files], answers=NEW, status="pending"),
     Row("delete object", "delete rrset/www-a.{z} --ignore-not-found", answers=GONE),
     Row(
