@@ -13,7 +13,7 @@ from dns_api.cli.console.changes import FIELD_MANAGER
 from dns_api.cli.console.pages import paginate
 from dns_api.cli.console.review import report
 from dns_api.cli.console.server import Page, Redirect, Request
-from dns_api.operations.change.record_edit import describe_dismissal
+from dns_api.operations.change.record_deeds import describe_dismissal
 from dns_api.operations.change.result import done
 from dns_api.operations.diagnose.audit import (
     DISMISSIBLE,

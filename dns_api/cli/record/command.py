@@ -21,7 +21,7 @@ from dns_api.cli.result import finish, writes
 from dns_api.cli.write_flags import CommonFlags, ForceOption, IgnoreNotFoundOption, WriteFlags
 from dns_api.operations.change.outcome import format_enable_command
 from dns_api.operations.change.proposal import Proposal
-from dns_api.operations.change.record_edit import describe_dismissal
+from dns_api.operations.change.record_deeds import describe_dismissal
 from dns_api.operations.change.records import ADDRESSES, Change
 from dns_api.operations.change.result import Deed, Result, Status, done
 from dns_api.operations.change.review import Plan

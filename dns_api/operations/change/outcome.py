@@ -15,7 +15,8 @@ from typing import Final
 from dns_api.operations.change.action import as_one_action
 from dns_api.operations.change.concern import Severity
 from dns_api.operations.change.proposal import Fate, Proposal, WriteContext
-from dns_api.operations.change.record_edit import PLANNED, RecordEdit, describe_changes, has_effect
+from dns_api.operations.change.record_deeds import describe_changes
+from dns_api.operations.change.record_edit import PLANNED, RecordEdit, has_effect
 from dns_api.operations.change.records import Change
 from dns_api.operations.change.result import Result, Status
 from dns_api.operations.change.review import Plan, apply

@@ -2,20 +2,13 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.audit.records import parse_dismissed
 from dns_api.operations.change.diff import compare_changes
 from dns_api.operations.change.records import Change
-from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.record_row import build_record_row
-from dns_api.operations.read.store import Record
-from lib.base.text import pluralize
-from lib.kube.objects import Manifest
 
 PLANNED: Final = "Planned"
 """The status of a record set that only a dry run has."""
@@ -60,32 +53,3 @@ def has_effect(change: Change) -> bool:
     if old is None or new is None or old.key != new.key or old.adoption != new.adoption:
         return True
     return bool(compare_changes([change]))
-
-
-def describe_changes(changes: Iterable[Change]) -> list[Deed]:
-    """Return one deed for the saved record sets, one for the disabled ones and one for the deleted ones."""
-    by_verb: dict[Verb, list[Record]] = defaultdict(list)
-    for change in filter(has_effect, changes):
-        by_verb[_verb_of(change)].append(change.record)
-    return [
-        Deed(verb, str(records[0]) if len(records) == 1 else pluralize(len(records), "record set"))
-        for verb in (Verb.SAVE, Verb.DISABLE, Verb.DELETE)
-        if (records := by_verb[verb])
-    ]
-
-
-def _verb_of(change: Change) -> Verb:
-    if change.new is None:
-        return Verb.DELETE
-    return Verb.DISABLE if change.removes_records else Verb.SAVE
-
-
-def describe_dismissal(subject: str, before: Manifest, after: Manifest) -> list[Deed]:
-    """Return which findings of the audit a write of the RecordSet `subject` has dismissed and restored."""
-    old, new = (parse_dismissed(each["metadata"].get("annotations") or {}) for each in (before, after))
-    differences = {Verb.DISMISS: new - old, Verb.RESTORE: old - new}
-    return [
-        Deed(verb, f"the finding {cause} of {subject}")
-        for verb, causes in differences.items()
-        for cause in sorted(causes)
-    ]

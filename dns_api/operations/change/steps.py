@@ -11,7 +11,7 @@ from typing import Final
 from controllers.api.group import ZONES
 from dns_api.operations.change.diff import Row, Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
-from dns_api.operations.change.record_edit import describe_changes
+from dns_api.operations.change.record_deeds import describe_changes
 from dns_api.operations.change.records import (
     REPLACEMENT_TIMEOUT_S,
     Change,

@@ -17,7 +17,7 @@ from dns_api.operations.change.builder import Apex, ImportTarget, ZoneImportErro
 from dns_api.operations.change.diff import Row, Section, compare_lines, compare_remarks
 from dns_api.operations.change.manifests import FIELD_MANAGER
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
-from dns_api.operations.change.record_edit import describe_changes
+from dns_api.operations.change.record_deeds import describe_changes
 from dns_api.operations.change.records import Change, apply_changes, check_changes, find_overridden_copies, is_served
 from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import wait_error, wait_unless_blocked

@@ -18,7 +18,7 @@ from dns_api.operations.change.builder import ApexError, head_from_parameters
 from dns_api.operations.change.checks import describe_override
 from dns_api.operations.change.diff import Row, Section, compare_lines
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
-from dns_api.operations.change.record_edit import describe_changes
+from dns_api.operations.change.record_deeds import describe_changes
 from dns_api.operations.change.records import Change, apply_changes, check_changes, is_served, wait_for_changes
 from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import as_wait

@@ -127,6 +127,7 @@ def test_restore_preview_changes_nothing(cli: Cli, cluster_cli: Cli, up: Up, ser
         f"- {name} 300 A 192.0.2.2",
         f"+ {name} 300 A 192.0.2.1",
         "Plan: 0 to create, 1 to reset, 1 to delete",
+        f"would restore Zone {cli.namespace}/zone",
     ]
     assert resolve(up, name, "A") == ["300 192.0.2.2"]
     assert "no Zone in the backup" in cluster_cli.fails("restore", file, "--zone", "absent.test")
