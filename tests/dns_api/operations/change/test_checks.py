@@ -73,6 +73,12 @@ from tools.process import ROOT
 pytestmark = pytest.mark.slow
 
 
+@pytest.fixture(autouse=True)
+def _name_that_fills_the_history(monkeypatch: pytest.MonkeyPatch) -> None:
+    """No single record is that large. tests/simulation/test_undo.py tries the real limit."""
+    monkeypatch.setattr(checks, "fits_in_history", lambda changes: all(each.record.name != "huge" for each in changes))
+
+
 @dataclass(frozen=True)
 class Operation:
     """A way to add, edit or remove a record of `z.test`, or to create or configure that zone.
@@ -225,6 +231,7 @@ SITUATIONS = [
         new=content("db.lab"),
         others=other_zone("lab.z.test", WWW),
     ),
+    Situation("add", checks.beyond_undo, "too large for the history", new=content("huge")),
     Situation("add", checks.likely_mistakes, "p must be", new=content("_dmarc", "v=DMARC1; p=rejct", "TXT")),
     Situation("add", checks.broken_records, "gone.z.test does not exist", new=content("www", "gone.z.test", "CNAME")),
     Situation(
