@@ -113,7 +113,10 @@ class Console:
         plan = self.open(page, form, is_post=True)
         token = re.search(r'name="confirm" value="(\w+)"', plan)
         assert token, plan
-        assert self.open(page, form | {"confirm": token[1]}, is_post=True).startswith("Saved")
+        message = self.open(page, form | {"confirm": token[1]}, is_post=True)
+        # A cloud can take longer than the page waits, which is a warning.
+        assert re.match(r"(Warning: )?(Saved|Rollback of .*: saved)", message), message
+        assert "Left undone" not in message
 
     def paste(self, text: str) -> None:
         self.confirm("/import", {"text": text})
