@@ -12,11 +12,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.group import DESCRIPTION, FALLBACK_ANNOTATION, GROUP
+from controllers.api.group import DESCRIPTION, DISMISS_ANNOTATION, FALLBACK_ANNOTATION, GROUP
 from controllers.api.reverse import PTR_ANNOTATION
 
 ACTION_ANNOTATION: Final = f"{GROUP}/action"
-NOTE_ANNOTATIONS: Final = (DESCRIPTION, PTR_ANNOTATION, FALLBACK_ANNOTATION)
+NOTE_ANNOTATIONS: Final = (DESCRIPTION, PTR_ANNOTATION, FALLBACK_ANNOTATION, DISMISS_ANNOTATION)
 """The annotations of a RecordSet that people edit, and that the history therefore keeps."""
 DELETION: Final = "deletion"
 NOTES: Final = "notes"

@@ -55,6 +55,7 @@ Providers wait until the annotation is removed, so that they do not publish half
 """
 RECONCILE_REQUEST: Final = f"{GROUP}/reconcile-request"
 DESCRIPTION: Final = f"{GROUP}/description"
+DISMISS_ANNOTATION: Final = f"{GROUP}/dismiss-findings"
 FALLBACK_ANNOTATION: Final = f"{GROUP}/fallback"
 """The annotation, with the value `true`, of a RecordSet that waits for a source such as an Ingress to give up its name."""
 CONFIRM_CHANGE: Final = f"{GROUP}/confirm-change"

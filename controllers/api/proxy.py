@@ -97,8 +97,10 @@ def has_proxied_property(options: Mapping[str, Any]) -> bool:
     return any(turns_proxy_on(str(each.get("name")), str(each.get("value"))) for each in properties)
 
 
-def declare_proxy(spec: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a RecordSet's spec with the proxy turned on, for a copy that will lack the provider's decision."""
+def declare_proxy(spec: Mapping[str, Any], *, proxied: bool = True) -> dict[str, Any]:
+    """Return a RecordSet's spec with the proxy turned on or off, for a copy that will lack the provider's decision."""
+    if not proxied:
+        return {**spec, "options": {**(spec.get("options") or {}), "proxied": False}}
     fields = {name: value for name, value in spec.items() if name != "ttl"}
     return fields | {"options": {**(spec.get("options") or {}), **PROXIED_OPTIONS}}
 

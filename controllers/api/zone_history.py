@@ -80,7 +80,7 @@ class RecordChange(Model):
         tenant: The namespace that the record belongs to, if that is not the RecordSet's namespace. The change counts
             against the tenant's share of the log.
         disabled: Whether the records were deleted because the RecordSet was disabled, while the object was kept.
-        proxied: Whether the deleted records had a proxy that the provider had chosen, so that `old` does not show it.
+        proxied: Whether the earlier records were proxied, if the provider had chosen that, so that `old` does not show it.
         adopts: Whether the new RecordSet asked to take over records that the provider already had.
         released: Whether the deleted RecordSet has left its records at the provider.
         incidental: Whether nobody has edited the RecordSet, as when a fallback takes over or gives way.

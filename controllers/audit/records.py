@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 from controllers.api.condition import ConditionType, is_condition_true
 from controllers.api.derived import derivation_of
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
-from controllers.api.group import GROUP
+from controllers.api.group import DISMISS_ANNOTATION
 from controllers.api.meta import as_mapping
 from controllers.api.proxy import is_proxied, is_unproxied_tunnel, read_proxy_decision
 from controllers.api.server_group import group_of_zone
@@ -31,7 +31,6 @@ from lib.zonemodel.records.model import name_text
 if TYPE_CHECKING:  # Building the model would slow the record commands.
     from controllers.api.record_set import RecordSet
 
-DISMISS_ANNOTATION: Final = f"{GROUP}/dismiss-findings"
 """The causes, separated by commas, that are not reported for a RecordSet."""
 _NOTHING: Final = frozenset[str]()
 

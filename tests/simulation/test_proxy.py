@@ -347,6 +347,39 @@ def test_rollback_of_a_deletion_keeps_the_proxy(cloudflare: Cloudflare) -> None:
     assert cloudflare.exposed == {"mail"}
 
 
+@pytest.mark.parametrize("value", [("A", OTHER), ("CNAME", BALANCER)], ids=["edit", "change of type"])
+@pytest.mark.parametrize("was_proxied", [False, True])
+def test_undo_of_a_switch_returns_to_the_setting_that_the_provider_had_chosen(cloudflare, was_proxied, value):
+    domain = cloudflare.site.domain
+    cloudflare.add_by_hand("*", ORIGIN, proxied=was_proxied)
+    cloudflare.apply(cloudflare.record_set("app", ORIGIN))
+    cloudflare.run("record", "set", f"app.{domain}", *value, "--no-proxied" if was_proxied else "--proxied", "--yes")
+    assert cloudflare.at("app") == {(value[1], not was_proxied)}
+    cloudflare.run("zone", "undo", domain, "--yes")
+    assert cloudflare.at("app") == {(ORIGIN, was_proxied)}
+
+
+def test_undo_of_a_deletion_does_not_inherit_the_proxy_of_a_later_wildcard(cloudflare):
+    domain = cloudflare.site.domain
+    cloudflare.apply(cloudflare.record_set("ssh", ORIGIN))
+    cloudflare.run("record", "delete", f"ssh.{domain}", "A")
+    cloudflare.run("record", "add", f"*.{domain}", "A", ORIGIN, "--proxied")
+    cloudflare.run("zone", "undo", domain, "--name", "ssh", "--yes")
+    assert cloudflare.at("ssh") == {(ORIGIN, False)}
+
+
+def test_undo_of_the_deletion_of_a_disabled_record_keeps_the_proxy(cloudflare):
+    domain = cloudflare.site.domain
+    cloudflare.add_by_hand("*", ORIGIN)
+    cloudflare.apply(cloudflare.record_set("app", ORIGIN))
+    cloudflare.delete_by_hand("*")
+    cloudflare.run("record", "set", f"app.{domain}", "A", "--disable")
+    cloudflare.run("record", "delete", f"app.{domain}", "A")
+    cloudflare.run("zone", "undo", domain, "--yes")
+    cloudflare.run("record", "set", f"app.{domain}", "A", "--enable")
+    assert (cloudflare.at("app"), cloudflare.exposed) == ({(ORIGIN, True)}, set())
+
+
 @pytest.mark.parametrize("by_other_tool", [False, True])
 def test_undelete_keeps_the_proxy(cloudflare: Cloudflare, by_other_tool: bool) -> None:
     site, child = cloudflare.site, f"eu.{cloudflare.site.domain}"

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from controllers.api.group import DESCRIPTION, FALLBACK_ANNOTATION, RECORD_SETS
+from controllers.api.group import DESCRIPTION, DISMISS_ANNOTATION, FALLBACK_ANNOTATION, RECORD_SETS
 from controllers.api.zone_history import ZONE_HISTORIES, ZoneHistorySpec
 from dns_api.cli.console.command import VIEWS
 from dns_api.operations.change.proposal import WriteContext
@@ -255,6 +255,23 @@ def test_edits_that_dns_does_not_show_are_entries_too(user):
         f"{verb} b A" for verb in ("Created", "Changed", "Changed", "Disabled", "Deleted", "Created")
     ]
     assert {each["by"] for each in user.entries()[1:]} == {"dns-api-record", "dns-api-rollback"}
+
+
+def test_dismissal_is_an_entry_and_returns_with_a_deleted_record(user):
+    def dismissed():
+        (found,) = (each for each in user.view.cluster.list(RECORD_SETS) if each["spec"]["name"] == "old")
+        return found["metadata"]["annotations"].get(DISMISS_ANNOTATION)
+
+    user.record("add", "old", "CNAME", "gone.example.net")
+    user.record("set", "old", "CNAME", "--dismiss", "TargetMissing")
+    user.record("delete", "old", "CNAME")
+    user.undo()
+    assert dismissed() == "TargetMissing"
+    user.record("set", "old", "CNAME", "--dismiss", "off")
+    assert dismissed() is None
+    output = user.undo()
+    assert dismissed() == "TargetMissing"
+    assert ("dismissed findings: TargetMissing" in output, "nothing was changed" in output) == (True, False)
 
 
 def test_waiting_fallback_returns_as_a_fallback(user):

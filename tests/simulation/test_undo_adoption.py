@@ -104,6 +104,29 @@ def test_later_edits_of_adopted_records_are_taken_back_before_the_release(zone):
     assert (zone.records("new"), zone.managed()) == (before, set())
 
 
+@pytest.mark.parametrize("command", [("undo", "--revision", "1"), ("rollback", "--to", "0")], ids=["undo", "rollback"])
+@pytest.mark.parametrize("zone", ["cloudflare"], indirect=True)
+def test_released_record_loses_the_proxy_that_a_later_edit_has_turned_on(zone, command):
+    before = zone.records()
+    zone.import_in_place()
+    zone.run("record", "set", f"www.{DOMAIN}", "A", "--proxied", "--yes")
+    assert zone.records() != before
+    zone.run("zone", command[0], DOMAIN, *command[1:], "--yes")
+    assert (zone.records(), zone.managed()) == (before, set())
+
+
+@pytest.mark.parametrize("zone", ["route53"], indirect=True)
+def test_released_record_that_returns_disabled_is_reported_as_still_served(zone):
+    zone.import_in_place()
+    zone.run("record", "set", f"www.{DOMAIN}", "A", "--disable")
+    zone.run("zone", "undo", DOMAIN, "--revision", "1", "--yes")
+    result = zone.view.cluster.cli.run("zone", "undo", DOMAIN, "--yes", "-n", PLATFORM)
+    assert (result.code, "still serves its released records" in result.stderr) == (3, True)
+    zone.import_in_place()
+    zone.run("record", "set", f"www.{DOMAIN}", "A", "--disable")
+    assert zone.records()["www"] == set()
+
+
 @pytest.mark.parametrize("zone", ["rfc2136", "webhook"], indirect=True)
 def test_records_that_an_adopting_import_created_or_changed_do_not_stay(zone):
     before = zone.records("new")

@@ -133,7 +133,7 @@ class HistoryRecorder:
         if not self._is_recording:  # A subscription starts with the existing ZoneUnits, whose items are not changes.
             self._controller.enqueue(zone)
             return
-        observations = list(self._observer.compare(before, after))
+        observations = list(self._observer.compare(before, after, change.old))
         if observations or change.old is None or change.new is None:
             self._add(zone, observations)
 

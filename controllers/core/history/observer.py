@@ -7,6 +7,7 @@ show, such as a new comment or the deletion of a disabled RecordSet, is seen onl
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import cache, partial
 from typing import Final
 
 from cachetools import FIFOCache
@@ -16,7 +17,9 @@ from controllers.api.condition import Reason
 from controllers.api.derived import Derivation, find_derivation
 from controllers.api.endpoint_group import OWNER_NAME_LABEL, source_endpoint
 from controllers.api.group import CHANGED_BY_ANNOTATION, DELETED_BY_ANNOTATION, FALLBACK_ANNOTATION
+from controllers.api.proxy import ProxyReason, is_proxied, leaves_proxy_open
 from controllers.api.record_set import RecordSet, accepted_reason, proxy_decision_of
+from controllers.api.traits import traits_of
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone_history import (
     CONTENT_FIELDS,
@@ -25,7 +28,7 @@ from controllers.api.zone_history import (
     RecordChange,
     content_of,
 )
-from controllers.api.zone_unit import UnitRecordSet
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.declaration.eviction import is_claim_evicted
 from controllers.core.history.pending import Observation
 from controllers.core.state.inputs import CoreInformers, zone_key_of
@@ -61,18 +64,25 @@ class Observer:
             self._written_at[change.key] = system.monotonic()
 
     def compare(
-        self, before: Mapping[ObjectKey, UnitRecordSet], after: Mapping[ObjectKey, UnitRecordSet]
+        self, before: Mapping[ObjectKey, UnitRecordSet], after: Mapping[ObjectKey, UnitRecordSet], unit: ZoneUnit | None
     ) -> Iterator[Observation]:
-        """Yield the changes between two versions of a ZoneUnit's items."""
+        """Yield the changes between two versions of a ZoneUnit's items. `unit` is the earlier version."""
+        find_proxies = cache(partial(_find_chosen_proxies, unit))
         for key, item in {**before, **after}.items():
             if before.get(key) is after.get(key):
                 continue  # The parser reuses unchanged items.
             old, new = content_of(before.get(key)), content_of(after.get(key))
             if old != new:
-                yield self.describe(key, old, new, item)
+                yield self.describe(key, old, new, item, was_proxied=find_proxies().get(key) if old else None)
 
     def describe(
-        self, key: ObjectKey, old: Content | None, new: Content | None, item: UnitRecordSet | None
+        self,
+        key: ObjectKey,
+        old: Content | None,
+        new: Content | None,
+        item: UnitRecordSet | None,
+        *,
+        was_proxied: bool | None = None,
     ) -> Observation:
         """Describe a change to the published records. `item` is the latest one that the ZoneUnit has had."""
         claim, generation = self._informers.record_sets.get(key), item.observed_generation if item else 0
@@ -108,7 +118,7 @@ class Observer:
             old=old,
             new=new,
             disabled=is_disabled or None,
-            proxied=(new is None and _has_chosen_proxy(claim)) or None,
+            proxied=(new is None and _has_chosen_proxy(claim)) or was_proxied,
             adopts=bool(old is None and not source and item and item.adoption) or None,
             released=bool(new is None and item and item.kept) or None,
             incidental=is_incidental or None,
@@ -149,6 +159,7 @@ class Observer:
             author=self._check_author(author),
             user=self._find_user(latest.meta) if change.new else None,
             subject={"name": claim.spec.name, "type": str(claim.spec.type)},
+            proxied=(has_content and _has_chosen_proxy(old)) or None,
             before=before,
             after=after,
         )
@@ -233,6 +244,21 @@ def _is_disabled(claim: RecordSet | None) -> bool:
 def _has_chosen_proxy(claim: RecordSet | None) -> bool:
     decision = proxy_decision_of(claim) if claim is not None else None
     return decision is not None and decision.proxied
+
+
+def _find_chosen_proxies(unit: ZoneUnit | None) -> dict[ObjectKey, bool]:
+    """Return whether the published records are proxied, for the items that leave that to the provider."""
+    if unit is None or not traits_of(provider := unit.spec.provider.name).has_proxy:
+        return {}
+    keys = {each.key for each in unit.spec.record_sets if leaves_proxy_open(provider, each.type, each.options)}
+    decisions = {
+        each.key: each.proxy_decision for each in unit.status.record_sets if each.key in keys and each.has_records
+    }
+    return {
+        key: is_proxied(None, decision)
+        for key, decision in decisions.items()
+        if decision is None or decision.reason is not ProxyReason.PRIVATE_ADDRESS  # That proxy is only suspended.
+    }
 
 
 def _find_editor(meta: ObjectMeta, old: Content, new: Content) -> str:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from controllers.api.group import DISMISS_ANNOTATION, FALLBACK_ANNOTATION
 from controllers.api.reverse import PtrChoice
 from controllers.api.routing import ROUTING
 from dns_api.operations.change.records import Change
@@ -141,3 +142,13 @@ def _remarks(change: Change) -> Iterator[str]:
         yield f"; {new.comment}" if new.comment else "has no comment"
     if new.ptr_choice != (old.ptr_choice if old else PtrChoice.AUTO):
         yield f"automatic PTR: {new.ptr_choice}"
+    if old is not None:
+        yield from compare_marks(old.meta.annotations, new.meta.annotations)
+
+
+def compare_marks(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
+    """Yield a remark if the annotations of a RecordSet differ in the fallback mark, and one for dismissed findings."""
+    if old.get(FALLBACK_ANNOTATION) != new.get(FALLBACK_ANNOTATION):
+        yield "is a fallback" if new.get(FALLBACK_ANNOTATION) == "true" else "is no fallback"
+    if old.get(DISMISS_ANNOTATION) != new.get(DISMISS_ANNOTATION):
+        yield escape_line(f"dismissed findings: {new.get(DISMISS_ANNOTATION) or 'none'}")

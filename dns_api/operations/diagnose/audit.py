@@ -8,9 +8,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABEL
-from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.group import DISMISS_ANNOTATION, RECORD_SETS, ZONES
 from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding, Lookup, audit
-from controllers.audit.records import DISMISS_ANNOTATION, is_audited, parse_dismissed, read_manifest, read_zone
+from controllers.audit.records import is_audited, parse_dismissed, read_manifest, read_zone
 from dns_api.operations.diagnose.references import Neighborhood
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.notices import warn

@@ -13,10 +13,10 @@ from datetime import datetime
 from functools import cached_property
 from typing import Any
 
-from controllers.api.group import DESCRIPTION, FALLBACK_ANNOTATION
+from controllers.api.group import DESCRIPTION
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.zone_history import BURST_GAP_S, Content, Declaration, RecordChange, Revision
-from dns_api.operations.change.diff import Row, format_values
+from dns_api.operations.change.diff import Row, compare_marks, format_values
 from dns_api.operations.read.store import Record
 from lib.base.text import pluralize
 from lib.kube.objects import ObjectKey
@@ -197,5 +197,4 @@ def _remarks(before: Declaration, after: Declaration) -> Iterator[str]:
         yield f"; {new[DESCRIPTION]}" if DESCRIPTION in new else "has no comment"
     if old.get(PTR_ANNOTATION) != new.get(PTR_ANNOTATION):
         yield f"automatic PTR: {new.get(PTR_ANNOTATION, PtrChoice.AUTO)}"
-    if old.get(FALLBACK_ANNOTATION) != new.get(FALLBACK_ANNOTATION):
-        yield "is a fallback" if FALLBACK_ANNOTATION in new else "is no fallback"
+    yield from compare_marks(old, new)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import cached_property
 
 from controllers.api.group import API_VERSION, DESCRIPTION, RECORD_SETS
 from controllers.api.proxy import declare_proxy, leaves_proxy_open
@@ -111,7 +112,11 @@ class Planner:
         if self._targets[key].is_waiting and not disabled:
             self._create(key, target)
         elif holder == key:
-            self.skip(None, target, "its deletion is pending; roll back again once it is complete")
+            self.skip(
+                None,
+                target,
+                "a deletion cannot be cancelled; confirm it if it is blocked, and try again when it is complete",
+            )
         elif holder:
             self.skip(None, target, f"RecordSet {holder} now holds this name")
         elif disabled:
@@ -126,6 +131,8 @@ class Planner:
         if record and _can_hold(record, content):
             self._unwanted.pop(key, None)
             self._update(record, content, self._targets[key])
+        elif self._targets[key].is_released:  # A disabled RecordSet adopts nothing, and so would delete nothing.
+            self.skip(None, content, "the provider still serves its released records; import and then disable them")
         else:
             self._create(key, content)
 
@@ -142,6 +149,11 @@ class Planner:
         # Cloudflare keeps a comment when the option disappears, so only an empty comment undoes the first one.
         if "comment" in record.options and traits_of(self._zone.spec.provider.name).max_comment_chars:
             content = content | {"options": {"comment": "", **content.get("options", {})}}
+        # Removing the option would keep the setting that an edit has declared, because the provider keeps what it finds.
+        declared = record.options.get("proxied")
+        would_differ = declared is not None and (declared != target.proxied or record.disabled)
+        if would_differ and target.proxied is not None and self._leaves_proxy_open(content):
+            content = declare_proxy(content, proxied=target.proxied)
         kept = {name: value for name, value in record.manifest["spec"].items() if name not in CONTENT_FIELDS}
         restored = replace(record, manifest=record.manifest | {"spec": kept | content})
         restored = _with_notes(restored, target.notes).with_disabled(target.disabled)
@@ -150,9 +162,10 @@ class Planner:
 
     def _create(self, key: ObjectKey, target: Content) -> None:
         zone, state = self._zone, self._targets[key]
-        is_open = leaves_proxy_open(zone.spec.provider.name, target["type"], target.get("options"))
-        if is_open and state.proxied:  # The provider would take it for a new name, and publish its origin.
-            target = declare_proxy(target)
+        # The provider would decide as for a new name. It could publish an origin, or put a mail host behind the proxy.
+        could_inherit = state.proxied is False and not self._proxied_names.isdisjoint((target["name"], "*"))
+        if self._leaves_proxy_open(target) and (state.proxied or could_inherit):
+            target = declare_proxy(target, proxied=bool(state.proxied))
         while key in self._records:
             key = key._replace(name=f"{key.name}-{self._revision}")
         ref = {"name": zone.key.name} if key.namespace == zone.key.namespace else zone.key._asdict()
@@ -165,6 +178,15 @@ class Planner:
         if DESCRIPTION not in state.notes:
             record = record.with_comment(record.comment or self._replaced_comment(key, target))
         self._add(None, record)
+
+    def _leaves_proxy_open(self, content: Content) -> bool:
+        return leaves_proxy_open(self._zone.spec.provider.name, content["type"], content.get("options"))
+
+    @cached_property
+    def _proxied_names(self) -> set[str]:
+        """The names that are proxied now, with `*` for any wildcard."""
+        proxied = (each for each in self._records.values() if each.zone_key == self._zone.key and each.is_proxied)
+        return {"*" if each.name.startswith("*") else each.name for each in proxied}
 
     def _replaced_comment(self, key: ObjectKey, target: Content) -> str:
         """Return the comment of the CNAME that restored addresses replace, or the reverse.

@@ -68,6 +68,11 @@ class History:
         last = {change.key: change for change in changes if change.is_published}
         return {key for key, change in last.items() if change.disabled}
 
+    def proxied_after(self, revision: int) -> dict[ObjectKey, bool | None]:
+        """Return the provider's choice of the proxy that each RecordSet had before its first edit after `revision`."""
+        changes = [change for each in self.revisions if each.number > revision for change in each.changes]
+        return {change.key: change.proxied for change in reversed(changes) if change.old}
+
     def sources_at(self, revision: int) -> dict[ObjectKey, str]:
         """Return the source or update key of each RecordSet that had one after `revision`, even if it was deleted."""
         # If a RecordSet's oldest stored change is automated and is no creation, the source's earlier changes may have

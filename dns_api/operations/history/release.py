@@ -60,6 +60,7 @@ def find_adoptions(
     targets: Mapping[ObjectKey, Target],
     records: Mapping[ObjectKey, Record],
     items: Mapping[ObjectKey, UnitRecordSet],
+    proxied: Mapping[ObjectKey, bool | None],
 ) -> Adoptions:
     found, traits = Adoptions({}, []), traits_of(zone.spec.provider.name)
     if traits.has_only_declared_records or traits.is_written_by_hand:
@@ -85,7 +86,9 @@ def find_adoptions(
             found.skipped.append(
                 CommandError(f"{subject}: the adoption has changed it, and its earlier values are not known")
             )
-        found.targets[key] = replace(target, content=_before_adoption(content, outcome), is_absent=False)
+        found.targets[key] = replace(
+            target, content=_before_adoption(content, outcome), is_absent=False, proxied=proxied.get(key)
+        )
     return found
 
 

@@ -20,7 +20,7 @@ class Target:
         is_absent: Whether the RecordSet is known not to have existed, as opposed to having been disabled.
         is_waiting: Whether it was a fallback that published nothing, and so needs no free name.
         notes: The annotations to set, such as the comment. Empty text removes one.
-        proxied: Whether the provider had put the records behind its proxy, although `content` does not ask for that.
+        proxied: Whether the records were proxied, if `content` leaves that to the provider and its choice is known.
         first_content: What the RecordSet published when it was created, if `content` is None for that reason.
         adopts: Whether that creation asked to take over existing records.
         is_released: Whether the records have stayed at the provider, so that a new RecordSet must adopt them.
@@ -34,7 +34,7 @@ class Target:
     disabled: bool = False
     notes: Mapping[str, str] = field(default_factory=dict)
     labels: Mapping[str, str] = field(default_factory=dict)
-    proxied: bool = False
+    proxied: bool | None = None
     first_content: Content | None = None
     adopts: bool = False
     is_released: bool = False
@@ -58,8 +58,8 @@ def _before_published(change: RecordChange, later: Target) -> Target:
     if change.old is None:
         # The enabling of a RecordSet looks like its creation. In the Zone's namespace, another change tells them apart.
         return replace(target, is_absent=change.after is not None, first_content=change.new, adopts=bool(change.adopts))
-    if change.new is None:
-        target = replace(target, proxied=bool(change.proxied))
+    if change.new is None or change.proxied is not None:
+        target = replace(target, proxied=change.proxied)
     return target if change.before is None else _as_declared(target, change.before)
 
 
@@ -71,6 +71,7 @@ def _before_unpublished(change: RecordChange, later: Target) -> Target:
     if before.unpublished is not None:
         disabled = bool(before.disabled)
         target = Target(before.unpublished, is_waiting=not disabled, disabled=disabled, notes=later.notes)
+        target = replace(target, proxied=change.proxied, is_released=later.is_released)
     if after is None:
         return _as_declared(target, before)
     old, new = before.notes or {}, after.notes or {}
