@@ -114,8 +114,7 @@ class Console:
         token = re.search(r'name="confirm" value="(\w+)"', plan)
         assert token, plan
         message = self.open(page, form | {"confirm": token[1]}, is_post=True)
-        # A cloud can take longer than the page waits, which is a warning.
-        assert re.match(r"(Warning: )?(Saved|Rollback of .*: saved)", message), message
+        assert re.match(r"(Saved|Rollback of .*: saved)", message), message
         assert "Left undone" not in message
 
     def paste(self, text: str) -> None:

@@ -276,6 +276,7 @@ WRITERS: Final = {
     "dns_api/operations/change/records.py": "recordset",
     "dns_api/operations/change/builder.py": "import",
     "dns_api/operations/history/planner.py": "rollback",
+    "dns_api/operations/history/release.py": "rollback",
     "dns_api/operations/zones/removed_records.py": "recordset",
     "dns_api/operations/zones/split.py": "recordset",
     "dns_api/operations/zones/undelete.py": "recordset",

@@ -6,19 +6,28 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from controllers.api.condition import Reason
 from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.server import Link, Page, Redirect, Request
 from dns_api.operations.change.outcome import carry_out
 from dns_api.operations.change.proposal import Proposal, WriteContext
 from dns_api.operations.change.result import Result, Status
 from dns_api.operations.change.review import review
-from dns_api.operations.output.errors import CommandError, format_api_error
+from dns_api.operations.output.errors import CommandError, NotInEffectError, format_api_error
 from dns_api.operations.output.notices import Notice, listen
 from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.store import ObjectStatus
 from lib.base.text import format_list
 from lib.kube.errors import KubeError
 
 _MAX_LISTED: Final = 10
+_UNDER_WAY: Final = (
+    ObjectStatus.PENDING,
+    ObjectStatus.LIVE,
+    ObjectStatus.DISABLED,
+    Reason.RECONCILING,
+    Reason.PROVIDER_CHANGE_PENDING,
+)
 WAIT_S: Final = 3
 """How long a request waits for a change to be served. After that, the live status takes over."""
 LIFE_CYCLE_WAIT_S: Final = 60
@@ -81,8 +90,16 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
         result = await carry_out(context, plan, confirmed, wait_s=wait_s or None)
     if result.error and not result.is_changed and result.status is not Status.PENDING:
         raise result.error  # The form shows it, next to what the user has entered.
+    if _is_under_way(result):
+        result = replace(result, error=None)
     path = dialog.leftovers_path if result.leftovers and dialog.leftovers_path else dialog.path
     return report(replace(result, notes=dialog.notes), path, notices)
+
+
+def _is_under_way(result: Result) -> bool:
+    """Return whether records only need longer than a request waits, as every edit at Route 53 does. That is no fault."""
+    is_timeout = type(result.error) is NotInEffectError
+    return is_timeout and bool(result.records) and all(each.status in _UNDER_WAY for each in result.records)
 
 
 def report(result: Result, path: str, notices: Sequence[Notice] = ()) -> Redirect:

@@ -11,7 +11,7 @@ from controllers.api.group import ZONES
 from controllers.api.zone import BlockCause
 from dns_api.operations.change.proposal import Wait
 from dns_api.operations.change.records import MAX_CONCURRENT_WRITES, Change, discard_rejected, wait_for_changes
-from dns_api.operations.output.errors import CommandError, NotInEffectError, RefusedError
+from dns_api.operations.output.errors import CommandError, NotInEffectError, RefusedError, UnconfirmedError
 from dns_api.operations.output.notices import inform
 from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.conditions import WaitState
@@ -83,11 +83,8 @@ async def wait_for_all(waits: Sequence[Callable[[], Awaitable[None]]]) -> None:
         message = "\n".join(map(str, errors))
         if not all(isinstance(each, NotInEffectError) for each in errors):
             raise CommandError(message)
-        raise (
-            RefusedError(message)
-            if any(isinstance(each, RefusedError) for each in errors)
-            else NotInEffectError(message)
-        )
+        kinds = (kind for kind in (RefusedError, UnconfirmedError) if any(isinstance(each, kind) for each in errors))
+        raise next(kinds, NotInEffectError)(message)
 
 
 async def wait_unless_blocked(
@@ -124,7 +121,7 @@ async def unless_blocked(client: Client, zone: StoredZone, waiting: Awaitable[_T
         await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)
         if not served.done() and (message := blocked.result()):
             command = f"dns-api zone confirm {zone.key}"
-            raise NotInEffectError(f"the change is saved but needs confirmation; run `{command}`\n  {message}")
+            raise UnconfirmedError(f"the change is saved but needs confirmation; run `{command}`\n  {message}")
         return await served
     finally:
         served.cancel()

@@ -46,6 +46,10 @@ class RefusedError(NotInEffectError):
     """A change is saved, but a controller or provider has refused it. Waiting longer will not help."""
 
 
+class UnconfirmedError(NotInEffectError):
+    """A change is saved, but a safeguard holds it back until someone confirms it."""
+
+
 class LeftoverError(CommandError):
     """A change has taken effect, except for `leftovers` that could not be known before it was made."""
 

@@ -44,7 +44,8 @@ def test_parse_address_rejects_invalid_input(text: str) -> None:
         ("record list --yaml", "No such option: --yaml. Use -o yaml."),
         ("get zones --json=name", "No such option: --json. Use -o json."),
         ("doctor --json", "No such option: --json. Use -o json."),
-        ("token delete alice --json", "No such option: --json"),
+        ("token delete alice --json", "No such option: --json. Use -o json."),
+        ("up --json", "No such option: --json"),
         ("zone list --xml", "No such option: --xml"),
     ],
 )
