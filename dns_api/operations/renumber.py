@@ -17,7 +17,7 @@ from controllers.api.routing import ROUTING
 from dns_api.operations.change.predict.record_edits import predict_changes
 from dns_api.operations.change.proposal import Effect, Proposal
 from dns_api.operations.change.records import ADDRESSES, MAX_CONCURRENT_WRITES, Change, check_changes
-from dns_api.operations.change.steps import WriteRecords
+from dns_api.operations.change.steps import AwaitRecords, WriteRecords
 from dns_api.operations.input.classless import classless_name
 from dns_api.operations.input.networks import Address, Network, address_of_name, networks_in
 from dns_api.operations.input.routing import POLICIES, listed_values, members_of, routing_of
@@ -132,6 +132,7 @@ class _Planner:
         self._zones = zones
         self._changes: dict[ObjectKey, list[Change]] = defaultdict(list)
         self._classes: list[EditClass] = []
+        self._waits: list[AwaitRecords] = []
         self._skipped: list[CommandError] = []
         self._warnings: list[str] = []
         self._client, self._mapping, self._force = client, mapping, force
@@ -143,7 +144,7 @@ class _Planner:
         edits = [Effect(self._zones[key], changes) for key, changes in sorted(self._changes.items())]
         settings = propose_settings(self._classes)
         return Proposal(
-            [WriteRecords(edits, FIELD_MANAGER), *settings.steps],
+            [WriteRecords(edits, FIELD_MANAGER), *settings.steps, *self._waits],
             title=f"Replace {self._mapping}",
             warnings=[*self._warnings, *settings.warnings],
             skipped=self._skipped,
@@ -172,6 +173,7 @@ class _Planner:
             for copied in await read_apex_records(self._client, zone, ()):
                 if affects(networks_of(copied)):
                     self._skip(f"{copied.fqdn} {copied.type}", f"it comes from the {copied.manager}; change it there")
+        self._waits += AwaitRecords.if_unfinished(zone, filter(self._may_be_from_earlier_run, self._records[key]))
         for record in self._records[key]:
             if record.status is ObjectStatus.DELETING or not affects(networks_of(record)):
                 continue
@@ -184,6 +186,13 @@ class _Planner:
                 self._groups.append((record, self._build_group(record)))
             except CommandError as error:
                 self._skip(record, error)
+
+    def _may_be_from_earlier_run(self, record: Record) -> bool:
+        """Return whether a record declares only new addresses, or is being deleted with old ones."""
+        networks = list(networks_of(record))
+        if self._mapping.affects(networks):
+            return record.status is ObjectStatus.DELETING
+        return any(overlaps(each, self._mapping.new) for each in networks)
 
     def _follows_child(self, glue: Record, scope: Mapping[ObjectKey, StoredZone]) -> bool:
         """Return whether glue comes from the settings or RecordSets of a child in `scope`, and not only its server."""
@@ -220,15 +229,20 @@ class _Planner:
     def _renumber_within(self, record: Record) -> Record:
         """Replace the addresses in SPF policies or address hints. Any other mention of one is left to the user."""
         rdatas = [_renumber_rdata(record.type, each, self._mapping) for each in record.rdatas]
-        leftover = _needs_manual_edit("the address is part of a wider network or a longer value")
         if rdatas == list(record.rdatas) or routing_of(record.manifest["spec"]):
-            raise leftover
+            raise self._explain_leftover(record)
         new = Record(
             record.manifest | {"spec": _with_rdatas(record.manifest["spec"], rdatas)}, record.domain, record.owner
         )
         if self._mapping.affects(networks_of(new)):
-            self._skip(record, leftover)
+            self._skip(record, self._explain_leftover(new))
         return new
+
+    def _explain_leftover(self, record: Record) -> CommandError:
+        kept = next((each for each in record.values if self._mapping.affects(networks_in([each]))), "its routing")
+        problem = f"the address stays in {kept}, as part of a wider network or a longer value"
+        fix = "add the new value with `dns-api record add`, and remove this one with `dns-api record delete`"
+        return CommandError(problem, "edit the record yourself", cli_fix=fix)
 
     def _move_pointer(self, record: Record, address: Address) -> list[Change]:
         if record.type is not RecordType.PTR:

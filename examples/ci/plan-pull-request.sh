@@ -1,7 +1,7 @@
 #!/bin/sh
 # Check the manifests of a pull request against the live zones, and print what merging it would change.
 # See docs/guides/scripts.md. Usage: plan-pull-request.sh FILE|DIR [OPTION...]
-dns-api plan -f "$@"
+dns-api plan --recursive -f "$@"
 case $? in
   0) echo "This pull request changes nothing." ;;
   2) echo "This pull request changes DNS as shown above." ;;

@@ -167,6 +167,28 @@ def parse_sources(sources: Iterable[str], *, allow_empty: bool) -> Iterator[Docu
             yield from parse_file(file, budget, allow_empty=allow_empty)
 
 
+def list_manifest_files(paths: Sequence[Path], exclude: Path | None = None) -> list[Path]:
+    """Expand directories recursively to their sorted YAML and JSON files, skipping hidden entries and `exclude`.
+
+    A directory or link that cannot be read is returned as is, so that it causes an error instead of appearing empty.
+    """
+    excluded = exclude.resolve() if exclude else None
+
+    def expand(path: Path, parents: tuple[Path, ...]) -> Iterator[Path]:
+        try:
+            if not path.is_dir():
+                if not parents or not path.exists() or (path.suffix in SUFFIXES and path.is_file()):
+                    yield path
+            elif (real := path.resolve()) not in parents and not (parents and excluded in (real, parents[0])):
+                for child in sorted(path.iterdir()):
+                    if not child.name.startswith("."):
+                        yield from expand(child, (*parents, real))
+        except OSError:
+            yield path
+
+    return [file for path in paths for file in expand(path, ())]
+
+
 def parse_file(file: Path | None, budget: ReadBudget, *, allow_empty: bool) -> Iterator[Document | DocumentError]:
     """Yield the JSON objects in a file, or in standard input if `file` is None."""
     name = "standard input" if file is None else str(file)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from contextlib import aclosing
 from dataclasses import replace
+from pathlib import Path
 from typing import Annotated
 
 import typer
@@ -19,7 +20,7 @@ from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import Notice, listen, omit_repeats, warn
 from lib.base.text import pluralize
 from lib.kube.client import Client
-from lib.kube.documents import Document, DocumentError, read_documents
+from lib.kube.documents import SUFFIXES, Document, DocumentError, list_manifest_files, read_documents
 
 FilenamesOption = Annotated[
     list[str],
@@ -30,6 +31,22 @@ FilenamesOption = Annotated[
         help="Manifest file or directory, or - for standard input. Repeatable.",
     ),
 ]
+RecursiveOption = Annotated[bool, typer.Option("--recursive", "-R", help="Also read subdirectories, as `up -f` does.")]
+
+
+def expand_directories(filenames: list[str], *, recursive: bool) -> list[str]:
+    """Replace each directory with all the manifests below it if `recursive`. Otherwise, warn of those that are left out."""
+    expanded: list[str] = []
+    for name in filenames:
+        path = Path(name)
+        nested = list_manifest_files([path]) if recursive and path.is_dir() else []
+        expanded += map(str, nested or [name])
+        unread = (
+            each for each in path.glob("[!.]*/*") if each.suffix in SUFFIXES and str(each.parent) not in filenames
+        )
+        if not recursive and (example := next(unread, None)):
+            typer.echo(f"warning: subdirectories are not read, such as {example.parent}; add --recursive", err=True)
+    return expanded
 
 
 @writes
@@ -40,6 +57,7 @@ def apply_command(
         bool, typer.Option("--force", help="Take ownership of fields owned by other field managers.")
     ] = False,
     output: OutputFormatOption = OutputFormat.TABLE,
+    recursive: RecursiveOption = False,
     *,
     flags: ConnectionFlags,
 ) -> None:
@@ -50,7 +68,7 @@ def apply_command(
 
     Exit codes: 0 success; 1 a manifest was rejected; 2 usage error.
     """
-    documents, load_errors = read_documents(filenames)
+    documents, load_errors = read_documents(expand_directories(filenames, recursive=recursive))
     for error in load_errors:
         print_document_error(error)
     connection = flags.connect()

@@ -10,7 +10,7 @@ import typer
 from controllers.api.group import ZONE_UNITS
 from dns_api.cli.connection import ConnectionFlags, run_with_client
 from dns_api.cli.flags import print_data
-from dns_api.cli.objects.apply import FilenamesOption
+from dns_api.cli.objects.apply import FilenamesOption, RecursiveOption, expand_directories
 from dns_api.operations.change.manifests import ApplyOptions
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
@@ -34,6 +34,7 @@ def plan_command(
     filenames: FilenamesOption,
     output: Annotated[PlanFormat, typer.Option("--output", "-o", help="Output format.")] = PlanFormat.TEXT,
     force: Annotated[bool, typer.Option("--force", help="Preview the result of `apply --force`.")] = False,
+    recursive: RecursiveOption = False,
     *,
     flags: ConnectionFlags,
 ) -> None:
@@ -47,7 +48,7 @@ def plan_command(
 
     Exit codes: 0 no changes; 1 a manifest would be rejected, or any error, including a usage error; 2 changes found.
     """
-    documents, load_errors = read_documents(filenames)
+    documents, load_errors = read_documents(expand_directories(filenames, recursive=recursive))
     connection = flags.connect()
     settings = ApplyOptions(connection.namespace, flags.namespace is not None, dry_run=True, force=force)
     run_with_client(connection, lambda client: _plan(client, documents, load_errors, settings, output))

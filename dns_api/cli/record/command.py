@@ -25,7 +25,7 @@ from dns_api.operations.change.record_deeds import describe_dismissal
 from dns_api.operations.change.records import ADDRESSES, Change
 from dns_api.operations.change.result import Deed, Result, Status, done
 from dns_api.operations.change.review import Plan
-from dns_api.operations.change.steps import propose_edit
+from dns_api.operations.change.steps import AwaitRecords, propose_edit
 from dns_api.operations.diagnose.audit import DISMISSIBLE, parse_causes, set_dismissed
 from dns_api.operations.input.routing import NO_EDIT, RoutingEdit
 from dns_api.operations.input.values import ALIAS, InputError, Ttl, alias_target, is_alias, parse_record_ttl, parse_type
@@ -338,7 +338,8 @@ def _dismiss(record: RecordArguments, texts: Sequence[str], flags: WriteFlags) -
 def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
     async def propose(reader: Reader) -> Proposal:
         zone = await _find_zone(reader, record)
-        editor = await _read_editor(reader, zone, flags, force=record.force or flags.prints_manifests_only)
+        records = await list_records(reader.client, [zone], reader.namespace, await reader.list_record_sets([zone.key]))
+        editor = await _read_editor(reader, zone, records, flags, force=record.force or flags.prints_manifests_only)
         name = relative_name(record.name, zone)
         if not edit.missing_ok:
             changes = edit.build(editor, name, record.kind)
@@ -349,6 +350,11 @@ def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
             changes = delete_if_present(editor, zone.domain, name, kind, group_values(kind, edit.args))
         for each in changes:
             flags.require_namespace(each.record.manifest, str(each.record))
+        if edit.missing_ok and not changes:
+            kinds = ADDRESSES if is_alias(record.kind) else (parse_type(record.kind),)
+            earlier = (each for each in records if each.name == name and each.type in kinds)
+            if waits := AwaitRecords.if_unfinished(zone, earlier):
+                return Proposal(waits)
         return propose_edit(zone, changes, FIELD_MANAGER)
 
     run_change(flags, propose, advise=_advise, attempts=MAX_ATTEMPTS)
@@ -368,8 +374,9 @@ async def _advise(client: Client, _plan: Plan, result: Result) -> AsyncIterator[
             yield f"{new} {decision.describe()}"
 
 
-async def _read_editor(reader: Reader, zone: StoredZone, flags: WriteFlags, *, force: bool) -> ZoneEditor:
-    records = await list_records(reader.client, [zone], reader.namespace, await reader.list_record_sets([zone.key]))
+async def _read_editor(
+    reader: Reader, zone: StoredZone, records: Sequence[Record], flags: WriteFlags, *, force: bool
+) -> ZoneEditor:
     zone_class = await read_zone_class(reader.client, zone)
     namespace = record_namespace(flags.namespace, reader.namespace, zone)
     glue = glue_of(zone_class, zone.domain, str(zone.key))

@@ -136,6 +136,11 @@ def _find_obstacle(proposal: Proposal, change: Change, hidden: set[ObjectKey]) -
 def _find_unserved(plan: Plan, edits: Sequence[RecordEdit]) -> Iterator[CommandError]:
     reasons = {each.hidden: each.text for each in plan.concerns if each.severity is Severity.HIDDEN}
     for edit in edits:
+        old, new, glue = edit.change.old, edit.change.new, edit.change.glue
+        is_removed = plan.proposal.is_entered and (new is None or new.disabled)
+        if is_removed and old and glue and not old.disabled and not set(old.rdatas).isdisjoint(glue.rdatas):
+            problem = f"{edit} is still served, because the zone's settings have that address for a name server"
+            yield CommandError(problem, "change the name servers in the settings")
         if edit.obstacle == _HIDDEN:
             yield CommandError(reasons[edit.change.record.key])
         elif edit.obstacle:

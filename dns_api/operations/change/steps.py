@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -25,7 +25,7 @@ from dns_api.operations.output.errors import StalePlanError
 from dns_api.operations.output.notices import warn
 from dns_api.operations.read.conditions import WaitState
 from dns_api.operations.read.objects import StoredZone
-from dns_api.operations.read.store import find_owner, short_name
+from dns_api.operations.read.store import ObjectStatus, Record, find_owner, short_name
 from dns_api.operations.read.switches import find_health_warnings
 from dns_api.operations.read.waiting import wait_for
 from lib.kube.client import Client
@@ -219,6 +219,39 @@ class PatchZone(Step):
             with suppress(Conflict):  # A controller may have written the Zone's status in between. Try again.
                 return StoredZone.parse(await client.patch_merge(ZONES, patch, **key._asdict()))
         raise StalePlanError(f"Zone {key} changed after the plan was made", "try again")
+
+
+@dataclass(frozen=True, slots=True)
+class AwaitRecords(Step):
+    """A step that writes nothing, and only waits until earlier edits and deletions of RecordSets are served.
+
+    Suppose that the change guard blocks a deletion, and a script repeats the command. Nothing is left to write, but DNS
+    still answers with the record. With this step, the second run ends like the first.
+    """
+
+    zone: StoredZone
+    records: Sequence[Record]
+
+    @classmethod
+    def if_unfinished(cls, zone: StoredZone, records: Iterable[Record]) -> list[AwaitRecords]:
+        """Return a step for those of `records` whose earlier values may still be served, if there are any."""
+        finished = (ObjectStatus.LIVE, ObjectStatus.DISABLED, ObjectStatus.FALLBACK)
+        edited = (each for each in records if each.meta.deleting or each.meta.generation > 1)
+        unfinished = [each for each in edited if each.status not in finished]
+        return [cls(zone, unfinished)] if unfinished else []
+
+    def deeds(self) -> Sequence[Deed]:
+        return ()
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone)]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        return ()
+
+    async def write(self, context: WriteContext) -> Wait:
+        changes = [Change(each, None if each.meta.deleting else each) for each in self.records]
+        return partial(wait_unless_blocked, context.client, self.zone, changes)
 
 
 @dataclass(frozen=True, slots=True)

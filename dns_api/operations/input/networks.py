@@ -11,7 +11,10 @@ from typing import Final
 Address = IPv4Address | IPv6Address
 Network = IPv4Network | IPv6Network
 _SEPARATORS: Final = re.compile(r"""[\s"',;=()\[\]]+""")
-_SPF_PREFIX_OR_PORT: Final = re.compile(r"^[-+~?]?ip[46]:|(?<=\.\d):\d+$|(?<=\.\d\d):\d+$|(?<=\.\d\d\d):\d+$")
+_SPF_PREFIX_OR_PORT: Final = re.compile(
+    r"^[-+~?]?ip[46]:|(?<=\.\d):\d+$|(?<=\.\d\d):\d+$|(?<=\.\d\d\d):\d+$", re.IGNORECASE
+)
+_IPV4_IN_WORD: Final = re.compile(r"(?<![\w.-])\d{1,3}(?:\.\d{1,3}){3}(?![\w-]|\.[\w-])")
 _NETWORK: Final = re.compile(r"[0-9a-f:.]{2,45}(/\d{1,3})?", re.IGNORECASE)
 _REVERSE_IPV4: Final = re.compile(r"(\d+)\.(?:\d+[/-]\d+\.)?(\d+)\.(\d+)\.(\d+)\.in-addr\.arpa")
 _REVERSE_IPV6: Final = re.compile(r"((?:[0-9a-f]\.){32})ip6\.arpa")
@@ -42,3 +45,7 @@ def networks_in(texts: Iterable[str]) -> Iterator[Network]:
         for word in _SEPARATORS.split(joined):
             if network := parse_network(_SPF_PREFIX_OR_PORT.sub("", word)):
                 yield network
+                if isinstance(network, IPv6Network) and network.prefixlen == 128 and network[0].ipv4_mapped:
+                    yield ip_network(network[0].ipv4_mapped)
+            else:
+                yield from filter(None, map(parse_network, _IPV4_IN_WORD.findall(word)))

@@ -20,16 +20,11 @@ from typing import Any, Final
 from controllers.api.group import ZONES
 from dns_api.standalone.store.data_dir import write_private
 from dns_api.standalone.up.config import FIELD_MANAGER
-from dns_api.standalone.up.manifest_source import (
-    DEFAULT_NAMESPACE,
-    ManifestDocument,
-    list_manifest_files,
-    read_manifests,
-)
+from dns_api.standalone.up.manifest_source import DEFAULT_NAMESPACE, ManifestDocument, read_manifests
 from dns_api.standalone.up.prune import Pruner
 from lib.kube.client import Client
 from lib.kube.discovery import Discovery
-from lib.kube.documents import DocumentError
+from lib.kube.documents import DocumentError, list_manifest_files
 from lib.kube.errors import Conflict, KubeError, NotFound
 from lib.kube.objects import ObjectKey, ResourceRef
 

@@ -6,7 +6,7 @@ An invalid manifest does not block other files, but it suspends pruning.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -16,7 +16,14 @@ from dns_api.standalone.up.config import FIELD_MANAGER
 from dns_api.standalone.up.prune import Pruner
 from lib.kube.client import Client
 from lib.kube.discovery import Discovery
-from lib.kube.documents import SUFFIXES, Document, DocumentError, ReadBudget, parse_file, prepare_for_apply
+from lib.kube.documents import (
+    Document,
+    DocumentError,
+    ReadBudget,
+    list_manifest_files,
+    parse_file,
+    prepare_for_apply,
+)
 from lib.kube.errors import KubeError
 from lib.kube.objects import ObjectMeta
 
@@ -150,28 +157,6 @@ class ManifestSource:
             if meta.deleting:
                 self._terminating.append(document)
         return None
-
-
-def list_manifest_files(paths: Sequence[Path], exclude: Path) -> list[Path]:
-    """Expand directories recursively to their sorted YAML and JSON files, skipping hidden entries and `exclude`.
-
-    A directory or link that cannot be read is returned as is, so that it causes an error instead of appearing empty.
-    """
-    excluded = exclude.resolve()
-
-    def expand(path: Path, parents: tuple[Path, ...]) -> Iterator[Path]:
-        try:
-            if not path.is_dir():
-                if not parents or not path.exists() or (path.suffix in SUFFIXES and path.is_file()):
-                    yield path
-            elif (real := path.resolve()) not in parents and not (parents and excluded in (real, parents[0])):
-                for child in sorted(path.iterdir()):
-                    if not child.name.startswith("."):
-                        yield from expand(child, (*parents, real))
-        except OSError:
-            yield path
-
-    return [file for path in paths for file in expand(path, ())]
 
 
 def read_manifests(path: Path, budget: ReadBudget | None = None) -> tuple[list[ManifestDocument], list[DocumentError]]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ipaddress import ip_network
+
 import pytest
 
 from dns_api.operations.input.networks import address_of_name, networks_in
@@ -16,12 +18,17 @@ from lib.zonemodel.records.rdata import parse_rdata
     [
         ('"v=spf1 ip4:192.0.2.0/25 -ip6:2001:db8::1 a:dead.beef -all"', ["192.0.2.0/25", "2001:db8::1/128"]),
         ('1 . ipv4hint="192.0.2.1,192.0.2.10"', ["192.0.2.1/32", "192.0.2.10/32"]),
+        ('"v=spf1 IP4:192.0.2.1 ip6:::ffff:192.0.2.2"', ["192.0.2.1/32", "::ffff:c000:202/128", "192.0.2.2/32"]),
+        (
+            '"addr:192.0.2.1 https://192.0.2.2/path, at 192.0.2.3." v1.2.3.4',
+            ["192.0.2.1/32", "192.0.2.2/32", "192.0.2.3/32"],
+        ),
         ('"ip4:192.0." "2.1"', ["192.0.2.1/32"]),
         ("192.0.2.1:53 [::1]:53 10 192.0.2.1.example.", ["192.0.2.1/32", "::1/128"]),
     ],
 )
 def test_addresses_are_found_in_text(text: str, expected: list[str]) -> None:
-    assert list(map(str, networks_in([text]))) == expected
+    assert list(networks_in([text])) == list(map(ip_network, expected))
 
 
 def test_reverse_names_have_an_address() -> None:

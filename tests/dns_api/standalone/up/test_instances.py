@@ -10,8 +10,8 @@ import pytest
 
 from dns_api.standalone.up import instances
 from dns_api.standalone.up.instances import DEFAULT_KUBECONFIG, UP_CONTEXT, register_instance, select_files
-from dns_api.standalone.up.manifest_source import list_manifest_files
 from dns_api.standalone.up.prune import Pruner
+from lib.kube.documents import list_manifest_files
 from lib.kube.errors import ConfigError
 from lib.kube.objects import ObjectMeta, ResourceRef
 

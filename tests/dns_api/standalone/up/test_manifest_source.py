@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONES
-from dns_api.standalone.up.manifest_source import ManifestSource, list_manifest_files, read_manifests
+from dns_api.standalone.up.manifest_source import ManifestSource, read_manifests
 from dns_api.standalone.up.prune import Pruner
 from lib.kube.client import Client
-from lib.kube.documents import DocumentError
+from lib.kube.documents import DocumentError, list_manifest_files
 from lib.kube.errors import NotFound
 from lib.kube.objects import ResourceRef
 from lib.kube.transport import ClientConfig
