@@ -81,7 +81,8 @@ class RecordChange(Model):
             against the tenant's share of the log.
         disabled: Whether the records were deleted because the RecordSet was disabled, while the object was kept.
         proxied: Whether the earlier records were proxied, if the provider had chosen that, so that `old` does not show it.
-        adopts: Whether the new RecordSet asked to take over records that the provider already had.
+        adopts: Whether the RecordSet asked to take over records that the provider already had. If it is not new, the
+            provider had refused `old`.
         released: Whether the deleted RecordSet has left its records at the provider.
         incidental: Whether nobody has edited the RecordSet, as when a fallback takes over or gives way.
         subject: The name and type of the RecordSet, if `old` and `new` are both absent.

@@ -127,6 +127,26 @@ def test_released_record_that_returns_disabled_is_reported_as_still_served(zone)
     assert zone.records()["www"] == set()
 
 
+@pytest.mark.parametrize(
+    "command",
+    [("undo",), ("undo", "--revision", "2"), ("rollback", "--to", "2"), ("rollback", "--to", "1")],
+    ids=" ".join,
+)
+@pytest.mark.parametrize("last_try", ["192.0.2.9", "192.0.2.50"], ids=["other value", "same value"])
+@pytest.mark.parametrize("zone", ["route53", "cloudflare-tracked"], indirect=True)
+def test_value_that_the_provider_has_refused_does_not_overwrite_the_adopted_record(zone, last_try, command):
+    zone.import_in_place()
+    zone.backend.set_addresses(DOMAIN, f"shop.{DOMAIN}", "192.0.2.50")
+    before = zone.records("shop")
+    for value in ("192.0.2.8", last_try):
+        zone.run("record", "set", f"shop.{DOMAIN}", "A", value, "--ttl", "60", "--no-wait")
+        assert zone.records("shop") == before
+    zone.run("zone", "import", f"--{zone.view.provider}", DOMAIN, "--apply", "--yes")
+    assert zone.summaries()[-1] == "Adopted shop A"
+    zone.run("zone", command[0], DOMAIN, *command[1:], "--yes")
+    assert (zone.records("shop"), zone.managed()) == (before, set(ADDRESSES))
+
+
 @pytest.mark.parametrize("zone", ["rfc2136", "webhook"], indirect=True)
 def test_records_that_an_adopting_import_created_or_changed_do_not_stay(zone):
     before = zone.records("new")

@@ -7,13 +7,14 @@ show, such as a new comment or the deletion of a disabled RecordSet, is seen onl
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from functools import cache, partial
+from dataclasses import dataclass
+from functools import cached_property
 from typing import Final
 
 from cachetools import FIFOCache
 
 from controllers.api.action import DELETION, NOTES, notes_in, read_stamp
-from controllers.api.condition import Reason
+from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.derived import Derivation, find_derivation
 from controllers.api.endpoint_group import OWNER_NAME_LABEL, source_endpoint
 from controllers.api.group import CHANGED_BY_ANNOTATION, DELETED_BY_ANNOTATION, FALLBACK_ANNOTATION
@@ -28,7 +29,7 @@ from controllers.api.zone_history import (
     RecordChange,
     content_of,
 )
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit
 from controllers.core.declaration.eviction import is_claim_evicted
 from controllers.core.history.pending import Observation
 from controllers.core.state.inputs import CoreInformers, zone_key_of
@@ -40,6 +41,40 @@ MAX_SUPERSEDED: Final = 256
 MAX_AUTHOR_CHARS: Final = 200
 _EVICTION: Final = "eviction"
 _USER_PREFIXES: Final = ("token:", "sso:")
+_REFUSALS: Final = (Reason.PROVIDER_CONFLICT, Reason.EXTERNAL_RESOURCE_MISMATCH)
+
+
+@dataclass(frozen=True)
+class _Published:
+    """What the provider has reported about the items of a ZoneUnit."""
+
+    unit: ZoneUnit | None
+
+    @cached_property
+    def _results(self) -> dict[ObjectKey, UnitRecordSetStatus]:
+        return {each.key: each for each in self.unit.status.record_sets} if self.unit else {}
+
+    def is_refused(self, key: ObjectKey) -> bool:
+        """Return whether an item has no records, because the provider has others at its name."""
+        traits = self.unit and traits_of(self.unit.spec.provider.name)
+        if traits is None or traits.has_only_declared_records or traits.is_written_by_hand:
+            return False
+        result = self._results.get(key)
+        if result is None or result.has_records:
+            return False
+        programmed = find_condition(result.conditions, ConditionType.PROGRAMMED)
+        return programmed is not None and programmed.reason in _REFUSALS
+
+    def find_proxy(self, item: UnitRecordSet) -> bool | None:
+        """Return whether an item's records are proxied, if it leaves that to the provider."""
+        if self.unit is None or not leaves_proxy_open(self.unit.spec.provider.name, item.type, item.options):
+            return None
+        result = self._results.get(item.key)
+        if result is None or not result.has_records:
+            return None
+        decision = result.proxy_decision
+        is_suspended = decision is not None and decision.reason is ProxyReason.PRIVATE_ADDRESS
+        return None if is_suspended else is_proxied(None, decision)
 
 
 class Observer:
@@ -67,13 +102,19 @@ class Observer:
         self, before: Mapping[ObjectKey, UnitRecordSet], after: Mapping[ObjectKey, UnitRecordSet], unit: ZoneUnit | None
     ) -> Iterator[Observation]:
         """Yield the changes between two versions of a ZoneUnit's items. `unit` is the earlier version."""
-        find_proxies = cache(partial(_find_chosen_proxies, unit))
+        published = _Published(unit)
         for key, item in {**before, **after}.items():
-            if before.get(key) is after.get(key):
+            earlier = before.get(key)
+            if earlier is after.get(key):
                 continue  # The parser reuses unchanged items.
-            old, new = content_of(before.get(key)), content_of(after.get(key))
-            if old != new:
-                yield self.describe(key, old, new, item, was_proxied=find_proxies().get(key) if old else None)
+            old, new = content_of(earlier), content_of(after.get(key))
+            if earlier is None or old is None:
+                if new is not None:
+                    yield self.describe(key, old, new, item)
+            elif old != new or earlier.adoption != item.adoption:
+                adopts = bool(new and item.adoption) and published.is_refused(key)
+                if old != new or adopts:
+                    yield self.describe(key, old, new, item, was_proxied=published.find_proxy(earlier), adopts=adopts)
 
     def describe(
         self,
@@ -83,6 +124,7 @@ class Observer:
         item: UnitRecordSet | None,
         *,
         was_proxied: bool | None = None,
+        adopts: bool = False,
     ) -> Observation:
         """Describe a change to the published records. `item` is the latest one that the ZoneUnit has had."""
         claim, generation = self._informers.record_sets.get(key), item.observed_generation if item else 0
@@ -119,7 +161,7 @@ class Observer:
             new=new,
             disabled=is_disabled or None,
             proxied=(new is None and _has_chosen_proxy(claim)) or was_proxied,
-            adopts=bool(old is None and not source and item and item.adoption) or None,
+            adopts=bool((old is None or adopts) and not source and item and item.adoption) or None,
             released=bool(new is None and item and item.kept) or None,
             incidental=is_incidental or None,
             before=_declare(meta, has_labels=is_local) if not (source or new or is_disabled) and meta.uid else None,
@@ -244,21 +286,6 @@ def _is_disabled(claim: RecordSet | None) -> bool:
 def _has_chosen_proxy(claim: RecordSet | None) -> bool:
     decision = proxy_decision_of(claim) if claim is not None else None
     return decision is not None and decision.proxied
-
-
-def _find_chosen_proxies(unit: ZoneUnit | None) -> dict[ObjectKey, bool]:
-    """Return whether the published records are proxied, for the items that leave that to the provider."""
-    if unit is None or not traits_of(provider := unit.spec.provider.name).has_proxy:
-        return {}
-    keys = {each.key for each in unit.spec.record_sets if leaves_proxy_open(provider, each.type, each.options)}
-    decisions = {
-        each.key: each.proxy_decision for each in unit.status.record_sets if each.key in keys and each.has_records
-    }
-    return {
-        key: is_proxied(None, decision)
-        for key, decision in decisions.items()
-        if decision is None or decision.reason is not ProxyReason.PRIVATE_ADDRESS  # That proxy is only suspended.
-    }
 
 
 def _find_editor(meta: ObjectMeta, old: Content, new: Content) -> str:

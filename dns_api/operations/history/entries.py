@@ -101,7 +101,7 @@ def verb_of(change: RecordChange) -> str:
     if change.new is None:
         return "disabled" if change.disabled else "released" if change.released else "deleted"
     if change.old is not None:
-        return "changed"
+        return "adopted" if change.adopts else "changed"
     return "enabled" if change.before and change.before.disabled else "created"
 
 

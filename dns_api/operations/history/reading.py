@@ -13,6 +13,7 @@ from typing import Final
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.zone_history import (
     ZONE_HISTORIES,
+    Content,
     RecordChange,
     Revision,
     ZoneHistorySpec,
@@ -68,10 +69,15 @@ class History:
         last = {change.key: change for change in changes if change.is_published}
         return {key for key, change in last.items() if change.disabled}
 
+    def adopted_after(self, revision: int) -> dict[ObjectKey, Content]:
+        """Return the content with which RecordSets have adopted records in an edit after `revision`."""
+        changes = (change for each in self.revisions if each.number > revision for change in each.changes)
+        return {change.key: change.new for change in changes if change.adopts and change.old and change.new}
+
     def proxied_after(self, revision: int) -> dict[ObjectKey, bool | None]:
         """Return the provider's choice of the proxy that each RecordSet had before its first edit after `revision`."""
         changes = [change for each in self.revisions if each.number > revision for change in each.changes]
-        return {change.key: change.proxied for change in reversed(changes) if change.old}
+        return {change.key: change.proxied for change in reversed(changes) if change.old and not change.adopts}
 
     def sources_at(self, revision: int) -> dict[ObjectKey, str]:
         """Return the source or update key of each RecordSet that had one after `revision`, even if it was deleted."""

@@ -17,12 +17,13 @@ from controllers.api.group import KEEP_RECORDS, RECORD_SETS
 from controllers.api.release import AdoptionOutcome, read_adoption_outcome
 from controllers.api.traits import traits_of
 from controllers.api.zone_history import Content
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
+from controllers.api.zone_unit import ZoneUnitSpec
 from dns_api.operations.change.diff import Row, Section
 from dns_api.operations.change.proposal import Effect, Step, Wait, WriteContext
 from dns_api.operations.change.records import MAX_CONCURRENT_WRITES, Change, announce_deletion, is_served
 from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import as_wait
+from dns_api.operations.history.reading import History
 from dns_api.operations.history.targets import Target
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.ordering import name_order
@@ -59,14 +60,16 @@ def find_adoptions(
     zone: StoredZone,
     targets: Mapping[ObjectKey, Target],
     records: Mapping[ObjectKey, Record],
-    items: Mapping[ObjectKey, UnitRecordSet],
-    proxied: Mapping[ObjectKey, bool | None],
+    history: History,
+    revision: int,
 ) -> Adoptions:
     found, traits = Adoptions({}, []), traits_of(zone.spec.provider.name)
     if traits.has_only_declared_records or traits.is_written_by_hand:
         return found
+    adopted, proxied = history.adopted_after(revision), history.proxied_after(revision)
     for key, target in targets.items():
-        record, item, content = records.get(key), items.get(key), target.first_content
+        record, item = records.get(key), history.items.get(key)
+        content = target.first_content and adopted.get(key, target.first_content)
         if target.content is not None or content is None or (record and record.owner and record.owner.is_source):
             continue
         # The revisions of version 0.2.0 do not say whether a RecordSet adopts.

@@ -153,7 +153,7 @@ async def plan_restoration(
     empty = present.readable - {each.namespace for each in (zone.key, *present.records)}
     deleted = {namespace for namespace in sorted(empty) if await _is_deleted(client, namespace)}
     own = {name: each for name, each in present.records.items() if each.zone_key == zone.key and not each.meta.deleting}
-    adoptions = find_adoptions(zone, targets, own, history.items, history.proxied_after(revision))
+    adoptions = find_adoptions(zone, targets, own, history, revision)
     # A RecordSet that is gone has either been released already, or has taken its records with it.
     adoptions.targets.update(dict.fromkeys(history.released.intersection(adoptions.targets).difference(own)))
     for name, target in sorted({**targets, **adoptions.targets}.items(), key=lambda each: each[0]):

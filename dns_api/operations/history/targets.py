@@ -52,6 +52,11 @@ def rewind(changes: Sequence[RecordChange]) -> dict[ObjectKey, Target]:
 
 
 def _before_published(change: RecordChange, later: Target) -> Target:
+    # What a RecordSet declared before it adopted its records was never served, and must not overwrite them now.
+    if later.adopts and change.new is not None:
+        return later
+    if change.adopts and change.old is not None:
+        change = change.model_copy(update={"old": None, "after": Declaration()})
     target = Target(change.old, notes=later.notes, labels=later.labels, proxied=later.proxied)
     is_released = later.is_released or (bool(change.released) and later.keeps_content)
     target = replace(target, is_released=is_released, was_edited=later.is_released)
