@@ -142,7 +142,7 @@ def test_value_that_the_provider_has_refused_does_not_overwrite_the_adopted_reco
         zone.run("record", "set", f"shop.{DOMAIN}", "A", value, "--ttl", "60", "--no-wait")
         assert zone.records("shop") == before
     zone.run("zone", "import", f"--{zone.view.provider}", DOMAIN, "--apply", "--yes")
-    assert zone.summaries()[-1] == "Adopted shop A"
+    assert (zone.records("shop"), zone.summaries()[-1]) == (before, "Adopted shop A")
     zone.run("zone", command[0], DOMAIN, *command[1:], "--yes")
     assert (zone.records("shop"), zone.managed()) == (before, set(ADDRESSES))
 

@@ -56,7 +56,7 @@ class _Published:
 
     def is_refused(self, key: ObjectKey) -> bool:
         """Return whether an item has no records, because the provider has others at its name."""
-        traits = self.unit and traits_of(self.unit.spec.provider.name)
+        traits = traits_of(self.unit.spec.provider.name) if self.unit else None
         if traits is None or traits.has_only_declared_records or traits.is_written_by_hand:
             return False
         result = self._results.get(key)

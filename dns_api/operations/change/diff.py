@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from controllers.api.condition import Reason
 from controllers.api.group import DISMISS_ANNOTATION, FALLBACK_ANNOTATION
 from controllers.api.reverse import PtrChoice
 from controllers.api.routing import ROUTING
@@ -144,6 +145,8 @@ def _remarks(change: Change) -> Iterator[str]:
         yield f"automatic PTR: {new.ptr_choice}"
     if old is not None:
         yield from compare_marks(old.meta.annotations, new.meta.annotations)
+        if new.adoption and not old.adoption and old.reason == Reason.PROVIDER_CONFLICT:
+            yield "adopts the records at the provider"
 
 
 def compare_marks(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:

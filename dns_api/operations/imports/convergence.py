@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from controllers.api.condition import Reason
 from controllers.api.derived import EXPORT_MARK
 from controllers.api.include import overrides
 from controllers.providers.cloudflare.codec import comparable_tags
@@ -76,7 +77,7 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool, is_own_
             plan.left_alone[new.fqdn, new.type] = _DERIVED
         elif not is_own_listing and _needs_fallback(editor, new):
             _plan_fallback(plan, editor, new, source, unplaced)
-        elif old and _is_equal(old, new):
+        elif old and _is_equal(old, new) and not (editor.is_own(old) and _lacks_adoption(old, new)):
             if editor.is_own(old):
                 _plan_comment(plan, old, comment)
             elif old.meta.uid:  # The addresses of name servers have no RecordSet, and stay with the ZoneClass.
@@ -100,6 +101,11 @@ def _plan_comment(plan: Convergence, old: Record, comment: str | None) -> None:
         plan.unchanged.append(old)
     else:
         plan.changes.append(Change(old, old.with_comment(comment)))
+
+
+def _lacks_adoption(old: Record, new: Record) -> bool:
+    """Return whether the provider refuses a RecordSet because it has the very records that the import adopts."""
+    return old.reason == Reason.PROVIDER_CONFLICT and new.adoption not in (None, old.adoption)
 
 
 def _find_own(editor: ZoneEditor, new: Record) -> Record | None:
