@@ -139,6 +139,8 @@ class Site(Scenario):
 @pytest.fixture(scope="module")
 def harness(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Harness]:
     with start_harness(tmp_path_factory.mktemp("api")) as harness:
+        harness.record_history = True
+        harness.restart_manager()
         yield harness
 
 
@@ -244,3 +246,26 @@ def test_export_keeps_the_settings_and_imports_again(site: Site) -> None:
     revision = site.driver.revision()
     again = site.ok("zone", "import", str(path), "--apply", "--verify-server", site.server)
     assert ("0 to create, 0 to change" in again.stdout, site.driver.revision()) == (True, revision), again
+
+
+@pytest.mark.parametrize("provider", [each.name for each in DRIVERS if each in (CloudflareDriver, Route53Driver)])
+def test_undo_of_the_import_leaves_the_untidy_zone_as_it_was(site: Site) -> None:
+    before = site.records()
+    site.import_zone()
+    site.ok("zone", "undo", site.domain, "--yes")
+    assert (site.records(), site.record_sets()) == (before, [])
+
+
+@pytest.mark.parametrize("provider", [each.name for each in DRIVERS if each is Route53Driver])
+def test_undo_of_a_deletion_brings_back_aliases_and_routed_records(site: Site) -> None:
+    def read():  # A record that is created again has the usual spelling of its names and hexadecimal digits.
+        return {(*each[:3], each[3].lower().removesuffix(".")) for each in site.records()}
+
+    before = read()
+    site.import_zone()
+    manifests = site.folder / "records.json"
+    manifests.write_text("\n---\n".join(map(json.dumps, site.record_sets())))
+    site.ok("delete", "-f", str(manifests))
+    assert site.record_sets() == []
+    site.ok("zone", "undo", site.domain, "--yes")
+    assert read() == before

@@ -268,7 +268,7 @@ def parse_record_set(wire: Wire) -> RecordSet:
         ttl=ttl,
         values=frozenset(checked),
         alias=_alias(alias),
-        rest=tuple(sorted((key, repr(value)) for key, value in wire.items() if key not in known)),
+        rest=tuple(sorted((key, str(value)) for key, value in wire.items() if key not in known)),
     )
 
 
@@ -280,7 +280,7 @@ def _alias(target: Wire | None) -> tuple[object, ...] | None:
     zone_id = target["HostedZoneId"].removeprefix("/hostedzone/")
     if zone_id == CLOUDFRONT_ZONE_ID and str(target["EvaluateTargetHealth"]).lower() == "true":
         raise InvalidValueError("An alias to a CloudFront distribution cannot evaluate the health of its target")
-    return zone_id, parse_name(target["DNSName"]), target["EvaluateTargetHealth"]
+    return zone_id, parse_name(target["DNSName"]), str(target["EvaluateTargetHealth"]).lower()
 
 
 def _check_limits(changes: list[tuple[str, Wire]]) -> None:
