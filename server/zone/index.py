@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from bisect import bisect_right, insort
-from collections.abc import Iterator, Mapping, MutableMapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from immutables import Map
+from immutables import Map, MapMutation
 
 from lib.zonemodel import rdtype
 from lib.zonemodel.name import WireName, wire_labels
@@ -196,7 +196,7 @@ def _creates_name(rrsets: RRsetsByType) -> bool:
     return not rrsets.keys() <= {rdtype.NSEC3, rdtype.RRSIG} or (bool(rrsets) and rdtype.NSEC3 not in rrsets)
 
 
-def _add_name(children: MutableMapping[WireName, int], name: WireName) -> None:
+def _add_name(children: dict[WireName, int] | MapMutation[WireName, int], name: WireName) -> None:
     """Add `name` and any missing ancestors. The apex must already be in `children`."""
     if name in children:
         return
@@ -208,7 +208,7 @@ def _add_name(children: MutableMapping[WireName, int], name: WireName) -> None:
 
 
 def _drop_name(
-    children: MutableMapping[WireName, int], name: WireName, sets: Mapping[WireName, RRsetsByType], origin: WireName
+    children: MapMutation[WireName, int], name: WireName, sets: MapMutation[WireName, RRsetsByType], origin: WireName
 ) -> None:
     """Remove `name` if it has no records or children, along with any ancestors that become empty."""
     while children.get(name) == 0 and not _creates_name(sets.get(name, NO_RRSETS)) and name != origin:

@@ -210,7 +210,7 @@ def test_record_that_changes_after_the_preview_is_not_overwritten(cluster: Clust
 def test_new_key_keeps_the_primaries_and_does_not_replace_another_new_key(cluster: Cluster, form: Form) -> None:
     first, second, third = (Tab(cluster, form) for _ in range(3))
     first.save({"primaries": "127.0.0.1:54"})
-    assert second.save({"tsig": KEY}).startswith("Saved")
+    assert second.save({"tsig": KEY}).startswith("Warning: Saved")  # Nothing listens at that address.
     secrets = cluster.list(SECRETS)
 
     assert "tsig: (another secret)" in third.save({"tsig": OTHER_KEY})

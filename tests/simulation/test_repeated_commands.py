@@ -36,6 +36,8 @@ def run(view, line):
         f"record delete www.{DOMAIN} A --ignore-not-found",
         f"record delete www.{DOMAIN} A 192.0.2.1 --ignore-not-found",
         "record replace 192.0.2.1 192.0.2.9 --yes",
+        f"zone rollback {DOMAIN} --to 0 --yes",
+        f"zone undo {DOMAIN} --revision 1 --yes",
     ],
 )
 def test_repeating_a_blocked_change_is_no_success(view, line):

@@ -40,7 +40,7 @@ def expand_directories(filenames: list[str], *, recursive: bool) -> list[str]:
     for name in filenames:
         path = Path(name)
         nested = list_manifest_files([path]) if recursive and path.is_dir() else []
-        expanded += map(str, nested or [name])
+        expanded += [str(each) for each in nested] or [name]
         unread = (
             each for each in path.glob("[!.]*/*") if each.suffix in SUFFIXES and str(each.parent) not in filenames
         )

@@ -40,6 +40,6 @@ def _approximate(change: Change) -> dict[str, Any]:
 
 
 def _content(record: Record | None) -> dict[str, Any] | None:
-    return record and {
-        name: value for name, value in record.manifest["spec"].items() if name not in ("zoneRef", "provider")
-    }
+    if record is None:
+        return None
+    return {name: value for name, value in record.manifest["spec"].items() if name not in ("zoneRef", "provider")}

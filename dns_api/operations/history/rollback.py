@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
+from controllers.api.action import read_stamp
 from controllers.api.group import NAMESPACES, RECORD_SETS
 from controllers.api.zone_history import (
     Content,
@@ -15,7 +16,7 @@ from controllers.api.zone_history import (
 from dns_api.operations.change.predict.record_edits import predict_changes
 from dns_api.operations.change.proposal import Effect, Proposal, Wait, WriteContext
 from dns_api.operations.change.records import Change, check_changes
-from dns_api.operations.change.steps import WriteRecords, split_phases
+from dns_api.operations.change.steps import AwaitRecords, WriteRecords, split_phases
 from dns_api.operations.history.planner import Planner
 from dns_api.operations.history.reading import History, read_history
 from dns_api.operations.history.release import ReleaseRecords, find_adoptions
@@ -94,7 +95,7 @@ async def propose_rollback(reader: Reader, key: ObjectKey, to: int | None) -> Pr
     planned = await plan_restoration(reader, history, present, targets, revision)
     step = RollBack([Effect(zone, planned.changes)], FIELD_MANAGER, True, planned.released, revision, tuple(trimmed))
     return Proposal(
-        [step, *planned.releases],
+        [step, *planned.releases, *planned.waits],
         title=f"Rollback of {zone.domain} to revision {revision}",
         notes=planned.notes,
         skipped=planned.skipped,
@@ -132,6 +133,8 @@ class Restoration:
     changes: list[Change]
     releases: list[ReleaseRecords]
     skipped: list[CommandError]
+    waits: list[AwaitRecords]
+    """For the RecordSets that an earlier run has restored, but that are not served yet."""
 
     @property
     def released(self) -> frozenset[ObjectKey]:
@@ -179,7 +182,14 @@ async def plan_restoration(
     written = {each.record.key for each in changes}
     unchanged = [own[name] for name in adopted if name in own and name not in written]
     release = ReleaseRecords(zone, unchanged, restored, FIELD_MANAGER)
-    return Restoration(accepted, [] if release.is_empty else [release], skipped)
+    untouched = (present.records.get(name) for name in targets if name not in written and name not in adopted)
+    waits = AwaitRecords.if_unfinished(zone, (each for each in untouched if each and _is_from_earlier_run(each, zone)))
+    return Restoration(accepted, [] if release.is_empty else [release], skipped, waits)
+
+
+def _is_from_earlier_run(record: Record, zone: StoredZone) -> bool:
+    stamp = read_stamp(record.meta.annotations)
+    return record.zone_key == zone.key and stamp is not None and stamp.client == FIELD_MANAGER
 
 
 async def find_trimmed(client: Client, history: History, revision: int) -> dict[str, int]:

@@ -146,7 +146,11 @@ async def _propose(
         skipped.append(CommandError(problem, "restore those records from a backup"))
     subject = f"revision {number}" if entries else "the blocked change"
     return Proposal(
-        [Undo([Effect(zone, changes)], FIELD_MANAGER, True, planned.released, number), *planned.releases],
+        [
+            Undo([Effect(zone, changes)], FIELD_MANAGER, True, planned.released, number),
+            *planned.releases,
+            *planned.waits,
+        ],
         title=f"Undo of {subject} of {zone.domain}",
         notes=[*(f"Revision {each.number}, by {each.changed_by}: {each.summary}" for each in entries), *planned.notes],
         warnings=list(_warn_of_later_edits(history, entries, zone, steps, changes)),

@@ -394,7 +394,7 @@ class ZoneReader:
 
 
 def parse_entry(
-    entry: bytes, origin: bytes | None, ttls: tuple[int | None, ...]
+    entry: bytes, origin: bytes | None, ttls: tuple[int | None, int | None]
 ) -> tuple[list[tuple[WireName, int, int, bytes]], tuple[int | None, ...]]:
     """Parse one entry for the native parser. Return its records and the new default TTLs, or raise ZoneFileError."""
     state = TtlState(*ttls)

@@ -68,7 +68,7 @@ def test_records_their_owners_and_their_authors_are_escaped(cli: Cli, served_zon
         ("record", "delete", f"txt.{served_zone}", "TXT"),
         ("describe", "recordset/txt"),
         ("zone", "history", served_zone),
-        ("zone", "rollback", served_zone, "--dry-run"),
+        ("zone", "rollback", served_zone, "--to=0", "--dry-run"),
     ):
         result = cli.run(*args)
         assert_harmless(result.stdout + result.stderr)

@@ -114,7 +114,9 @@ def test_plans_show_the_address_of_a_name_server(cli: Cli, up: Up, domain: str) 
     assert diff(cli.ok("record", "add", name, "A", "192.0.2.1"), domain) == ["+ ns1 3600 A 192.0.2.1"]
     assert resolve(up, name, "A") == ["3600 192.0.2.1", "3600 192.0.2.53"]
     assert diff(cli.ok("zone", "rollback", domain, "--dry-run"), domain) == ["- ns1 3600 A 192.0.2.1"]
-    assert diff(cli.ok("record", "delete", name, "A"), domain) == ["- ns1 3600 A 192.0.2.1"]
+    deleted = cli.run("record", "delete", name, "A")
+    assert (deleted.code, diff(deleted.stdout, domain)) == (3, ["- ns1 3600 A 192.0.2.1"])
+    assert resolve(up, name, "A") == ["3600 192.0.2.53"]
 
 
 def test_zones_without_name_servers_converge(cli: Cli, up: Up, domain: str, tmp_path: Path) -> None:

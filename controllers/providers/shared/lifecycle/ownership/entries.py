@@ -84,7 +84,7 @@ def _keep_unowned(ownership: OwnershipContext, key: RecordKey, plans: Sequence[P
     return {entry.member: entry for entry in policy.own if entry.member in kept}
 
 
-def _released_members(ownership: OwnershipContext, plan: Plan) -> Iterable[Member]:
+def _released_members(ownership: OwnershipContext, plan: Plan) -> Iterable[Member | None]:
     if not plan.item.is_released:
         return ()
     released = [record for record in plan.foreign if record.id in plan.state.ids]
