@@ -10,6 +10,7 @@ from functools import partial
 import typer
 
 from dns_api.cli.connection import CommandFailure, run_for_result
+from dns_api.cli.progress import line_progress
 from dns_api.cli.result import finish
 from dns_api.cli.write_flags import WriteFlags
 from dns_api.operations.change.diff import format_rows
@@ -69,7 +70,7 @@ def run_change(
 
     async def write(client: Client, plan: Plan, confirmed: str | None = None) -> Result:
         timeout_s = flags.timeout_s + plan.proposal.delay_s
-        context, wait_s = WriteContext(client, timeout_s), timeout_s if flags.wait else None
+        context, wait_s = WriteContext(client, timeout_s, line_progress()), timeout_s if flags.wait else None
         result = await carry_out(context, plan, confirmed, wait_s=wait_s, around_wait=with_progress)
         if advise and not result.error:
             with suppress(KubeError):  # The change is made, even if the advice about it cannot be read.

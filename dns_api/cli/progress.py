@@ -21,7 +21,7 @@ _LINE_PERIOD_S: Final = 5.0
 def show_progress() -> Iterator[ProgressCallback]:
     """Show one bar for all steps on a terminal, and otherwise periodic lines."""
     if not sys.stderr.isatty():
-        yield _line_progress()
+        yield line_progress()
         return
     from rich.console import Console  # Rich is slow to import.
     from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
@@ -39,7 +39,8 @@ def show_progress() -> Iterator[ProgressCallback]:
         yield on_progress
 
 
-def _line_progress() -> ProgressCallback:
+def line_progress() -> ProgressCallback:
+    """Return a callback that prints a line every few seconds, and so nothing for a quick command."""
     last_s = started_s = system.monotonic()
     step, done_at_start = "", 0
 

@@ -97,7 +97,7 @@ def compare(cluster: Cluster, cli: Cli, row: Row, folder: Path) -> Iterator[str]
     if row.exposes and (cli.run(*arguments).code != 1 or settle(cluster) != before):
         yield "it did not ask"
     result = cli.run(*arguments, "--yes", "--timeout=15m")
-    if result.code or is_warned(result.stderr) != row.exposes:
+    if result.code != (3 if row.has_leftovers else 0) or is_warned(result.stderr) != row.exposes:
         yield f"with --yes: {result.output}"
     after = settle(cluster)
 

@@ -181,7 +181,7 @@ def test_convert_asks_if_the_primary_cannot_confirm_the_copy(behind: Cluster, fa
     assert (secondary_spec(behind), behind.list(RECORD_SETS)) == (before, [])
     if fault == "refusal":
         plan, done = post(behind, COPY, "convert")
-        assert ("60m old" in plan, "Convert anyway" in plan, "Converted" in done) == (True, True, True)
+        assert ("60m old" in plan, "Convert anyway" in plan, f"converted {COPY}" in done.lower()) == (True, True, True)
     elif fault == "lower serial":
         run(behind, f"zone convert {COPY}", stdin="y\n")
     assert addresses(behind, f"old.{COPY}") == {"192.0.2.2"}

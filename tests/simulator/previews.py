@@ -31,6 +31,7 @@ class Row:
     changes_records: bool = True
     preparation: tuple[str, ...] = ()
     own_header: bool = False
+    has_leftovers: bool = False
 
 
 LAB: Final = "lab.shop.test"
@@ -46,7 +47,7 @@ SECONDARY_TEXT: Final = (
 )
 HOSTED: Final = "--provider hosted --name-server ns.example.net"
 ROWS: Final = (
-    Row("zone include public lan", exposes=True),
+    Row("zone include public lan", exposes=True, has_leftovers=True),
     Row("record add tv.shop.test A 10.0.0.7 --zone lan", "lan", exposes=True),
     Row("zone sources public --exclude-network private"),
     Row("zone include public none"),

@@ -238,7 +238,14 @@ async def apply_changes(
     deletions = [each for each in changes if not each.new]
     with as_one_action():
         written = await map_concurrently(write, writes, MAX_CONCURRENT_WRITES)
-        await _delete_predecessors(client, deletions, [each.record for each in written if not each.old], manager)
+        created = [each.record for each in written if not each.old]
+        replaced = {each.fqdn for each in created}
+        await _delete_predecessors(
+            client, [each for each in deletions if each.record.fqdn in replaced], created, manager
+        )
+        others = [each for each in deletions if each.record.fqdn not in replaced]
+        delete = counted(partial(_write, client, manager=manager), "record sets deleted", len(others), on_progress)
+        await map_concurrently(delete, others, MAX_CONCURRENT_WRITES)
     return written + deletions
 
 

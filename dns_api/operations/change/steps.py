@@ -85,7 +85,7 @@ class WriteRecords(Step):
         # Write the creations first. The updates and deletions are then close together in time, so that the change guard
         # counts them together.
         first, late = split_phases(sorted(self.changes, key=lambda each: each.old is not None))
-        written = await apply_changes(client, first, self.manager)
+        written = await apply_changes(client, first, self.manager, on_progress=context.on_progress)
         if late:
             # Wait until the tenants' new records are served. Pass the deletions too: a new record can be in conflict
             # with a record that is still being deleted, and that conflict must not end the wait.
