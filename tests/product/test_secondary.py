@@ -133,7 +133,7 @@ async def test_copy_survives_a_restart_and_a_restore_and_then_expires(own_produc
         )
 
         assert "ZONEMD" in await dns_api("zone", "convert", domain, exit_code=1)
-        await dns_api("zone", "convert", domain, "--accept-losses", "--yes")
+        await dns_api("zone", "convert", domain, "--accept-losses", "--yes", exit_code=3)
         assert harness.answer("www", "A")
 
 
@@ -236,5 +236,5 @@ async def test_signed_copy_validates_and_is_not_converted_by_accident(
     await harness.client.patch_merge(ZONES, {"spec": {"secondary": None}}, namespace=harness.namespace, name=domain)
     await harness.until_condition(ZONES, domain, "Programmed", "False", "ExternalResourceMismatch")
     assert "RRSIG" in str(ask(product.dns, "www", "A"))
-    await dns_api("zone", "convert", domain, "--accept-losses", "--yes")
+    await dns_api("zone", "convert", domain, "--accept-losses", "--yes", exit_code=3)
     assert ask(product.dns, "www", "A") == {f"www.{domain}. 300 IN A 192.0.2.9"}
