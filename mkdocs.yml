@@ -5,7 +5,7 @@ strict: true
 use_directory_urls: false # The site also works when opened from disk.
 plugins: [meta, search] # The files docs/*/.meta.yml keep their directories out of the search.
 hooks: [tools/docs_reference.py]
-watch: [cli, crds, helm/values.yaml]
+watch: [dns_api/cli, crds, helm/values.yaml]
 validation:
   omitted_files: warn
   unrecognized_links: warn
