@@ -81,6 +81,7 @@ nav:
     - guides/encrypted-dns.md
     - guides/name-server.md
   - Test:
+    - guides/scripts.md
     - guides/test-in-ci.md
     - guides/load-test.md
   - Other installations:
