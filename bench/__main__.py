@@ -30,6 +30,7 @@ from bench import (
     parsers,
     preview,
     probe,
+    python_server,
     qps,
     report,
     rfc2136,
@@ -61,6 +62,7 @@ _MODULES: Final[dict[str, ModuleType]] = {
     "parsers": parsers,
     "preview": preview,
     "probe": probe,
+    "python-server": python_server,
     "qps": qps,
     "rfc2136": rfc2136,
     "routing": routing,
@@ -72,7 +74,11 @@ _MODULES: Final[dict[str, ModuleType]] = {
     "update": update,
 }
 _PEERS: Final = {"nsd": NSD, "knot": KNOT, "bind": BIND}
-_PARTS: Final[dict[str, Collection[str]]] = {"alternatives": alternatives.PARTS, "fleet": fleet.PARTS}
+_PARTS: Final[dict[str, Collection[str]]] = {
+    "alternatives": alternatives.PARTS,
+    "fleet": fleet.PARTS,
+    "python-server": python_server.PARTS,
+}
 
 
 def main() -> int:
@@ -82,7 +88,9 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, help="Number of runs for each result.")
     parser.add_argument("--zones", type=int, nargs="+", help="For everyday: the numbers of zones. Default: 10 300.")
     parser.add_argument(
-        "--seconds", type=float, help="Duration of a query sample in summary, or of idling in everyday and fleet."
+        "--seconds",
+        type=float,
+        help="Duration of a query sample in summary and python-server, or of idling in everyday and fleet.",
     )
     parts = "; ".join(f"for {name}, any of {', '.join(choices)}" for name, choices in _PARTS.items())
     parser.add_argument("--parts", nargs="+", metavar="PART", help=f"What to run: {parts}. Default: all.")

@@ -16,14 +16,13 @@ from dns.rcode import NOERROR, NOTIMP, NXDOMAIN
 
 from bench.dns_zone import ADDRESSES, ALIASES, ORIGIN, WILDCARDS
 from lib.zonemodel import rdtype
-from lib.zonemodel.name import to_wire
+from lib.zonemodel.name import WireName, to_wire
 from server.listening.proxy import SIGNATURE
 
 CLIENT_SUBNET: Final = struct.pack("!3H5B", 8, 7, 1, 24, 0, 192, 0, 2)
 COOKIE: Final = struct.pack("!2HQ", 10, 8, 53)
 UNKNOWN_OPTION: Final = struct.pack("!3H", 65001, 2, 0)
 PROXY_HEADER: Final = SIGNATURE + struct.pack("!2BH8B2H", 0x21, 0x12, 12, 127, 0, 0, 9, 127, 0, 0, 1, 5300, 53)
-_QUERIES: Final = 50_000
 _VERIFIED: Final = 40
 
 
@@ -59,10 +58,13 @@ class Traffic:
     denial: str = ""
     options: bytes = b""
     prefix: bytes = b""
+    mixes_case: bool = False
+    seed: int = 53
+    count: int = 50_000
 
     def write(self, path: Path) -> None:
         """Write the input file of the load generator."""
-        path.write_bytes(b"".join(len(query).to_bytes(2) + query for _, query in islice(self._generate(), _QUERIES)))
+        path.write_bytes(b"".join(len(query).to_bytes(2) + query for _, query in islice(self._generate(), self.count)))
 
     def verify(self, server: str, port: int) -> None:
         """Raise RuntimeError if a sample of the queries does not get the expected records."""
@@ -79,10 +81,12 @@ class Traffic:
                     raise RuntimeError(f"expected {sorted(expected)} from {server}, got:\n{reply}")
 
     def _generate(self) -> Iterator[tuple[_Kind, bytes]]:
-        rng = random.Random(53)
+        rng = random.Random(self.seed)
         opt = struct.pack("!BHHIH", 0, rdtype.OPT, 1232, 0x8000 if self.denial else 0, len(self.options)) + self.options
         for kind in cycle(_KINDS[name] for name in self.kinds):
             name = to_wire(f"{kind.owner.format(rng.randrange(kind.names), rng.randrange(1_000_000))}.{ORIGIN}")
+            if self.mixes_case:
+                name = WireName(b"".join(rng.choice((bytes((each,)), bytes((each,)).upper())) for each in name))
             has_answer = kind.rcode == NOERROR and "SOA" not in kind.expected
             header = struct.pack("!6H", has_answer << 4 | kind.rcode, kind.opcode << 11, 1, 0, 0, 1)
             yield kind, self.prefix + header + name + struct.pack("!HH", kind.qtype, 1) + opt

@@ -188,7 +188,8 @@ impl Load {
             clients.map(|client| client.join().expect("a client panicked").expect("a TCP query failed"))
         });
         let (received, wrong) = results.iter().fold((0, 0), |sum, each| (sum.0 + each.0, sum.1 + each.1));
-        println!("{{\"qps\": {:.0}, \"wrong\": {wrong}}}", f64::from(received) / self.duration.as_secs_f64());
+        let qps = f64::from(received) / self.duration.as_secs_f64();
+        println!("{{\"qps\": {qps:.0}, \"replies\": {received}, \"wrong\": {wrong}}}");
     }
 
     /// Returns the number of responses, and the number of wrong ones.
