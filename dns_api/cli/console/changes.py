@@ -11,20 +11,20 @@ from typing import Final, NamedTuple
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.meta import ProviderRef
 from controllers.api.proxy import PROXIABLE_TYPES
-from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
 from controllers.runtime.rbac import Permission
 from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.forms import EditForm
-from dns_api.cli.console.pages import PAGE_SIZE, paginate, search_records
+from dns_api.cli.console.pages import PAGE_SIZE, search_records
+from dns_api.cli.console.permissions import describe_refusal, namespace_for_records
 from dns_api.cli.console.review import Dialog, report, review_change
 from dns_api.cli.console.routing import read_routing_form, routing_form
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.records import ADDRESSES, Change
 from dns_api.operations.change.rejection import rephrase
-from dns_api.operations.change.result import Deed, Verb, done
+from dns_api.operations.change.result import done
 from dns_api.operations.change.steps import propose_edit
 from dns_api.operations.diagnose.doctor.rbac import is_permitted
 from dns_api.operations.input import reach
@@ -46,18 +46,13 @@ from dns_api.operations.input.values import (
 from dns_api.operations.output.errors import CommandError, format_api_error, parse_causes
 from dns_api.operations.read.connection import RFC2136
 from dns_api.operations.read.glue import glue_of, read_glue, read_zone_class
-from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.objects import StoredZone, parse_each
 from dns_api.operations.read.reader import Reader
-from dns_api.operations.read.store import ObjectStatus, Record, has_frozen_names, record_namespace, relative_name
+from dns_api.operations.read.store import ObjectStatus, Record, relative_name
 from dns_api.operations.records.editor import ZoneEditor
 from dns_api.operations.records.rename import propose_rename
-from dns_api.operations.records.withdrawal import NOT_YET_FREE, create_waiver, create_withdrawal, parse_reservation
 from dns_api.operations.zones import lifecycle
-from dns_api.operations.zones.approval import propose_approval
 from dns_api.operations.zones.creation import CreateZone, describe_network
-from dns_api.operations.zones.eviction import describe_eviction, evictions_of, parse_eviction, propose_eviction
-from dns_api.operations.zones.orphans import propose_orphan_removal
 from dns_api.operations.zones.secondary import with_primaries
 from dns_api.operations.zones.split import with_parents_records
 from lib.base.text import pluralize
@@ -82,17 +77,13 @@ def collect_errors(errors: dict[str, str]) -> Iterator[None]:
         errors[error.field if isinstance(error, InputError) else ""] = error.plain
     except (Conflict, AlreadyExists) as error:
         errors[""] = f"Conflict with another change: {error.message}"
-    except (BadRequest, Forbidden, Invalid, NotFound) as error:
+    except Forbidden as error:
+        errors[""] = describe_refusal(error)
+    except (BadRequest, Invalid, NotFound) as error:
         for cause in parse_causes(error):
             name = re.split(r"[.\[]", cause.field.removeprefix("spec."))[0]
             errors.setdefault(_FORM_FIELDS.get(name, name), rephrase("the value", cause.message))
         errors.update({} if errors else {"": "; ".join(format_api_error(error))})
-
-
-def namespace_for_records(request: Request, zone: StoredZone) -> str:
-    if zone.meta.namespace in request.cluster.other_namespaces:
-        return str(zone.meta.namespace)
-    return record_namespace(request.cluster.selected_namespace, request.cluster.namespace, zone)
 
 
 async def require_write_access(request: Request, namespace: str) -> None:
@@ -217,7 +208,7 @@ async def edit_record(request: Request) -> Page | Redirect:
     old = await _read_selected(request, records)
     zone_class = await read_zone_class(request.cluster.client, zone)
     glue, ttl_s = glue_of(zone_class, zone.domain), default_ttl_s(zone_class)
-    namespace = old.key.namespace if old else namespace_for_records(request, zone)
+    namespace = old.key.namespace if old else namespace_for_records(request.cluster, zone)
     editable = _editable_records(old, records, request.field("type"))
     editor = ZoneEditor(zone, editable, namespace, glue=glue, force=True, default_ttl_s=ttl_s)
 
@@ -422,60 +413,3 @@ async def _path_showing(request: Request, zone: StoredZone, record: Record) -> s
     """Return the path of the record table, with a search for `record` if that may not be on the first page."""
     has_several_pages = len(await request.cluster.records(zone)) > PAGE_SIZE
     return f"{zone_path(zone)}?q={record.fqdn}" if has_several_pages else zone_path(zone)
-
-
-async def approve(request: Request) -> Page | Redirect:
-    zone = await request.cluster.zone(request.path)
-    proposal = await propose_approval(request.cluster.client, zone, await request.cluster.records(zone))
-    if not proposal.steps:
-        return report(done([], notes=["No change is waiting for approval."]), zone_path(zone))
-    path = "/" if zone.deleting else zone_path(zone)
-    heading = (
-        "Approve the deletion of these records" if has_frozen_names(zone.manifest) else "Approve the blocked change"
-    )
-    return await review_change(request, proposal, Dialog(path, zone, heading, "Approve"))
-
-
-async def remove_orphans(request: Request) -> Page | Redirect:
-    zone = await request.cluster.zone(request.path)
-    proposal = propose_orphan_removal(zone)
-    if not proposal.steps:
-        return report(done([], notes=["There are no orphaned records that can be removed."]), zone_path(zone))
-    return await review_change(
-        request, proposal, Dialog(zone_path(zone), zone, "Remove the orphaned records", "Remove")
-    )
-
-
-async def evictions(request: Request) -> Page | Redirect:
-    zone, errors = await request.cluster.zone(request.path), dict[str, str]()
-    if not zone.is_readable:
-        raise CommandError("Only the owner of a Zone can evict records.")
-    if request.is_post:
-        with collect_errors(errors):
-            entry = parse_eviction(zone, request.field("namespace"), request.field("name"), request.field("type"))
-            lift = "lift" in request.form
-            proposal = await propose_eviction(request.cluster.client, zone, entry, lift=lift)
-            path = f"{zone_path(zone)}/evictions"
-            return await review_change(request, proposal, Dialog(path, zone, verb="Evict", always_asks=not lift))
-    shown = {"entries": evictions_of(zone), "describe": describe_eviction}
-    return Page("evictions", zone=zone, errors=errors, **shown)
-
-
-async def withdrawals(request: Request) -> Page | Redirect:
-    client, zone, errors = request.cluster.client, await request.cluster.zone(request.path), dict[str, str]()
-    listed = await request.cluster.list_visible(RECORD_WITHDRAWALS, request.path["namespace"])
-    found = {str(ObjectKey.parse(each)): each for each in listed if zone_ref_key(each) == zone.key}
-    waived, path = found.get(request.field("waive")), f"{zone_path(zone)}/withdrawals"
-    with collect_errors(errors):
-        if request.is_post and waived:
-            reservation = parse_reservation(request.field("reservation"), request.field("uid"))
-            key = ObjectKey.parse(waived)
-            await create_waiver(client, key, key.name, request.field("reason"), reservation)
-            return report(done([Deed(Verb.CREATE, f"the waiver {key.name}")], notes=[NOT_YET_FREE]), path)
-        if request.is_post:
-            namespace, name = namespace_for_records(request, zone), request.field("name") or APEX
-            await create_withdrawal(client, zone, namespace, name, request.field("address"), FIELD_MANAGER)
-            subject = f"the verification that {name} no longer has {request.field('address')}"
-            return report(done([Deed(Verb.REQUEST, subject)]), path)
-    page = paginate(request, list(found.items()))
-    return Page("withdrawals", zone=zone, errors=errors, page=page, waived=waived)

@@ -23,7 +23,9 @@ from dns_api.cli.connection import (
     run_with_client,
 )
 from dns_api.cli.console import (
+    approvals,
     changes,
+    charts,
     diagnostics,
     dnssec,
     history,
@@ -34,7 +36,9 @@ from dns_api.cli.console import (
     search,
     secondary,
     settings,
+    teams,
     tokens,
+    trace,
     views,
 )
 from dns_api.cli.console.cluster import Cluster
@@ -59,23 +63,23 @@ VIEWS: Final[dict[str, View]] = {
     "/search": search.search,
     "/servers": secondary.name_servers,
     "/tokens": tokens.tokens,
-    "/trace": pages.trace,
-    "/traffic": pages.traffic,
+    "/trace": trace.trace,
+    "/traffic": charts.traffic,
     "/zones/new": changes.create_zone,
     _ZONE: pages.records,
-    f"{_ZONE}/approve": changes.approve,
+    f"{_ZONE}/approve": approvals.approve,
     f"{_ZONE}/backup": settings.backup,
     f"{_ZONE}/convert": secondary.convert,
     f"{_ZONE}/delegation": settings.delegation,
     f"{_ZONE}/delete": settings.delete,
     f"{_ZONE}/dnssec": dnssec.dnssec,
-    f"{_ZONE}/evictions": changes.evictions,
+    f"{_ZONE}/evictions": teams.evictions,
     f"{_ZONE}/export": pages.export,
     f"{_ZONE}/history": history.history,
     f"{_ZONE}/import": imports.import_records,
     f"{_ZONE}/keys": keys.keys,
     f"{_ZONE}/move": move.move,
-    f"{_ZONE}/orphans": changes.remove_orphans,
+    f"{_ZONE}/orphans": approvals.remove_orphans,
     f"{_ZONE}/primaries": secondary.primaries,
     f"{_ZONE}/record": changes.edit_record,
     f"{_ZONE}/release": settings.release,
@@ -87,7 +91,7 @@ VIEWS: Final[dict[str, View]] = {
     f"{_ZONE}/sources": views.sources,
     f"{_ZONE}/undelete": settings.undelete,
     f"{_ZONE}/undo": history.undo,
-    f"{_ZONE}/withdrawals": changes.withdrawals,
+    f"{_ZONE}/withdrawals": teams.withdrawals,
 }
 
 

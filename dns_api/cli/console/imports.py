@@ -12,8 +12,9 @@ from dataclasses import replace
 from typing import Final
 
 from controllers.providers.shared.source_zone import SkipReason, SourceZone
-from dns_api.cli.console.changes import FIELD_MANAGER, collect_errors, namespace_for_records, require_write_access
+from dns_api.cli.console.changes import FIELD_MANAGER, collect_errors, require_write_access
 from dns_api.cli.console.cluster import zone_path
+from dns_api.cli.console.permissions import namespace_for_records
 from dns_api.cli.console.review import Dialog, review_change
 from dns_api.cli.console.server import MAX_FORM_BYTES, Page, Redirect, Request
 from dns_api.operations.change.builder import ZoneImportError
@@ -39,7 +40,7 @@ async def import_records(request: Request) -> Page | Redirect:
     zone, errors, text = await request.cluster.zone(request.path), dict[str, str](), request.form.get("text", "")
     with collect_errors(errors):
         if request.is_post:
-            await require_write_access(request, namespace_for_records(request, zone))
+            await require_write_access(request, namespace_for_records(request.cluster, zone))
             if request.field("file"):
                 text = await request.cluster.worker.run_in_thread(lambda: _decode(request.field("file")))
         if request.is_post and "back" not in request.form:
@@ -60,7 +61,7 @@ def _decode(encoded: str) -> str:
 async def _propose_import(request: Request, zone: StoredZone, text: str) -> Proposal:
     if request.user and "$GENERATE" in text.upper():  # It would get around the size of a user's form.
         raise InputError("text", "only the owner can use $GENERATE in the console", _USE_COMMAND)
-    wanted = ZoneRequest(zone.domain, namespace_for_records(request, zone))
+    wanted = ZoneRequest(zone.domain, namespace_for_records(request.cluster, zone))
     options = ImportOptions(zone=zone, field_manager=FIELD_MANAGER)
     try:
         source = await request.cluster.worker.run_in_thread(lambda: _read(text, zone.domain))

@@ -7,8 +7,9 @@ from contextlib import suppress
 
 from controllers.api.update_key import UPDATE_KEYS, uses_http
 from controllers.core.providercontract.field import is_subdomain
-from dns_api.cli.console.changes import collect_errors, namespace_for_records
+from dns_api.cli.console.changes import collect_errors
 from dns_api.cli.console.cluster import zone_path
+from dns_api.cli.console.permissions import namespace_for_records
 from dns_api.cli.console.review import report
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.access.key_formats import KeyFormat, format_key
@@ -95,7 +96,7 @@ async def _create(request: Request, zone: StoredZone) -> Page:
     if "acme" in request.form and output is KeyFormat.DYNDNS:
         raise InputError("client", "a router cannot use a key that is only for certificates")
     wanted = KeyRequest(
-        ObjectKey(namespace_for_records(request, zone), name),
+        ObjectKey(namespace_for_records(request.cluster, zone), name),
         [str(zone.key), *_split(request.field("zones"))],
         names=_split(request.field("names")),
         types=_split(request.field("types")),

@@ -11,7 +11,6 @@ from aiohttp import web
 from controllers.api.group import RECORD_SETS, ZONES
 from dns_api.cli.console.cluster import Problem, find_problems, zone_path
 from dns_api.cli.console.server import Page, Redirect, Request
-from dns_api.operations.diagnose.trace.run import TraceRequest, trace_name
 from dns_api.operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
 from dns_api.operations.imports.gather import gather, missing_settings
 from dns_api.operations.input.networks import parse_network
@@ -114,17 +113,6 @@ def _search_text(record: Record | ApexRecord) -> str:
     return " ".join([str(record), *record.values, record.alias, record.owner.name if record.owner else ""]).lower()
 
 
-async def trace(request: Request) -> Page:
-    cluster, text = request.cluster, request.field("name")
-    if not text:
-        return Page("trace")
-    wanted = TraceRequest(text, request.field("type"), system_namespace=cluster.system_namespace)
-    try:
-        return Page("trace", trace=await trace_name(cluster, wanted))
-    except InputError as error:
-        return Page("trace", 422, errors={error.field: error.plain})
-
-
 async def export(request: Request) -> web.Response:
     try:
         manifests = await gather(request.cluster.client, request.path["zone"], request.path["namespace"])
@@ -142,9 +130,3 @@ async def export(request: Request) -> web.Response:
         raise CommandError(str(error)) from error
     text = "".join(f"; skipped: {line}\n" for line in (*notes, *result.skipped)) + result.format_file()
     return web.Response(text=text, headers={"Content-Disposition": f"attachment; filename={request.path['zone']}.zone"})
-
-
-async def traffic(request: Request) -> Page:
-    if request.user:  # The counts do not come from the API server, so no role covers them.
-        raise web.HTTPForbidden(text="The traffic of all zones is counted together, so only the owner can see it.")
-    return Page("traffic", chart=request.cluster.traffic.summarize(), error=request.cluster.traffic.error)

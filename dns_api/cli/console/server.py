@@ -6,6 +6,7 @@ limited to an unguessable path, below which all pages are served.
 
 from __future__ import annotations
 
+import dataclasses
 import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
@@ -21,13 +22,14 @@ from markupsafe import Markup
 from yarl import URL
 
 from dns_api.cli.console.cluster import IN_PROGRESS, Cluster, dnssec_status, zone_path
+from dns_api.cli.console.permissions import PermissionCache, Permissions, describe_refusal
 from dns_api.cli.console.proxy import Proxy, has_user_headers
 from dns_api.cli.console.sessions import COOKIE, PROXY_ROOT, Session, Sessions, matches
 from dns_api.operations.diagnose.doctor.storage import find_storage_problem
 from dns_api.operations.diagnose.health import PROVIDER_OFF
 from dns_api.operations.output.errors import CommandError, format_api_error
 from dns_api.operations.read.moves import is_moving
-from dns_api.operations.read.objects import parse_conditions
+from dns_api.operations.read.objects import StoredZone, parse_conditions
 from dns_api.operations.read.pause import read_pause
 from dns_api.operations.read.proxy import has_proxy, proxy_setting
 from dns_api.operations.read.published import is_secondary_or_catalog, secondary_status
@@ -73,6 +75,11 @@ class Request:
     is_post: bool
     user: str = ""
     """The name of a named token or of a proxy's user. It is empty for the owner."""
+    permissions: PermissionCache = dataclasses.field(default_factory=PermissionCache)
+
+    async def may(self, zone: StoredZone | None = None) -> Permissions:
+        """Return what the user may do, in a zone or in general. Templates have the same as `may`."""
+        return await self.permissions.read(self.cluster, zone)
 
     def field(self, name: str) -> str:
         return self.form.get(name, "").strip()
@@ -230,7 +237,7 @@ class Console:
         form, is_post, cluster = await _read_checked_form(request), request.method == "POST", session.cluster
         if is_post:  # A Zone may have been re-created with another domain or provider.
             cluster.partial_zones.clear()
-        result = await view(Request(cluster, request.match_info, form, is_post, session.user))
+        result = await view(Request(cluster, request.match_info, form, is_post, session.user, session.permissions))
         if isinstance(result, Redirect):
             root = f"/{session.login.root}"
             session.messages = {root + URL(result.path).path: result}
@@ -247,6 +254,7 @@ class Console:
                 with suppress(KubeError):  # The heading then shows only what the Zone's conditions say.
                     result.context["health"] = await cluster.health([zone])
             result.context["pause"] = await read_pause(cluster.client, cluster.system_namespace)
+            result.context["may"] = await session.permissions.read(cluster, zone)
             result.context["role"] = await cluster.highest_role()
             result.context["shows_namespaces"] = await cluster.has_several_namespaces()
             return self._render(request, result, form=form, message=message, storage_problem=storage_problem)
@@ -261,7 +269,7 @@ class Console:
             case Unauthorized():
                 title, fix = "Your credentials were rejected", "renew them and restart the console"
             case Forbidden():
-                title = "Access denied"
+                title, lines = "Access denied", [describe_refusal(error)]
             case ResourceNotServed():
                 title, fix = "A required resource is not installed", "run `dns-api doctor`"
             case NotFound():

@@ -11,6 +11,7 @@ from typing import Final
 from aiohttp import web
 
 from dns_api.cli.console.cluster import Cluster
+from dns_api.cli.console.permissions import PermissionCache
 from dns_api.cli.console.proxy import Proxy
 from dns_api.operations.read.identity import read_identity
 from dns_api.standalone.tokens import name_of_token, token_user
@@ -44,6 +45,7 @@ class Session:
     messages: dict[str, object] = field(default_factory=dict)
     used_at: float = field(default_factory=system.monotonic)
     requests: int = 0
+    permissions: PermissionCache = field(default_factory=PermissionCache)
 
     @property
     def is_proxied(self) -> bool:

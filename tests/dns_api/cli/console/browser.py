@@ -5,17 +5,26 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
+from typing import Final
 
 import dns.message
 import dns.query
+import pytest
 import pytest_asyncio
 from axe_playwright_python.base import AXE_SCRIPT
 from playwright.async_api import Browser, Page, async_playwright, expect
 
+from dns_api.operations.access.tokens import TokenRequest, create_token
+from dns_api.standalone.tokens import Role
+from lib.kube.config import connect
+from tests.product.product import Up
 from tests.support.requirements import require
 from tools.polling import poll_until
 
 TIMEOUT_MS = 90_000
+SCREENS: Final = {"desktop": {"width": 1280, "height": 800}, "phone": {"width": 390, "height": 844}}
+on_each_screen = pytest.mark.parametrize("screen", SCREENS)
+for_each_role = pytest.mark.parametrize("role", ["owner", "edit", "view"])
 AXE_RUN = """async () => (await axe.run({resultTypes: ["violations"], preload: false})).violations
     .filter(each => ["serious", "critical"].includes(each.impact)).map(each => [each.id, each.nodes[0].html])"""
 
@@ -70,12 +79,38 @@ async def browser() -> AsyncIterator[Browser]:
         yield browser
 
 
+@pytest.fixture
+def screen() -> str:
+    """A key of SCREENS. Parametrize a test to replace it, as `on_each_screen` does."""
+    return "desktop"
+
+
+@pytest.fixture
+def role() -> str:
+    """`owner`, or the role of a token. Parametrize a test to replace it, as `for_each_role` does."""
+    return "owner"
+
+
 @pytest_asyncio.fixture(loop_scope="module")
-async def page(browser: Browser) -> AsyncIterator[Page]:
-    """A page with its own cookies and storage."""
+async def page(browser: Browser, request: pytest.FixtureRequest) -> AsyncIterator[Page]:
+    """A page with its own cookies and storage, of the size that the test's `screen` names."""
     errors: list[Exception] = []
-    async with await browser.new_page() as page:
+    size = request.getfixturevalue("screen") if "screen" in request.fixturenames else "desktop"
+    options = {"locale": "en-GB", "timezone_id": "Asia/Tokyo", "permissions": ["clipboard-read", "clipboard-write"]}
+    async with await browser.new_page(viewport=SCREENS[size], has_touch=size == "phone", **options) as page:
         page.set_default_timeout(TIMEOUT_MS)
         page.on("pageerror", lambda error: errors.append(error))
         yield page
         assert errors == []
+
+
+@pytest_asyncio.fixture(loop_scope="module")
+async def user(served_zone: str, page: Page, url: str, up: Up, namespace: str, screen: str, role: str) -> User:
+    """Someone who has signed in with `role` for the test's namespace, and is on the page of the served zone."""
+    if role != "owner":
+        async with connect(up.kubeconfig) as client:
+            wanted = TokenRequest(f"{role}-{namespace}"[:63], Role(role), namespace, api="127.0.0.1")
+            url = f"{url.partition('?')[0]}?token={(await create_token(client, wanted)).text}"
+    await page.goto(url)
+    await page.goto(f"{page.url}zones/{namespace}/zone")
+    return User(page, (up.dns.host, up.dns.port), served_zone)

@@ -6,18 +6,17 @@ import asyncio
 from pathlib import Path
 
 import pytest
-import pytest_asyncio
 from playwright.async_api import Page, expect
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from tests.dns_api.cli.command import Cli, spawn
-from tests.dns_api.cli.console.browser import TIMEOUT_MS, User, browser, page
+from tests.dns_api.cli.console.browser import TIMEOUT_MS, User, browser, page, role, screen, user
 from tests.product.claim import claim
-from tests.product.product import Product, Up
+from tests.product.product import Product
 from tests.support.objects import manifest, record_set, to_yaml, zone_class
 from tools.polling import poll_until
 
-__all__ = ["browser", "page"]
+__all__ = ["browser", "page", "role", "screen", "user"]
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_process, pytest.mark.asyncio(loop_scope="module")]
 
@@ -32,13 +31,6 @@ async def run(cli: Cli, *args: str, stdin: str | None = None) -> str:
 
 async def recorded(cli: Cli, value: str, count: int) -> None:
     await asyncio.to_thread(poll_until, lambda: cli.ok("zone", "history", "zone").count(value) >= count, "the history")
-
-
-@pytest_asyncio.fixture(loop_scope="module")
-async def user(served_zone: str, page: Page, url: str, up: Up, namespace: str) -> User:
-    await page.goto(url)
-    await page.goto(f"{page.url}zones/{namespace}/zone")
-    return User(page, (up.dns.host, up.dns.port), served_zone)
 
 
 async def test_first_zone_and_api_outage(page: Page, tmp_path: Path) -> None:

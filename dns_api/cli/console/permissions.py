@@ -1,0 +1,134 @@
+"""What the signed-in user may do, so that pages offer only that, and the sentence for a refusal.
+
+The API server answers both questions, and it checks every write itself. Nothing here protects anything.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import Final
+
+from controllers.api.group import RECORD_SETS, SECRETS, ZONE_CLASSES, ZONES
+from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
+from controllers.api.update_key import UPDATE_KEYS
+from controllers.runtime.rbac import Permission
+from dns_api.cli.console.cluster import Cluster, dnssec_status
+from dns_api.operations.diagnose.doctor.rbac import is_permitted
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.store import record_namespace
+from lib.base import system
+from lib.kube.errors import KubeError
+from lib.kube.objects import ResourceRef
+
+MAX_AGE_S: Final = 300
+"""A token's role never changes, but an administrator of a cluster can bind another role at any time."""
+_DENIAL: Final = re.compile(r'cannot (?P<verb>\w+) resource "(?P<resource>[\w/]+)"(.*? namespace "(?P<place>.+?)")?')
+_ROLE: Final = re.compile(r"the role (?P<role>(view|edit|admin) in .+)$")
+_VERBS: Final = {"get": "see", "list": "see", "watch": "see", "patch": "change", "update": "change"}
+_NOUNS: Final = {
+    "recordsets": "these records",
+    "zones": "this zone",
+    "zoneclasses": "the name servers, transfers and DNSSEC settings",
+    "zonehistories": "this zone's history",
+    "updatekeys": "update keys",
+    "secrets": "keys and tokens",
+    "recordwithdrawals": "withdrawals",
+    "recordwithdrawalwaivers": "waivers",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Permissions:
+    """The actions of the pages. Those from `share_zone` on need a zone, and are false on a page without one."""
+
+    edit_records: bool
+    create_zone: bool
+    create_key: bool
+    revoke_key: bool
+    manage_installation: bool
+    """Tokens and name servers."""
+    share_zone: bool = False
+    """Sharing, evictions and approvals, which the admin of a single zone may change too."""
+    configure_zone: bool = False
+    """Sources, the delegation, primaries and moves."""
+    delete_zone: bool = False
+    change_settings: bool = False
+    """Name servers, transfers, the SOA record and signing."""
+    manage_signing_keys: bool = False
+    withdraw: bool = False
+
+
+class PermissionCache:
+    """The API server's answers for one user."""
+
+    def __init__(self) -> None:
+        self._answers: dict[Permission, bool] = {}
+        self._since = system.monotonic()
+
+    async def read(self, cluster: Cluster, zone: StoredZone | None) -> Permissions:
+        if system.monotonic() - self._since > MAX_AGE_S:
+            self._answers, self._since = {}, system.monotonic()
+
+        async def allows(verb: str, ref: ResourceRef, *namespaces: str, name: str = "") -> bool:
+            asked = (Permission(ref.group, ref.plural, verb, each, name) for each in namespaces)
+            return any([await self._ask(cluster, each) for each in asked])
+
+        own = (cluster.namespace, *cluster.other_namespaces)
+        for_records = own if zone is None else (namespace_for_records(cluster, zone),)
+        general = {
+            "edit_records": await allows("create", RECORD_SETS, *for_records)
+            or await allows("patch", RECORD_SETS, *for_records),
+            "create_zone": await allows("create", ZONES, *own),
+            "create_key": await allows("create", UPDATE_KEYS, *for_records),
+            "revoke_key": await allows("delete", UPDATE_KEYS, *for_records),
+            "manage_installation": await allows("list", SECRETS, cluster.system_namespace),
+            "withdraw": zone is not None and await allows("create", RECORD_WITHDRAWALS, *for_records),
+        }
+        if zone is None or not zone.is_readable:
+            return Permissions(**general)
+        may_patch = await allows("patch", ZONES, zone.key.namespace, name=zone.key.name)
+        may_delete = await allows("delete", ZONES, zone.key.namespace, name=zone.key.name)
+        key_namespace, _, key_name = dnssec_status(zone).get("secret", "").rpartition("/")
+        return Permissions(
+            **general,
+            share_zone=may_patch,
+            # The admin of a single zone may patch only some fields, which a review cannot express, and may not delete.
+            configure_zone=may_patch and (may_delete or await cluster.highest_role() is None),
+            delete_zone=may_delete,
+            change_settings=await allows("patch", ZONE_CLASSES, zone.class_key.namespace, name=zone.class_key.name),
+            manage_signing_keys=bool(key_name) and await allows("patch", SECRETS, key_namespace, name=key_name),
+        )
+
+    async def _ask(self, cluster: Cluster, permission: Permission) -> bool:
+        if permission not in self._answers:
+            try:
+                self._answers[permission] = await is_permitted(cluster.client, permission)
+            except KubeError:
+                return True  # A button that is refused explains more than one that is missing.
+        return self._answers[permission]
+
+
+def namespace_for_records(cluster: Cluster, zone: StoredZone) -> str:
+    """Return the namespace in which the user creates the records and keys of a zone."""
+    if zone.meta.namespace in cluster.other_namespaces:
+        return str(zone.meta.namespace)
+    return record_namespace(cluster.selected_namespace, cluster.namespace, zone)
+
+
+def describe_refusal(error: KubeError) -> str:
+    """Reword a denial by RBAC. Any other refusal, such as that of an admission webhook, is a sentence already."""
+    denied = _DENIAL.search(error.message)
+    if denied is None:
+        return error.message
+    verb, noun = _VERBS.get(denied["verb"], denied["verb"]), _NOUNS.get(denied["resource"], "this")
+    if verb == "create" and denied["resource"] in ("zones", "recordsets"):
+        noun = "zones" if denied["resource"] == "zones" else "records here"
+    if named := _ROLE.search(error.message):
+        return (
+            f"Your role, {named['role']}, does not let you {verb} {noun}. Ask the owner to do it, or for another role."
+        )
+    if "the key also covers other zones" in error.message:
+        return "This key also covers other zones. Ask an admin of the namespace to revoke it."
+    place = f" in namespace {denied['place']}" if denied["place"] else ""
+    return f"You may not {verb} {noun}{place}. Ask an administrator to do it, or for access."

@@ -1,0 +1,53 @@
+"""The pages that end a claim on a name: evictions and withdrawals."""
+
+from __future__ import annotations
+
+from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
+from dns_api.cli.console.changes import FIELD_MANAGER, collect_errors
+from dns_api.cli.console.cluster import zone_path
+from dns_api.cli.console.pages import paginate
+from dns_api.cli.console.permissions import namespace_for_records
+from dns_api.cli.console.review import Dialog, report, review_change
+from dns_api.cli.console.server import Page, Redirect, Request
+from dns_api.operations.change.result import Deed, Verb, done
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.manifests import zone_ref_key
+from dns_api.operations.records.withdrawal import NOT_YET_FREE, create_waiver, create_withdrawal, parse_reservation
+from dns_api.operations.zones.eviction import describe_eviction, evictions_of, parse_eviction, propose_eviction
+from lib.kube.objects import ObjectKey
+from lib.zonemodel.name import APEX
+
+
+async def evictions(request: Request) -> Page | Redirect:
+    zone, errors = await request.cluster.zone(request.path), dict[str, str]()
+    if not zone.is_readable:
+        raise CommandError("Only the owner of a Zone can evict records.")
+    if request.is_post:
+        with collect_errors(errors):
+            entry = parse_eviction(zone, request.field("namespace"), request.field("name"), request.field("type"))
+            lift = "lift" in request.form
+            proposal = await propose_eviction(request.cluster.client, zone, entry, lift=lift)
+            path = f"{zone_path(zone)}/evictions"
+            return await review_change(request, proposal, Dialog(path, zone, verb="Evict", always_asks=not lift))
+    shown = {"entries": evictions_of(zone), "describe": describe_eviction}
+    return Page("evictions", zone=zone, errors=errors, **shown)
+
+
+async def withdrawals(request: Request) -> Page | Redirect:
+    client, zone, errors = request.cluster.client, await request.cluster.zone(request.path), dict[str, str]()
+    listed = await request.cluster.list_visible(RECORD_WITHDRAWALS, request.path["namespace"])
+    found = {str(ObjectKey.parse(each)): each for each in listed if zone_ref_key(each) == zone.key}
+    waived, path = found.get(request.field("waive")), f"{zone_path(zone)}/withdrawals"
+    with collect_errors(errors):
+        if request.is_post and waived:
+            reservation = parse_reservation(request.field("reservation"), request.field("uid"))
+            key = ObjectKey.parse(waived)
+            await create_waiver(client, key, key.name, request.field("reason"), reservation)
+            return report(done([Deed(Verb.CREATE, f"the waiver {key.name}")], notes=[NOT_YET_FREE]), path)
+        if request.is_post:
+            namespace, name = namespace_for_records(request.cluster, zone), request.field("name") or APEX
+            await create_withdrawal(client, zone, namespace, name, request.field("address"), FIELD_MANAGER)
+            subject = f"the verification that {name} no longer has {request.field('address')}"
+            return report(done([Deed(Verb.REQUEST, subject)]), path)
+    page = paginate(request, list(found.items()))
+    return Page("withdrawals", zone=zone, errors=errors, page=page, waived=waived)
