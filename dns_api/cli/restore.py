@@ -15,6 +15,7 @@ import typer
 
 from dns_api.cli.connection import ContextOption, KubeconfigOption, connect, run_for_result
 from dns_api.cli.flags import OutputFormat, OutputFormatOption
+from dns_api.cli.progress import line_progress
 from dns_api.cli.result import finish, reserve_stdout, writes
 from dns_api.operations.backup.archive import SOURCES, load_backup
 from dns_api.operations.backup.restore import RestoreRequest, check_restore, preview_restore, restore_backup
@@ -81,7 +82,7 @@ def restore_command(
             deeds = [] if preview.is_empty else [Deed(Verb.RESTORE, f"Zone {selected}" if selected else "the backup")]
             result, failures = done(deeds, is_dry_run=True), scope.failures
         else:
-            restored = await restore_backup(client, request, scope, preview)
+            restored = await restore_backup(client, request, scope, preview, line_progress())
             deeds = [Deed(Verb.RESTORE, pluralize(restored.objects, "object"))] if restored.objects else []
             deeds += (Deed(Verb.REMOVE, f"RecordSet {key}") for key in restored.pruned)
             result, failures = done(deeds, follows_later=True), tuple(restored.failures)

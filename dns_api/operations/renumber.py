@@ -14,9 +14,10 @@ from typing import Any, Final
 from controllers.api.derived import REVERSE
 from controllers.api.group import ZONE_CLASSES
 from controllers.api.routing import ROUTING
+from dns_api.operations.change.bulk import MAX_CONCURRENT_WRITES
 from dns_api.operations.change.predict.record_edits import predict_changes
 from dns_api.operations.change.proposal import Effect, Proposal
-from dns_api.operations.change.records import ADDRESSES, MAX_CONCURRENT_WRITES, Change, check_changes
+from dns_api.operations.change.records import ADDRESSES, Change, check_changes
 from dns_api.operations.change.steps import AwaitRecords, WriteRecords
 from dns_api.operations.input.classless import classless_name
 from dns_api.operations.input.networks import Address, Network, address_of_name, networks_in

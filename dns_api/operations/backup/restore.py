@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, Final
 
 from controllers.api.delegation import DELEGATION_FINALIZER
@@ -41,12 +42,15 @@ from dns_api.operations.backup.items import (
     without_items,
     zone_of_unit,
 )
+from dns_api.operations.backup.order import in_creation_order
 from dns_api.operations.backup.pause import pause_controllers
 from dns_api.operations.backup.places import keep_places
-from dns_api.operations.backup.restore_scope import Preview, Scope, build_preview, select_zone
+from dns_api.operations.backup.restore_scope import Preview, Scope, build_preview, differs, select_zone
 from dns_api.operations.change.action import as_one_action, current_action
+from dns_api.operations.change.bulk import BulkWriter, write_all
 from dns_api.operations.output.errors import CommandError
-from dns_api.operations.output.notices import inform, warn
+from dns_api.operations.output.notices import warn
+from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.manifests import without, zone_ref_key
 from dns_api.operations.read.pause import list_manager_leases
 from dns_api.operations.read.store import dnssec_status, find_owner, has_frozen_names
@@ -57,7 +61,6 @@ from lib.kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFoun
 from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 from lib.zonemodel.snapshot import next_serial
 
-PROGRESS_STEP: Final = 250
 RETRY_DELAYS_S: Final = (0.1, 0.5, 2.0, 5.0)
 REPLACED: Final = (
     *IDENTITIES,
@@ -133,7 +136,13 @@ def _describe_place(parts: Mapping[ObjectKey, Manifest]) -> object:
     return items, set(_provider_states(parts.values())), has_zone_state
 
 
-async def restore_backup(client: Client, request: RestoreRequest, checked: Scope, preview: Preview) -> RestoreResult:
+async def restore_backup(
+    client: Client,
+    request: RestoreRequest,
+    checked: Scope,
+    preview: Preview,
+    on_progress: ProgressCallback = ignore_progress,
+) -> RestoreResult:
     """Pause the controllers, write the saved objects, and resume them. Raises CommandError or KubeError.
 
     If the `preview` of the `checked` scope is empty, nothing is paused or written. The exception is an earlier restore
@@ -147,7 +156,7 @@ async def restore_backup(client: Client, request: RestoreRequest, checked: Scope
         # A zone can start to terminate just before the pause, and only the controllers can finish that deletion.
         scope = await check_restore(client, request)
         await pause.make_lasting()
-        return await _write_all(client, scope)
+        return await _write_scope(client, scope, on_progress)
 
 
 async def check_restore(client: Client, request: RestoreRequest) -> Scope:
@@ -305,43 +314,68 @@ def _without_live_ds(backup: Objects, live: Objects) -> Objects:
     }
 
 
-async def _write_all(client: Client, scope: Scope) -> RestoreResult:
+async def _write_scope(client: Client, scope: Scope, on_progress: ProgressCallback) -> RestoreResult:
     """Write the saved objects, and delete the RecordSets that must go."""
     backup, live = _without_live_ds(scope.backup, scope.live), scope.live
     pruned = _record_sets_to_delete(backup, live)
     removed = pruned | find_displaced(backup, live)
     backup = backup | {ZONE_UNITS: dict(_merge_units(backup, live, removed))}
     with as_one_action():
-        failures = await _write_objects(client, backup, live)
-    for key in sorted(pruned):
-        with suppress(NotFound):
-            await client.delete(RECORD_SETS, namespace=key.namespace, name=key.name)
+        failures = await _write_objects(client, backup, live, on_progress)
+    await write_all(partial(_prune, client), sorted(pruned), "record sets deleted", on_progress)
     _warn_about_keys_and_additions(backup, live)
     return RestoreResult(sum(map(len, backup.values())), sorted(pruned), [*scope.failures, *failures])
 
 
-async def _write_objects(client: Client, backup: Objects, live: Objects) -> list[str]:
+async def _prune(client: Client, key: ObjectKey) -> None:
+    with suppress(NotFound):
+        await client.delete(RECORD_SETS, **key._asdict())
+
+
+async def _write_objects(client: Client, backup: Objects, live: Objects, on_progress: ProgressCallback) -> list[str]:
     """Return a message for each rejected object of a tenant. Raises CommandError if any other is rejected."""
     # A restored delegation keeps its owner, the child's ZoneUnit, if that still exists.
     uids = {each["metadata"]["uid"]: each["metadata"]["uid"] for each in live[ZONE_UNITS].values()}
     tenants_objects = _find_tenants_objects(backup)
     errors, failures = list[str](), list[str]()
+
+    async def write(ref: ResourceRef, saved: Manifest) -> None:
+        key = ObjectKey.parse(saved)
+        try:
+            await _write_with_retry(client, ref, saved, uids, is_missing=ref == RECORD_SETS and key not in live[ref])
+        except RetryableError:
+            raise
+        except KubeError as error:
+            # The item of a tenant's RecordSet keeps its name until the restore is repeated.
+            messages = failures if (ref, key) in tenants_objects else errors
+            messages.append(f"{ref.kind} {key}: {error.message}")
+
     for ref in RESOURCES:
-        oldest_first = sorted(backup[ref].items(), key=lambda item: item[1]["metadata"]["creationTimestamp"])
-        for number, (key, saved) in enumerate(oldest_first, 1):
-            if number % PROGRESS_STEP == 0:
-                inform(f"restoring {ref.kind} {number:,} of {len(oldest_first):,}")
-            try:
-                await _write_with_retry(client, ref, saved, uids)
-            except RetryableError:
-                raise
-            except KubeError as error:
-                # The item of a tenant's RecordSet keeps its name until the restore is repeated.
-                messages = failures if (ref, key) in tenants_objects else errors
-                messages.append(f"{ref.kind} {key}: {error.message}")
+        changed = []
+        for key, saved in backup[ref].items():
+            if (current := live[ref].get(key)) and _is_restored(ref, current, saved):
+                uids[saved["metadata"]["uid"]] = current["metadata"]["uid"]
+            else:
+                changed.append(saved)
+        description = "record sets restored" if ref == RECORD_SETS else f"{ref.kind} objects restored"
+        writer = BulkWriter(description, len(changed), on_progress)
+        for group in in_creation_order(ref, changed):
+            await writer.write(partial(write, ref), group)
     if errors:
-        raise CommandError("\n  ".join(["the API server rejected these objects:", *errors]))
-    return failures
+        raise CommandError("\n  ".join(["the API server rejected these objects:", *sorted(errors)]))
+    return sorted(failures)
+
+
+def _is_restored(ref: ResourceRef, current: Manifest, saved: Manifest) -> bool:
+    """Return whether `_write` has nothing to do for an object. Zones and ZoneUnits also get a status from the backup."""
+    if ref not in REPLACED or ref in (ZONES, ZONE_UNITS) or differs(current, saved):
+        return False
+    return _applied_fields(current) == _applied_fields(saved)
+
+
+def _applied_fields(obj: Manifest) -> list[Manifest]:
+    """Return the entries of `managedFields` that server-side apply has written."""
+    return [each for each in obj["metadata"].get("managedFields", ()) if each["operation"] == "Apply"]
 
 
 def _warn_about_keys_and_additions(backup: Objects, live: Objects) -> None:
@@ -358,21 +392,30 @@ def _warn_about_keys_and_additions(backup: Objects, live: Objects) -> None:
             warn(f"{ref.kind} {key} is not in the backup and was kept")
 
 
-async def _write_with_retry(client: Client, ref: ResourceRef, saved: Manifest, uids: dict[str, str]) -> None:
+async def _write_with_retry(
+    client: Client, ref: ResourceRef, saved: Manifest, uids: dict[str, str], *, is_missing: bool
+) -> None:
     for delay_s in RETRY_DELAYS_S:
         with suppress(RetryableError, Conflict, AlreadyExists):
-            return await _write(client, ref, saved, uids)
+            return await _write(client, ref, saved, uids, is_missing=is_missing)
+        is_missing = False
         await asyncio.sleep(delay_s)
     return await _write(client, ref, saved, uids)
 
 
-async def _write(client: Client, ref: ResourceRef, saved: Manifest, uids: dict[str, str]) -> None:
-    """Restore one object, and add its old and new UID to `uids`."""
+async def _write(
+    client: Client, ref: ResourceRef, saved: Manifest, uids: dict[str, str], *, is_missing: bool = False
+) -> None:
+    """Restore one object, and add its old and new UID to `uids`. `is_missing` saves the request that looks for it."""
     status = _saved_status(ref, saved)
     if saved.get("apiVersion", ref.api_version) != ref.api_version:
         # The source was saved from an older CRD. This cluster can have that CRD too, or a newer one.
         ref = await Discovery(client).find_served_version(ref)
-    obj, was_reset = await _create_or_reset(client, ref, saved, _build_manifest(ref, saved, uids))
+    desired = _build_manifest(ref, saved, uids)
+    if is_missing:
+        obj, was_reset = await client.create(ref, _as_part_of_restore(ref, desired, None)), True
+    else:
+        obj, was_reset = await _create_or_reset(client, ref, saved, desired)
     uids[saved["metadata"]["uid"]] = obj["metadata"]["uid"]
     if not was_reset:
         return
@@ -382,10 +425,9 @@ async def _write(client: Client, ref: ResourceRef, saved: Manifest, uids: dict[s
     elif status:
         patch = {"status": _with_generation(status, obj["metadata"].get("generation", 0))}
         await client.patch_merge(ref, patch, **key, subresource="status")
-    managers = saved["metadata"].get("managedFields", ())
-    if any(each["operation"] == "Apply" for each in managers):
+    if _applied_fields(saved):
         # The writes above took over the changed fields, so server-side apply could no longer change or remove them.
-        await client.patch_merge(ref, {"metadata": {"managedFields": managers}}, **key)
+        await client.patch_merge(ref, {"metadata": {"managedFields": saved["metadata"]["managedFields"]}}, **key)
     if _is_terminating(saved):
         await client.delete(ref, **key)
 

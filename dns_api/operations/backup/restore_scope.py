@@ -164,7 +164,7 @@ def build_preview(
     for ref in (each for each in RESOURCES if each not in _DERIVED):
         for key, saved in sorted(scope.backup[ref].items()):
             current = scope.live[ref].get(key)
-            if current and not (ref in replaced and _differs(current, saved)):
+            if current and not (ref in replaced and differs(current, saved)):
                 continue
             verb = "reset" if current else "create"
             counts[verb] += 1
@@ -182,7 +182,7 @@ def build_preview(
     return Preview(lines, not pruned and not any(counts.values()))
 
 
-def _differs(current: Manifest, saved: Manifest) -> bool:
+def differs(current: Manifest, saved: Manifest) -> bool:
     return _restored_fields(current) != _restored_fields(saved)
 
 

@@ -24,11 +24,12 @@ from controllers.api.group import (
 from controllers.api.include import COPY_PREFIX, overrides
 from controllers.api.reverse import PtrChoice
 from dns_api.operations.change.action import as_one_action, current_action
+from dns_api.operations.change.bulk import MAX_CONCURRENT_WRITES, BulkWriter, write_all
 from dns_api.operations.change.manifests import FIELD_MANAGER as APPLY_MANAGER
 from dns_api.operations.change.rejection import explain_rejection
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import CommandError, StalePlanError
-from dns_api.operations.output.progress import ProgressCallback, counted, ignore_progress
+from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
 from dns_api.operations.read.objects import parse_conditions, parse_meta
 from dns_api.operations.read.store import ObjectStatus, Record, StoredRecordSet, summarize_status
@@ -43,7 +44,7 @@ from lib.zonemodel.records.rdata import canonical_rdata
 
 REPLACEMENT_TIMEOUT_S: Final = 60
 ALIAS_GRACE_S: Final = 15
-MAX_CONCURRENT_WRITES: Final = 16
+DELETED: Final = "record sets deleted"
 ADDRESSES: Final = (RecordType.A, RecordType.AAAA)
 
 
@@ -234,18 +235,15 @@ async def apply_changes(
     """
     changes = split_replacements(changes)
     writes = [each for each in changes if each.new]
-    write = counted(partial(_write, client, manager=manager), "record sets saved", len(writes), on_progress)
     deletions = [each for each in changes if not each.new]
+    write, deleter = partial(_write, client, manager=manager), BulkWriter(DELETED, len(deletions), on_progress)
     with as_one_action():
-        written = await map_concurrently(write, writes, MAX_CONCURRENT_WRITES)
+        written = await write_all(write, writes, "record sets saved", on_progress)
         created = [each.record for each in written if not each.old]
         replaced = {each.fqdn for each in created}
-        await _delete_predecessors(
-            client, [each for each in deletions if each.record.fqdn in replaced], created, manager
-        )
-        others = [each for each in deletions if each.record.fqdn not in replaced]
-        delete = counted(partial(_write, client, manager=manager), "record sets deleted", len(others), on_progress)
-        await map_concurrently(delete, others, MAX_CONCURRENT_WRITES)
+        predecessors = [each for each in deletions if each.record.fqdn in replaced]
+        await _delete_predecessors(client, deleter, predecessors, created, manager)
+        await deleter.write(write, [each for each in deletions if each.record.fqdn not in replaced])
     return written + deletions
 
 
@@ -259,7 +257,7 @@ async def check_changes(client: Client, changes: Sequence[Change], manager: str 
 
 
 async def _delete_predecessors(
-    client: Client, deletions: Sequence[Change], created: Sequence[Record], manager: str | None
+    client: Client, deleter: BulkWriter, deletions: Sequence[Change], created: Sequence[Record], manager: str | None
 ) -> None:
     """Make the `deletions`, after waiting until the `created` RecordSets at the same names are ready to replace them.
 
@@ -268,18 +266,22 @@ async def _delete_predecessors(
     """
     vacated = {each.record.fqdn for each in deletions}
     waiting = [each for each in created if each.fqdn in vacated]
+    freed: set[str] = set()
+
+    async def delete(deletion: Change) -> None:
+        await _write(client, deletion, manager)
+        freed.add(deletion.record.fqdn)
+
     try:
         manifests = [each.manifest for each in waiting]
         if unmet := await wait_for(client, RECORD_SETS, manifests, _can_take_over, REPLACEMENT_TIMEOUT_S):
             raise CommandError(f"the existing records are kept because of {unmet[0]}")
-        for deletion in deletions:
-            await _write(client, deletion, manager)
-            waiting = [each for each in waiting if each.fqdn != deletion.record.fqdn]
+        await deleter.write(delete, deletions)
     except (CommandError, KubeError):
         # Delete the new RecordSets whose predecessors still exist. Otherwise, such a RecordSet would take over the name
         # unexpectedly, whenever someone deletes the old records.
-        for record in waiting:
-            await _write(client, Change(record, None))
+        successors = [Change(each, None) for each in waiting if each.fqdn not in freed]
+        await write_all(partial(_write, client), successors, DELETED, ignore_progress)
         raise
 
 
@@ -339,13 +341,22 @@ async def wait_for_changes(
         )
         return replace(is_served(obj), terminal=False) if waiting else is_served(obj)
 
+    written = [each.new.manifest for each in changes if each.new]
     unserved = await wait_for(
-        client, RECORD_SETS, [each.new.manifest for each in changes if each.new], check, timeout_s, on_progress
+        client, RECORD_SETS, written, check, timeout_s, partial(on_progress, "record sets served")
     )
     # Give the aliases whose target did not resolve a short extra wait, because the target may have been created by the
     # same changes. If not, the target probably does not exist, and the full timeout would not help.
     unserved += await wait_for(client, RECORD_SETS, unresolved, is_served, min(timeout_s, ALIAS_GRACE_S))
-    return unserved or await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
+    return unserved or await wait_until_deleted(client, deleted, timeout_s, on_progress)
+
+
+async def wait_until_deleted(
+    client: Client, record_sets: Sequence[Manifest], timeout_s: float, on_progress: ProgressCallback
+) -> list[str]:
+    """Wait until deleted RecordSets are gone. Returns a message for each that is not."""
+    on_count = partial(on_progress, "record sets removed")
+    return await wait_for(client, RECORD_SETS, record_sets, DeletionGoal().evaluate, timeout_s, on_count)
 
 
 def _is_unresolved_alias(obj: Manifest) -> bool:

@@ -23,6 +23,7 @@ from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import as_wait, wait_for_all, wait_unless_blocked
 from dns_api.operations.output.errors import StalePlanError
 from dns_api.operations.output.notices import warn
+from dns_api.operations.output.progress import ignore_progress
 from dns_api.operations.read.conditions import WaitState
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import ObjectStatus, Record, find_owner, short_name
@@ -91,13 +92,19 @@ class WriteRecords(Step):
             # with a record that is still being deleted, and that conflict must not end the wait.
             created_or_deleted = [each for each in written if not each.old or not each.new]
             await wait_for_changes(client, created_or_deleted, REPLACEMENT_TIMEOUT_S)
-            written += await apply_changes(client, late, self.manager)
-        return partial(self._wait, client, written)
+            written += await apply_changes(client, late, self.manager, on_progress=context.on_progress)
+        return partial(self._wait, context, written)
 
-    async def _wait(self, client: Client, written: Sequence[Change], timeout_s: float) -> None:
+    async def _wait(self, context: WriteContext, written: Sequence[Change], timeout_s: float) -> None:
+        client = context.client
+        # The waits of several zones run side by side, so their counts would alternate.
+        on_progress = context.on_progress if len(self.edits) == 1 else ignore_progress
+
         async def wait_for_zone(zone: StoredZone) -> None:
             own = [each for each in written if each.record.zone_key == zone.key]
-            await wait_unless_blocked(client, zone, own, timeout_s, discard=self.discards_rejected)
+            await wait_unless_blocked(
+                client, zone, own, timeout_s, discard=self.discards_rejected, on_progress=on_progress
+            )
 
         await wait_for_all([partial(wait_for_zone, each.zone) for each in self.edits])
         # Only the manager knows which addresses health checks may contact. So read these warnings from the status of

@@ -9,8 +9,9 @@ from typing import Final, TypeVar
 
 from controllers.api.group import ZONES
 from controllers.api.zone import BlockCause
+from dns_api.operations.change.bulk import MAX_CONCURRENT_WRITES
 from dns_api.operations.change.proposal import Wait
-from dns_api.operations.change.records import MAX_CONCURRENT_WRITES, Change, discard_rejected, wait_for_changes
+from dns_api.operations.change.records import Change, discard_rejected, wait_for_changes
 from dns_api.operations.output.errors import CommandError, NotInEffectError, RefusedError, UnconfirmedError
 from dns_api.operations.output.notices import inform
 from dns_api.operations.output.progress import ProgressCallback, ignore_progress

@@ -18,17 +18,16 @@ from controllers.api.release import AdoptionOutcome, read_adoption_outcome
 from controllers.api.traits import traits_of
 from controllers.api.zone_history import Content
 from controllers.api.zone_unit import ZoneUnitSpec
+from dns_api.operations.change.bulk import MAX_CONCURRENT_WRITES, write_all
 from dns_api.operations.change.diff import Row, Section
 from dns_api.operations.change.proposal import Effect, Step, Wait, WriteContext
-from dns_api.operations.change.records import MAX_CONCURRENT_WRITES, Change, announce_deletion, is_served
+from dns_api.operations.change.records import Change, announce_deletion, is_served, wait_until_deleted
 from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import as_wait
 from dns_api.operations.history.reading import History
 from dns_api.operations.history.targets import Target
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.ordering import name_order
-from dns_api.operations.output.progress import counted
-from dns_api.operations.read.conditions import DeletionGoal
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import Record, list_units
 from dns_api.operations.read.waiting import wait_for
@@ -153,15 +152,12 @@ class ReleaseRecords(Step):
             client, RECORD_SETS, [each.manifest for each in restored], is_served, context.timeout_s
         ):
             raise CommandError(f"nothing was released, because {unserved[0]}", "try again when that is solved")
-        marked = await map_concurrently(
-            partial(_ask_to_keep, client), [*self.unchanged, *restored], MAX_CONCURRENT_WRITES
-        )
+        released, on_progress = [*self.unchanged, *restored], context.on_progress
+        marked = await write_all(partial(_ask_to_keep, client), released, "record sets marked", on_progress)
         await self._wait_for_acknowledgement(client, {each.key for each in marked})
-        delete = counted(partial(self._delete, client), "record sets released", len(marked), context.on_progress)
-        await map_concurrently(delete, marked, MAX_CONCURRENT_WRITES)
-        return as_wait(
-            partial(wait_for, client, RECORD_SETS, [each.manifest for each in marked], DeletionGoal().evaluate)
-        )
+        await write_all(partial(self._delete, client), marked, "record sets released", on_progress)
+        manifests = [each.manifest for each in marked]
+        return as_wait(partial(wait_until_deleted, client, manifests, on_progress=on_progress))
 
     async def _wait_for_acknowledgement(self, client: Client, keys: set[ObjectKey]) -> None:
         """Wait until the ZoneUnit says that the records will stay. An older manager or CRD would delete them."""

@@ -71,7 +71,10 @@ class StageRecords(ImportRecords):
         return ()  # A prediction would be about the secondary zone.
 
     async def write(self, context: WriteContext) -> None:
-        written = [each.record for each in await apply_changes(context.client, self.records.changes, FIELD_MANAGER)]
+        stored = await apply_changes(
+            context.client, self.records.changes, FIELD_MANAGER, on_progress=context.on_progress
+        )
+        written = [each.record for each in stored]
         record_sets = [each.manifest for each in (*written, *self.records.unchanged)]
         if problems := await wait_for(context.client, RECORD_SETS, record_sets, _is_staged, context.timeout_s):
             raise wait_error(problems)

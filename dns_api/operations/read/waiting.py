@@ -8,7 +8,6 @@ from contextlib import aclosing, suppress
 from dataclasses import replace
 
 from controllers.api.group import RECORD_SETS
-from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.conditions import WaitState
 from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.selection import in_zones
@@ -31,9 +30,12 @@ async def wait_for(
     objects: Sequence[Manifest],
     check: Callable[[Manifest | None], WaitState],
     timeout_s: float,
-    on_progress: ProgressCallback = ignore_progress,
+    on_count: Callable[[int, int], None] = lambda done, total: None,
 ) -> list[str]:
-    """Wait for stored objects to pass `check`, and return a message for each one that does not."""
+    """Wait for stored objects to pass `check`, and return a message for each one that does not.
+
+    `on_count` receives the number of objects whose wait has ended, and the number of all.
+    """
     uids = {ObjectKey.parse(each): each["metadata"]["uid"] for each in objects}
     states = dict.fromkeys(uids, WaitState(False, "not seen yet"))
 
@@ -60,7 +62,7 @@ async def wait_for(
                         keys.remove(key)
                         pending.remove(key)
                 changed.clear()
-                on_progress("record sets served", len(uids) - len(pending), len(uids))
+                on_count(len(uids) - len(pending), len(uids))
                 if not keys:
                     return
 

@@ -15,14 +15,16 @@ from controllers.api.provider import parse_provider
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.traits import traits_of
 from controllers.api.zone_class import ZoneClass
+from dns_api.operations.change.bulk import write_all
 from dns_api.operations.change.checks import describe_override
 from dns_api.operations.change.diff import Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Fate, Proposal, Step, Wait, WriteContext
-from dns_api.operations.change.records import Change, apply_changes
+from dns_api.operations.change.records import Change, apply_changes, wait_until_deleted
 from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.revocation import Revocation
 from dns_api.operations.change.waiting import as_wait
 from dns_api.operations.output.errors import CommandError
+from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.conditions import DeletionGoal, WaitState
 from dns_api.operations.read.credentials import Credential, find_missing_zones, list_credentials, list_parts, read_key
 from dns_api.operations.read.glue import read_zone_class, retains_records
@@ -172,7 +174,7 @@ class Deletion(Step):
         return ()
 
     async def write(self, context: WriteContext) -> Wait:
-        await delete_zone(context.client, self, context.timeout_s)
+        await delete_zone(context.client, self, context.timeout_s, context.on_progress)
         return as_wait(partial(finish_deletion, context.client, self.zone))
 
 
@@ -340,7 +342,12 @@ async def release_zone(client: Client, zone: StoredZone, timeout_s: float) -> No
         raise CommandError(f"the zone is not released yet; repeat the command\n  {problems[0]}")
 
 
-async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = RELEASE_TIMEOUT_S) -> None:
+async def delete_zone(
+    client: Client,
+    deletion: Deletion,
+    timeout_s: float = RELEASE_TIMEOUT_S,
+    on_progress: ProgressCallback = ignore_progress,
+) -> None:
     """Delete the Zone before its records, because the change guard would otherwise block them."""
     zone = deletion.zone
     if deletion.leaves_delegation:  # The user has confirmed the warning.
@@ -360,8 +367,7 @@ async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = REL
         # A timeout does no harm if the manager is down, because the next manager lists both kinds first.
         if deletion.has_other_views or any(each.is_rejected for each in deletion.records):
             await wait_for(client, ZONES, [zone.manifest], _has_manager_seen_deletion, timeout_s)
-    for each in deletion.own_records:
-        await apply_changes(client, [Change(each, None)])
+    await apply_changes(client, [Change(each, None) for each in deletion.own_records], on_progress=on_progress)
     # A tenant can label a record as part of a delegation. The manager would never delete it, and the Zone would stay.
     delegations = [each for each in deletion.records if each.is_for_child_zone and not deletion.keeps_records]
     # A released Zone can be gone before the manager has deleted the RecordSets of sources. It then leaves them waiting.
@@ -369,12 +375,16 @@ async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = REL
     has_parent = zone.condition(AdvisoryType.DELEGATED) is not None
     if has_parent and not deletion.keeps_records:
         generated = []  # They must stay until the manager has published their names in the parent.
-    for each in (*delegations, *generated):
-        with suppress(Conflict, Forbidden, NotFound):
-            await client.delete(RECORD_SETS, **each.key._asdict(), uid=each.meta.uid or None)
+    leftovers = [*delegations, *generated]
+    await write_all(partial(_delete_if_allowed, client), leftovers, "generated record sets deleted", on_progress)
     if deletion.keeps_records:  # The Zone is gone already, so waiting for it would not cover them.
         deleted = [each.manifest for each in deletion.own_records]
-        await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
+        await wait_until_deleted(client, deleted, timeout_s, on_progress)
+
+
+async def _delete_if_allowed(client: Client, record: Record) -> None:
+    with suppress(Conflict, Forbidden, NotFound):
+        await client.delete(RECORD_SETS, **record.key._asdict(), uid=record.meta.uid or None)
 
 
 def _has_manager_seen_deletion(zone: Manifest | None) -> WaitState:

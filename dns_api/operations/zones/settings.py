@@ -186,7 +186,9 @@ class EditClass(Step):
 
     async def write(self, context: WriteContext) -> Wait:
         zone_class = await _write_class(context.client, self, dry_run=False)
-        written = await apply_changes(context.client, self.record_changes, FIELD_MANAGER)
+        written = await apply_changes(
+            context.client, self.record_changes, FIELD_MANAGER, on_progress=context.on_progress
+        )
         return as_wait(partial(self._wait, context.client, zone_class, written))
 
     async def _wait(

@@ -77,7 +77,8 @@ class TakeRecords(Step):
         client, timeout_s = context.client, context.timeout_s
         child = await fetch_zone(client, self.child.key)
         fallbacks = [each for each in self.copies if each.record.is_fallback]
-        await apply_changes(client, [each for each in self.copies if not each.record.is_fallback], FIELD_MANAGER)
+        others = [each for each in self.copies if not each.record.is_fallback]
+        await apply_changes(client, others, FIELD_MANAGER, on_progress=context.on_progress)
         # Some copies may be from an interrupted command.
         moved = {str(each.record) for each in (*self.copies, *self.deletions)}
         copies = [Change(None, each) for each in await _read(client, child) if str(each) in moved]

@@ -23,9 +23,10 @@ from controllers.api.group import (
     ZONES,
 )
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
+from dns_api.operations.change.bulk import write_all
 from dns_api.operations.change.diff import Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
-from dns_api.operations.change.records import MAX_CONCURRENT_WRITES, Change, is_served, wait_for_changes
+from dns_api.operations.change.records import Change, is_served, wait_for_changes
 from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import unless_blocked, wait_error
 from dns_api.operations.output.errors import CommandError
@@ -36,7 +37,6 @@ from dns_api.operations.read.reader import fetch_zone
 from dns_api.operations.read.store import Record, list_records, short_name
 from dns_api.operations.read.waiting import wait_for
 from dns_api.operations.zones.removed_records import RemovedRecords, find_removed_records
-from lib.base.ratelimit import map_concurrently
 from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid, KubeError, NotFound, ResourceNotServed
@@ -130,7 +130,7 @@ class CancelDeletion(Step):
         return [each for each in records if each.key not in self.unpublished]
 
     async def write(self, context: WriteContext) -> Wait:
-        client, creation = context.client, _Creation(context.client)
+        client, creation = context.client, _Creation(context)
         histories = await _read_histories(client, self.zone.key)
         # These come first, because their only copy disappears with the terminating Zone.
         await creation.create(self._published(self.gone))
@@ -242,13 +242,13 @@ async def _create_with_history(client: Client, manifest: Manifest, histories: Se
 class _Creation:
     """Creates RecordSets, and collects the results and a message for each one that the API server refuses."""
 
-    def __init__(self, client: Client) -> None:
-        self._client = client
+    def __init__(self, context: WriteContext) -> None:
+        self._client, self._on_progress = context.client, context.on_progress
         self.created: list[Change] = []
         self.failures: list[str] = []
 
     async def create(self, records: Sequence[Record]) -> None:
-        await map_concurrently(self._create_one, records, MAX_CONCURRENT_WRITES)
+        await write_all(self._create_one, records, "record sets restored", self._on_progress)
 
     async def _create_one(self, record: Record) -> None:
         try:
