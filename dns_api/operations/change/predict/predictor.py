@@ -64,6 +64,8 @@ def _gives_records_to_public_zone(proposal: Proposal, written: Sequence[StoredZo
     """Return whether a proposal edits the records of a public Zone, or declares an existing Zone to be public."""
     public = {each.key for each in written if publishes_to_internet(each)}
     for effect in proposal.effects:
+        if effect.fate in (Fate.DELETED, Fate.RELEASED):
+            continue
         if effect.changes and publishes_to_internet(effect.zone):
             return True
         if effect.zone.key in public and not _is_certainly_public(effect.zone):

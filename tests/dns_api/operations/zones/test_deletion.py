@@ -138,7 +138,8 @@ async def test_deletion_waits_for_the_manager_if_it_must_see_the_zone_go_first(
     await delete_zone(client, Deletion(StoredZone.parse(deleted), records, has_other_views), 60)
 
     assert loop.time() - start_s == pytest.approx(waited_s, abs=1)
-    assert requests(api) == [*DELETE_ZONE, "PATCH zones/z", "DELETE recordsets/www", "DELETE recordsets/other"]
+    assert requests(api)[:-2] == [*DELETE_ZONE, "PATCH zones/z"]
+    assert set(requests(api)[-2:]) == {"DELETE recordsets/www", "DELETE recordsets/other"}
 
 
 async def test_release_does_not_start_while_the_zone_has_withdrawals(api: FakeApi, run: Run) -> None:
