@@ -177,7 +177,6 @@ def _powerdns(cache_ttl_s: int) -> Command:
     def command(directory: Path, zone: Path, port: int) -> Sequence[str]:
         (directory / "zones.conf").write_text(f'zone "{ORIGIN}" {{ type master; file "{zone}"; }};\n')
         options = {
-            "config-dir": directory,
             "socket-dir": directory,
             "launch": "bind",
             "bind-config": directory / "zones.conf",
@@ -188,7 +187,14 @@ def _powerdns(cache_ttl_s: int) -> Command:
             "loglevel": 0,
             "cache-ttl": cache_ttl_s,
         }
-        return ("pdns_server", "--daemon=no", "--guardian=no", *(f"--{key}={value}" for key, value in options.items()))
+        is_signed = "RRSIG" in zone.read_text(encoding="ascii")
+        if is_signed:  # Without this database, PowerDNS ignores the signatures in the zone file.
+            options["bind-dnssec-db"] = directory / "dnssec.db"
+        (directory / "pdns.conf").write_text("".join(f"{key}={value}\n" for key, value in options.items()))
+        if is_signed:
+            for arguments in (("create-bind-db", str(directory / "dnssec.db")), ("set-presigned", ORIGIN)):
+                subprocess.run(("pdnsutil", f"--config-dir={directory}", *arguments), check=True, capture_output=True)
+        return ("pdns_server", "--daemon=no", "--guardian=no", f"--config-dir={directory}")
 
     return command
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from lib.zonemodel import rdtype
@@ -17,13 +17,12 @@ from server.protocol.wire import (
     opcode,
     read_meta_records,
     read_question,
-    section_count,
 )
 
 _TRANSFER_TYPES: Final = frozenset({rdtype.AXFR, rdtype.IXFR})
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)  # Not frozen, which would slow down every query.
 class Query:
     """A parsed query, which may be malformed.
 
@@ -40,6 +39,10 @@ class Query:
     padded: bool = False
     tsig_offset: int | None = None
     malformed: bool = False
+    opcode: int = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.opcode = opcode(self.packet)
 
     @property
     def request_options(self) -> bytes:
@@ -51,21 +54,21 @@ class Query:
         """Whether this is a transfer request, a NOTIFY or a TSIG-signed query."""
         if self.malformed or self.question is None:
             return False
-        is_transfer_or_notify = opcode(self.packet) == NOTIFY or self.question.qtype in _TRANSFER_TYPES
+        is_transfer_or_notify = self.opcode == NOTIFY or self.question.qtype in _TRANSFER_TYPES
         return is_transfer_or_notify or self.tsig_offset is not None
 
 
 def parse_query(packet: bytes, client: str, transport: Transport, option_handler: OptionHandler) -> Query:
     """Parse a packet that has a complete header. Errors set `malformed` instead of raising."""
     question, edns, options, padded, tsig_offset = None, None, b"", False, None
-    questions = section_count(packet, 0)
+    questions = packet[4] << 8 | packet[5]
     try:
         if questions == 1:
             question = read_question(packet)
         if questions <= 1:
             records = read_meta_records(packet, HEADER_BYTES if question is None else question.end)
             edns, tsig_offset = records.edns, records.tsig_offset
-        if edns is not None and edns.version == 0:
+        if edns is not None and edns.version == 0 and edns.options:
             options, padded = option_handler.process(edns.options, client, transport)
     except (MalformedQueryError, ValueError):
         return Query(packet, client, transport, question, edns, malformed=True)

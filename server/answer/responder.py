@@ -1,15 +1,19 @@
-"""The complete query handler in Python. It is the slow path of the native data plane, and its reference."""
+"""The complete query handler in Python. It is the slow path of the native data plane, and its reference.
+
+`Responder.respond` first looks in the cache of `cache.py`. Any other query is parsed, validated, looked up with
+`server.zone.lookup` and encoded. That is the only code that decides what a response contains.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from functools import partial
 from typing import Final, Protocol
 
 from lib.zonemodel import rdtype
 from lib.zonemodel.name import WireName
 from lib.zonemodel.rrset import RRset
+from server.answer.cache import MAX_CACHE_BYTES, ResponseCache
 from server.answer.chaos import CLASS_CHAOS, ChaosConfig
 from server.answer.forward import UpdateForwarder
 from server.answer.query import Query, parse_query
@@ -31,7 +35,17 @@ from server.answer.response import (
     rotate_addresses,
 )
 from server.protocol.edns import OptionHandler, has_cookie, padding_for
-from server.protocol.wire import HEADER_BYTES, NOTIFY, QUERY, UPDATE, DeferredReply, Question, Reply, Transport, opcode
+from server.protocol.wire import (
+    HEADER_BYTES,
+    NOTIFY,
+    OPCODE_MASK,
+    QUERY,
+    UPDATE,
+    DeferredReply,
+    Question,
+    Reply,
+    Transport,
+)
 from server.zone.catalog import Catalog
 from server.zone.dnssec import DnssecProofs
 from server.zone.encode import TRUNCATED, Answer, encode_headers, encode_reply
@@ -68,6 +82,7 @@ class AnswerPolicy:
     rotate_addresses: bool = False
     follow_cnames: bool = True
     forwarder: UpdateForwarder | None = None
+    cache_bytes: int = MAX_CACHE_BYTES
 
 
 CLASS_IN: Final = 1
@@ -75,6 +90,14 @@ CLASS_IN: Final = 1
 
 _MAX_INLINE_OCTETS: Final = 4096
 """Larger TCP answers can take a thousand lookups, so they are computed in a thread."""
+
+_OPT_BYTES: Final = 11
+"""The size of an OPT record without options."""
+_ROOT_TO_RECORDS_BYTES: Final = 5
+"""The size of the root label of a QNAME, the QTYPE and the QCLASS."""
+_ROOT_TO_OPTIONS_BYTES: Final = _ROOT_TO_RECORDS_BYTES + _OPT_BYTES
+_KEY_PREFIXES: Final = tuple(bytes((each,)) for each in Transport)
+_COUNTERS: Final = {int.from_bytes(qtype): index for qtype, index in rdtype.QTYPE_INDEX.items()}
 
 _NOERROR: Final = ErrorResponse(Rcode.NOERROR)
 
@@ -85,14 +108,47 @@ class Responder:
     def __init__(self, catalog: Catalog, policy: AnswerPolicy) -> None:
         self._catalog = catalog
         self._policy = policy
+        self._cache = ResponseCache(policy.cache_bytes)
+        self._generation = catalog.generation
 
-    def respond(self, packet: bytes, client: str, transport: Transport) -> Reply:
-        """Return the reply, or None if the packet is not a query (RFC 1035 section 4.1.1)."""
+    def respond(self, packet: bytes, client: str, transport: Transport = Transport.UDP) -> Reply:
+        """Return the reply to a packet from the IP address `client`, or None to drop the packet.
+
+        The cache key is the whole query, except for its ID, the letter case of its name and the data of its OPT record.
+        Only valid queries are stored, so a query with a known key is valid up to that data.
+        """
+        name_end = packet.find(0, HEADER_BYTES)
+        name, options_start = packet[HEADER_BYTES:name_end], name_end + _ROOT_TO_OPTIONS_BYTES
+        key = b"".join((_KEY_PREFIXES[transport], packet[2:HEADER_BYTES], name.lower(), packet[name_end:options_start]))
+        if self._generation != self._catalog.generation:
+            # A change in one zone can affect the answers of others: through a CNAME, a DS record or a new zone cut.
+            self._generation = self._catalog.generation
+            self._cache.clear()
+        entry = self._cache.recent.get(key) or self._cache.revive(key)
+        if entry is None:
+            return self._respond_anew(packet, client, transport, key)
+        query_bytes, header, records, options_bytes, counts, counter = entry
+        options, padded = b"", False
+        if query_bytes > options_start:
+            try:
+                options, padded = self._policy.options.process(packet[options_start:], client, transport)
+            except ValueError:
+                return self._respond_anew(packet, client, transport, key)
+        # The size of the response's options can decide which records fit.
+        if len(packet) != query_bytes or len(options) != options_bytes:
+            return self._respond_anew(packet, client, transport, key)
+        counts[counter] += 1
+        reply = b"".join((packet[:2], header, name, records, options))
+        if padded or self._policy.rotate_addresses:
+            return self._finish(reply, name_end + _ROOT_TO_RECORDS_BYTES, _OPT_BYTES + options_bytes, padded)
+        return reply
+
+    def _respond_anew(self, packet: bytes, client: str, transport: Transport, key: bytes) -> Reply:
         if len(packet) < HEADER_BYTES or packet[2] & 0x80:
-            return None
+            return None  # It is not a query (RFC 1035 section 4.1.1).
         query = parse_query(packet, client, transport, self._policy.options)
         forwarder = self._policy.forwarder
-        if forwarder and (opcode(packet) == UPDATE or (opcode(packet) == QUERY and forwarder.has_unknown_key(query))):
+        if forwarder and (query.opcode == UPDATE or (query.opcode == QUERY and forwarder.has_unknown_key(query))):
             return self._forward(forwarder, query)
         if self._policy.delegate is not None and query.needs_delegate:
             reply = self._policy.delegate.handle(query)
@@ -105,7 +161,7 @@ class Responder:
             return self._reject(query, query.question, error)
         if query.question.qclass == CLASS_CHAOS:
             return self._answer_chaos(query, query.question)
-        return self._answer(query, query.question)
+        return self._answer(query, query.question, key)
 
     def slip(self, packet: bytes, client: str) -> bytes | None:
         """Build the short response for a rate-limited query, or return None if the query is invalid.
@@ -114,7 +170,7 @@ class Responder:
         retrying over TCP.
         """
         query = parse_query(packet, client, Transport.UDP, self._policy.options)
-        if query.malformed or query.question is None or opcode(packet) != QUERY:
+        if query.malformed or query.question is None or query.opcode != QUERY:
             return None
         if has_cookie(query.request_options):
             return self._reject(query, query.question, BADCOOKIE)
@@ -135,26 +191,33 @@ class Responder:
             return self._reject(query, question, FORMERR)
         return forwarder.forward(query, self._reject(query, question, NOT_READY), self._limit_bytes(query))
 
-    def _answer(self, query: Query, question: Question) -> Reply:
-        apex = self._catalog.find(question.name, question.qtype)
-        self._catalog.count_query(apex, question.qtype)
+    def _answer(self, query: Query, question: Question, key: bytes) -> Reply:
+        catalog = self._catalog
+        apex = catalog.find(question.name, question.qtype)
+        counts = catalog.out_of_zone_counts if apex is None else catalog.query_counts[apex]
+        counter = _COUNTERS.get(question.qtype, rdtype.OTHER_QTYPE_INDEX)
+        counts[counter] += 1
         if apex is None:
-            reply = self._reject(query, question, NOT_AUTHORITATIVE if self._catalog.complete else NOT_READY)
-            if self._policy.forwarder and question.qtype == rdtype.SOA and self._catalog.complete:
+            reply = self._reject(query, question, NOT_AUTHORITATIVE if catalog.complete else NOT_READY)
+            if self._policy.forwarder and question.qtype == rdtype.SOA and catalog.complete:
                 return self._policy.forwarder.forward(query, reply, self._limit_bytes(query))  # It may be a cloud zone.
             return reply
-        zone = self._catalog.zones.get(apex)
+        zone = catalog.zones.get(apex)
         if zone is None:
             return self._reject(query, question, NOT_READY)
         max_octets = self._limit_bytes(query)
-        compute = partial(self._compute_answer, query, question, zone)
-        if query.transport:
-            answer = compute(_MAX_INLINE_OCTETS)
-            if len(answer.body) > _MAX_INLINE_OCTETS:
-                return DeferredReply(lambda: self._build_reply(query, question, compute(max_octets)))
-        else:
-            answer = compute(max_octets)
-        return self._build_reply(query, question, answer)
+        answer = self._compute_answer(query, question, zone, _MAX_INLINE_OCTETS if query.transport else max_octets)
+        if query.transport and len(answer.body) > _MAX_INLINE_OCTETS:
+            return DeferredReply(
+                lambda: self._build_reply(query, question, self._compute_answer(query, question, zone, max_octets))
+            )
+        opt = self._encode_opt(query)
+        reply = self._assemble(query, question, answer, opt, max_octets)
+        if not answer.is_drawn and _has_complete_key(query, question):
+            options_bytes = len(query.response_options)
+            records = reply[question.end - _ROOT_TO_RECORDS_BYTES : len(reply) - options_bytes]
+            self._cache.put(key, (len(query.packet), reply[2:HEADER_BYTES], records, options_bytes, counts, counter))
+        return self._finish(reply, question.end, len(opt), query.padded)
 
     def _compute_answer(self, query: Query, question: Question, zone: Zone, max_octets: int) -> Answer:
         """Compute the answer, stopping early once it exceeds `max_octets`."""
@@ -185,10 +248,8 @@ class Responder:
         self, query: Query, zone: Zone, name: WireName, qtype: int, max_octets: int, visited: Sequence[WireName] = ()
     ) -> LookupResult:
         """Return one zone's part of the answer, with its signatures and proofs if the query asks for them."""
-        index, find = zone.index, self._catalog.find
-        reply = resolve(
-            index, name, qtype, lambda *target: find(*target) != index.origin, max_octets, zone.weights, visited
-        )
+        index = zone.index
+        reply = resolve(index, name, qtype, self._catalog.find, max_octets, zone.weights, visited)
         if qtype == rdtype.ANY and reply.final_rrsets and not query.transport:
             chosen = min(reply.final_rrsets.values(), key=_any_sort_key)  # One RRset is enough (RFC 8482 section 4.1).
             reply.answer = [rrset for rrset in reply.answer if rrset.rdtype == chosen.rdtype]
@@ -206,37 +267,55 @@ class Responder:
         return self._build_reply(query, question, answer)
 
     def _reject(self, query: Query, question: Question, error: ErrorResponse) -> bytes:
-        return self._build_reply(query, question, error.to_answer(opcode(query.packet)), error)
+        return self._build_reply(query, question, error.to_answer(query.opcode), error)
 
     def _reply_without_question(self, query: Query, error: ErrorResponse) -> bytes:
         """Build a response with only a header and OPT. A cookie-only query gets NOERROR (RFC 7873 section 5.4)."""
-        packet, edns = query.packet, query.edns
-        opt = b""
-        if edns is not None and not query.malformed:
-            opt = encode_opt(self._policy.payload_bytes, dnssec_ok=edns.dnssec_ok, options=query.response_options)
-            if opcode(packet) == QUERY and has_cookie(query.request_options):
-                error = _NOERROR
-        flags = bytes((0x80 | packet[2] & 0x78 | _recursion_desired(packet), error.rcode & 0xF))
+        packet = query.packet
+        opt = b"" if query.malformed else self._encode_opt(query)
+        if opt and query.opcode == QUERY and has_cookie(query.request_options):
+            error = _NOERROR
+        flags = bytes((0x80 | packet[2] & OPCODE_MASK | _recursion_desired(packet), error.rcode & 0xF))
         return packet[:2] + flags + bytes(7) + bytes((bool(opt),)) + error.extend_opt(opt)
 
     def _build_reply(
         self, query: Query, question: Question, answer: Answer, error: ErrorResponse | None = None
     ) -> bytes:
-        variant, limit_bytes = _recursion_desired(query.packet), self._limit_bytes(query)
-        opt = b""
-        if query.edns is not None:
-            variant |= EDNS
-            opt = encode_opt(self._policy.payload_bytes, dnssec_ok=query.edns.dnssec_ok, options=query.response_options)
+        opt = self._encode_opt(query)
         if error is not None:
             opt = error.extend_opt(opt)
-        reply = build_response(query.packet, question.end, answer, variant, opt, limit_bytes)
+        reply = self._assemble(query, question, answer, opt, self._limit_bytes(query))
+        return self._finish(reply, question.end, len(opt), query.padded)
+
+    def _encode_opt(self, query: Query) -> bytes:
+        """Return the OPT record of the response, which is empty for a query without EDNS."""
+        if query.edns is None:
+            return b""
+        return encode_opt(self._policy.payload_bytes, dnssec_ok=query.edns.dnssec_ok, options=query.response_options)
+
+    @staticmethod
+    def _assemble(query: Query, question: Question, answer: Answer, opt: bytes, limit_bytes: int) -> bytes:
+        variant = _recursion_desired(query.packet) | (EDNS if opt else 0)
+        return build_response(query.packet, question.end, answer, variant, opt, limit_bytes)
+
+    def _finish(self, reply: bytes, question_end: int, opt_bytes: int, padded: bool) -> bytes:
+        """Apply the steps whose result the cache cannot keep, because they depend on the ID and on the options."""
         if self._policy.rotate_addresses:
-            reply = rotate_addresses(reply, question.end)
-        return _add_padding(reply, len(opt)) if opt and query.padded else reply
+            reply = rotate_addresses(reply, question_end)
+        return _add_padding(reply, opt_bytes) if padded else reply
 
     def _limit_bytes(self, query: Query) -> int:
         payload_bytes = None if query.edns is None else query.edns.payload_bytes
         return max_response_bytes(payload_bytes, self._policy.payload_bytes, over_tcp=bool(query.transport))
+
+
+def _has_complete_key(query: Query, question: Question) -> bool:
+    """Return whether the cache key covers all of the query that the records in the response depend on.
+
+    It does not if a label contains a zero byte, where the key ends too early, or if the query has a record besides OPT.
+    """
+    records_bytes = 0 if query.edns is None else _OPT_BYTES + len(query.edns.options)
+    return len(query.packet) == question.end + records_bytes and question.name.count(0) == 1
 
 
 def _add_padding(reply: bytes, opt_bytes: int) -> bytes:
@@ -251,9 +330,9 @@ def _add_padding(reply: bytes, opt_bytes: int) -> bytes:
 
 def _validate_query(query: Query) -> ErrorResponse | None:
     """Return the first error in a query. The opcode is checked first because it determines the body format."""
-    if opcode(query.packet) == NOTIFY:
+    if query.opcode == NOTIFY:
         return FORMERR if query.question is None else PROHIBITED
-    if opcode(query.packet) != QUERY:
+    if query.opcode != QUERY:
         return NOTIMP
     if query.malformed or query.question is None:  # Exactly one question is required (RFC 9619).
         return FORMERR
@@ -283,7 +362,7 @@ META_TYPES: Final = tuple(_ERRORS_BY_QTYPE)
 
 def _recursion_desired(packet: bytes) -> int:
     """Return the RD bit to echo. It is defined only for opcode QUERY (RFC 8906 section 8.1.4)."""
-    return packet[2] & RD if opcode(packet) == QUERY else 0
+    return 0 if packet[2] & OPCODE_MASK else packet[2] & RD
 
 
 def _any_sort_key(rrset: RRset) -> tuple[bool, bool, int, int]:

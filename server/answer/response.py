@@ -6,10 +6,12 @@ An oversized response first loses optional RRsets. If it still does not fit, it 
 
 from __future__ import annotations
 
+import struct
 from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final
 
+from lib.zonemodel import rdtype
 from lib.zonemodel.name import MAX_LABEL_OCTETS
 from server.protocol.edns import EdeCode
 from server.zone.encode import TRUNCATED, Answer, HeaderVariants, encode_headers
@@ -17,6 +19,7 @@ from server.zone.encode import TRUNCATED, Answer, HeaderVariants, encode_headers
 _EXTENDED_RCODE_OFFSET: Final = 5
 _RDLENGTH_OFFSET: Final = 9
 _OPTIONS_OFFSET: Final = 11
+_OPT_HEAD: Final = struct.Struct("!xHHBxHH")
 
 
 class Rcode(IntEnum):
@@ -77,9 +80,7 @@ _NAME_START: Final = 12
 
 def encode_opt(payload_bytes: int, *, dnssec_ok: bool = False, extended_rcode: int = 0, options: bytes = b"") -> bytes:
     """Encode an EDNS version 0 OPT record (RFC 6891 section 6.1.2)."""
-    ttl = bytes((extended_rcode, 0)) + (b"\x80\x00" if dnssec_ok else b"\x00\x00")
-    head = b"\x00" + (41).to_bytes(2, "big") + payload_bytes.to_bytes(2, "big") + ttl
-    return head + len(options).to_bytes(2, "big") + options
+    return _OPT_HEAD.pack(rdtype.OPT, payload_bytes, extended_rcode, dnssec_ok << 15, len(options)) + options
 
 
 def max_response_bytes(payload_bytes: int | None, max_bytes: int, *, over_tcp: bool) -> int:

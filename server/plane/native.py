@@ -83,15 +83,15 @@ class NativeMatcher(Matcher):
     def __init__(self, catalog: NativeCatalog, policy: AnswerPolicy | None = None) -> None:
         policy = policy or AnswerPolicy()
         super().__init__(catalog, policy)
-        self.answer_datagram = super().answer  # type: ignore[assignment]  # A UDP reply is a single message.
+        self.answer = self._answer_natively
         self._native = catalog.native.answer
         if policy.forwarder is not None:
             catalog.native.forward_soa()
         policy.options.cookies.subscribe(catalog.native.set_cookie_secrets)
 
-    def answer(self, packet: bytes, client: str, transport: Transport = Transport.UDP) -> Reply:
+    def _answer_natively(self, packet: bytes, client: str, transport: Transport = Transport.UDP) -> Reply:
         reply = self._native(packet, client, transport is not Transport.UDP)
-        return super().answer(packet, client, transport) if reply is None else reply
+        return self.responder.respond(packet, client, transport) if reply is None else reply
 
 
 _PACK_BATCH_SIZE: Final = 500

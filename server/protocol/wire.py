@@ -49,9 +49,15 @@ HEADER_BYTES: Final = 12
 QUERY: Final = 0
 NOTIFY: Final = 4
 UPDATE: Final = 5
+OPCODE_MASK: Final = 0x78
+"""The opcode's bits in the third byte of a message."""
 
 _ONE_ADDITIONAL: Final = bytes(5) + b"\x01"
 _OPT_START: Final = b"\x00" + rdtype.OPT.to_bytes(2, "big")
+_RECORD_COUNTS: Final = struct.Struct("!6x3H")
+_RECORD_HEAD: Final = struct.Struct("!HHxBBxH")
+"""The fields after a record's owner. For OPT, they are the type, payload size, version, flags and RDATA size."""
+_QUESTION_TAIL: Final = struct.Struct("!HH")
 _EXTENDED_RCODE_OFFSET: Final = 5
 _QUESTION_TAIL_BYTES: Final = 5
 """Size of the root label, QTYPE and QCLASS."""
@@ -67,7 +73,7 @@ class Question:
     end: int
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Edns:
     """The fields of an OPT record (RFC 6891 section 6.1.2)."""
 
@@ -77,7 +83,7 @@ class Edns:
     options: bytes = b""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class MetaRecords:
     """A query's OPT record and the offset of its TSIG record, where present."""
 
@@ -104,7 +110,7 @@ def read_rcode(reply: bytes) -> int:
     The server sets extended bits only in responses whose sole record is OPT, so other responses are not searched.
     """
     low = reply[3] & 0xF
-    if reply[6:12] != _ONE_ADDITIONAL:
+    if reply[7] or reply[9] or reply[6:12] != _ONE_ADDITIONAL:
         return low
     position = HEADER_BYTES
     if section_count(reply, 0):
@@ -123,7 +129,7 @@ def read_question(packet: bytes) -> Question:
     if end + 4 > len(packet):
         raise MalformedQueryError("truncated question")
     name = WireName(packet[HEADER_BYTES:end].lower())
-    qtype, qclass = struct.unpack_from("!HH", packet, end)
+    qtype, qclass = _QUESTION_TAIL.unpack_from(packet, end)
     return Question(name, qtype, qclass, end + 4)
 
 
@@ -135,35 +141,31 @@ def read_meta_records(packet: bytes, position: int) -> MetaRecords:
     """
     edns: Edns | None = None
     tsig_offset: int | None = None
-    for section in (1, 2, 3):
-        for _ in range(section_count(packet, section)):
-            if tsig_offset is not None:
-                raise MalformedQueryError("TSIG is not the last record")
-            owner_offset = position
-            position = _skip_name(packet, position)
-            fixed = packet[position : position + 10]
-            if len(fixed) < 10:
-                raise MalformedQueryError("truncated record")
-            data_offset = position + 10
-            position = data_offset + int.from_bytes(fixed[8:10], "big")
-            if position > len(packet):
-                raise MalformedQueryError("truncated RDATA")
-            rrtype = int.from_bytes(fixed[:2], "big")
-            if rrtype == rdtype.OPT:
-                if edns is not None or section != 3 or packet[owner_offset]:
-                    raise MalformedQueryError("duplicate or misplaced OPT record")
-                edns = _parse_edns(fixed, packet[data_offset:position])
-            elif rrtype == rdtype.TSIG:
-                if section != 3:
-                    raise MalformedQueryError("TSIG record outside the additional section")
-                tsig_offset = owner_offset
+    answers, authorities, additionals = _RECORD_COUNTS.unpack_from(packet)
+    # The records of the additional section get the numbers from 0.
+    for number in range(-answers - authorities, additionals):
+        if tsig_offset is not None:
+            raise MalformedQueryError("TSIG is not the last record")
+        owner_offset = position
+        head_offset = _skip_name(packet, position)
+        data_offset = head_offset + _RECORD_HEAD.size
+        if data_offset > len(packet):
+            raise MalformedQueryError("truncated record")
+        rrtype, payload_bytes, version, flags, data_bytes = _RECORD_HEAD.unpack_from(packet, head_offset)
+        position = data_offset + data_bytes
+        if position > len(packet):
+            raise MalformedQueryError("truncated RDATA")
+        if rrtype == rdtype.OPT:
+            if edns is not None or number < 0 or packet[owner_offset]:
+                raise MalformedQueryError("duplicate or misplaced OPT record")
+            edns = Edns(payload_bytes, version, flags >= 0x80, packet[data_offset:position])
+        elif rrtype == rdtype.TSIG:
+            if number < 0:
+                raise MalformedQueryError("TSIG record outside the additional section")
+            tsig_offset = owner_offset
     if position != len(packet):
         raise MalformedQueryError("trailing data after the last record")
     return MetaRecords(edns, tsig_offset)
-
-
-def _parse_edns(fixed: bytes, options: bytes) -> Edns:
-    return Edns(int.from_bytes(fixed[2:4], "big"), fixed[5], bool(fixed[6] & 0x80), options)
 
 
 def _skip_name(packet: bytes, position: int) -> int:
@@ -178,14 +180,12 @@ def _skip_name(packet: bytes, position: int) -> int:
 
 def _skip_labels(packet: bytes, position: int) -> int:
     """Return the offset after the root label, or after the first octet of a pointer."""
-    start = position
-    while position < len(packet):
+    limit = min(len(packet), position + MAX_NAME_OCTETS)
+    while position < limit:
         length = packet[position]
         if length == 0 or length >= 0xC0:
             return position + 1
         if length > MAX_LABEL_OCTETS:
             raise MalformedQueryError("unknown label type")
         position += length + 1
-        if position - start >= MAX_NAME_OCTETS:
-            raise MalformedQueryError("name is too long")
-    raise MalformedQueryError("truncated name")
+    raise MalformedQueryError("truncated or too long name")

@@ -13,7 +13,7 @@ from pathlib import Path
 from lib.zonemodel import rdtype
 from lib.zonemodel.hosted_zone import Transfer
 from lib.zonemodel.name import WireName, is_within
-from lib.zonemodel.rdtype import OTHER_QTYPE_INDEX, QTYPE_INDEX, new_qtype_counts
+from lib.zonemodel.rdtype import new_qtype_counts
 from lib.zonemodel.rrset import RRset
 from server.zone.index import parent
 from server.zone.version import Zone
@@ -31,6 +31,7 @@ class Catalog:
         transfers: Transfer settings provided by each zone's source.
         namespaces: The namespace of each zone that comes from a HostedZone. The others are the operator's.
         change_handlers: Callbacks that run after a change takes effect.
+        generation: A number that rises whenever a zone is added, replaced, removed or becomes unavailable.
         complete: Whether the initial sync is done. Until then, unknown zones get SERVFAIL instead of REFUSED.
         out_of_zone_counts: Query counts for names outside all zones, and for removed zones.
     """
@@ -43,6 +44,7 @@ class Catalog:
         self.namespaces: dict[WireName, str] = {}
         self.change_handlers: list[ZoneChangeHandler] = []
         self._deferred: list[tuple[WireName, Zone | None, Zone | None]] | None = None
+        self.generation = 0
         self.complete = False
         self.out_of_zone_counts = new_qtype_counts()
 
@@ -69,6 +71,7 @@ class Catalog:
 
     def remove(self, apex: WireName) -> None:
         """Stop serving a zone."""
+        self.generation += 1
         before = self.zones.pop(apex, None)
         self.transfers.pop(apex, None)
         self.namespaces.pop(apex, None)
@@ -88,6 +91,7 @@ class Catalog:
                 self._notify_handlers(*change)
 
     def _put(self, apex: WireName, _zone: Zone | None, _namespace: str | None = None, /) -> None:
+        self.generation += 1
         self.query_counts.setdefault(apex, new_qtype_counts())
 
     def _notify_handlers(self, apex: WireName, before: Zone | None, after: Zone | None) -> None:
@@ -119,10 +123,6 @@ class Catalog:
     def sync_counters(self) -> None:
         """Collect pending query counts from native code."""
 
-    def count_query(self, apex: WireName | None, qtype: int) -> None:
-        counts = self.out_of_zone_counts if apex is None else self.query_counts[apex]
-        counts[QTYPE_INDEX.get(qtype.to_bytes(2, "big"), OTHER_QTYPE_INDEX)] += 1
-
     def may_follow(self, source: WireName, target: WireName) -> bool:
         """Return whether a CNAME in the zone `source` may be resolved from the zone `target`.
 
@@ -135,8 +135,9 @@ class Catalog:
         """Return the apex of the zone that answers for the lowercase `name`, or None."""
         if qtype == rdtype.DS and len(name) > 1 and (apex := self.find(parent(name))):
             return apex  # DS is in the parent (RFC 4035 section 3.1.4.1).
-        while name not in self.apexes:
-            if len(name) == 1:
+        suffix: bytes = name
+        while suffix not in self.query_counts:
+            if len(suffix) == 1:
                 return None
-            name = parent(name)
-        return name
+            suffix = suffix[suffix[0] + 1 :]
+        return WireName(suffix)

@@ -11,12 +11,14 @@ from typing import Final
 from lib.zonemodel import rdtype
 from lib.zonemodel.name import WireName
 from lib.zonemodel.rrset import RRset
+from server.zone.index import parent
 from server.zone.lookup import LookupResult
 
 _HEADER: Final = 12
 _QUESTION_TAIL: Final = 4
 _POINTER: Final = 0xC000
 _OWNER_POINTER: Final = b"\xc0\x0c"
+_RECORD_HEAD: Final = struct.Struct("!HHI")
 _MAX_POINTER_OFFSET: Final = 0x3FFF
 _MAX_MESSAGE_OCTETS: Final = 65535
 
@@ -66,29 +68,36 @@ class Trim:
 
 @dataclass(slots=True)  # Not frozen, which would slow down every query.
 class Answer:
-    """The encoded records between a response's question and its OPT record. `trims` are ordered longest first."""
+    """The encoded records between a response's question and its OPT record.
+
+    `trims` are ordered longest first. `is_drawn` is true if a record was chosen at random, from a weighted RRset.
+    """
 
     headers: HeaderVariants
     body: bytes
     trims: tuple[Trim, ...] = ()
+    is_drawn: bool = False
 
 
 class AnswerEncoder:
-    """An encoder for the records that follow a question. It stops after the first record that exceeds `max_octets`."""
+    """An encoder for the records that follow a question. It stops after the first record that exceeds `max_octets`.
 
-    def __init__(self, qname: bytes, max_octets: int) -> None:
+    Names are compressed against `suffix`, which is the end of a QNAME of `qname_octets`.
+    """
+
+    def __init__(self, suffix: bytes, qname_octets: int, max_octets: int) -> None:
         self.max_octets = max_octets
         self.body = bytearray()
-        self._start = _HEADER + len(qname) + _QUESTION_TAIL
+        self._start = _HEADER + qname_octets + _QUESTION_TAIL
         self._offsets: dict[bytes, int] = {}
         self._hops: dict[bytes, int] = {}
-        while len(qname) > 1:
-            self._offsets[qname] = self._start - _QUESTION_TAIL - len(qname)
-            qname = qname[qname[0] + 1 :]
+        while (size := len(suffix)) > 1:
+            self._offsets[suffix] = _HEADER + qname_octets - size
+            suffix = suffix[suffix[0] + 1 :]
 
     def add(self, rrset: RRset, qname: bytes) -> int:
         """Append an RRset and return the number of records written. Owner `qname` points to the question."""
-        head = struct.pack("!HHI", rrset.rdtype, 1, rrset.ttl_s)
+        head = _RECORD_HEAD.pack(rrset.rdtype, 1, rrset.ttl_s)
         layout = COMPRESSIBLE_LAYOUTS.get(rrset.rdtype)
         body, max_octets, owner, count = self.body, self.max_octets, b"", 0
         if rrset.owner == qname:
@@ -165,11 +174,15 @@ def encode_reply(reply: LookupResult, qname: WireName, max_octets: int = _MAX_ME
 
     Encoding stops beyond `max_octets`, because such an answer is truncated anyway.
     """
-    encoder = AnswerEncoder(qname, max_octets)
+    flags = reply.rcode | (AUTHORITATIVE if reply.authoritative else 0)
+    if reply.denial and len(reply.authority) == 1 and not reply.answer:
+        soa = reply.authority[0]
+        if qname != soa.owner and qname not in soa.rdatas[0]:
+            return _encode_denial(flags, soa, parent(qname), len(qname))
+    encoder = AnswerEncoder(qname, len(qname), max_octets)
     answers = encoder.add_all(reply.answer, qname)
     authorities = encoder.add_all(reply.authority, qname)
     additionals = encoder.add_all(reply.glue, qname)
-    flags = reply.rcode | (AUTHORITATIVE if reply.authoritative else 0)
     trims = []
     for rrset in reply.additional:
         if len(encoder.body) > max_octets:
@@ -177,7 +190,19 @@ def encode_reply(reply: LookupResult, qname: WireName, max_octets: int = _MAX_ME
         trims.append(Trim(len(encoder.body), encode_headers(flags, answers, authorities, additionals)))
         additionals += encoder.add(rrset, qname)
     body, headers = bytes(encoder.body), encode_headers(flags, answers, authorities, additionals)
-    return Answer(headers, body, tuple(reversed(trims)))
+    return Answer(headers, body, tuple(reversed(trims)), bool(reply.variant_signatures))
+
+
+@lru_cache(maxsize=1024)
+def _encode_denial(flags: int, soa: RRset, qname_parent: WireName, qname_octets: int) -> Answer:
+    """Encode an answer that has only the SOA record, in which the QNAME does not occur.
+
+    Such an answer depends on the length of the first label but not on its content, so a flood of random names needs only
+    a few different ones. Callers share the result and must not change it.
+    """
+    encoder = AnswerEncoder(qname_parent, qname_octets, _MAX_MESSAGE_OCTETS)
+    authorities = encoder.add(soa, b"")
+    return Answer(encode_headers(flags, 0, authorities, 0), bytes(encoder.body))
 
 
 def _name_end(rdata: bytes, position: int) -> int:

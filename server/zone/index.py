@@ -129,7 +129,10 @@ class ZoneIndex(ABC):
 
     def closest_encloser(self, name: WireName) -> WireName:
         """Return the nearest existing ancestor of `name`, which must be below the apex."""
-        return next(ancestor for ancestor in self.ancestors(name) if self.exists(ancestor))
+        name = parent(name)
+        while self.child_count(name) is None:
+            name = parent(name)
+        return name
 
 
 @dataclass(slots=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from itertools import groupby
 from typing import Final
 
@@ -76,21 +77,23 @@ def join_parts(parts: Sequence[tuple[WireName, LookupResult]], qtype: int) -> Lo
     # A chain that returns to a zone can meet the same DNAME or wildcard proof again.
     answer = list(dict.fromkeys([*earlier, *last.answer]))
     authority = dict.fromkeys((apex, rrset) for apex, part in reversed(parts) for rrset in part.authority)
-    return replace(last, authoritative=True, answer=answer, authority=[rrset for _, rrset in authority])
+    variants = {key: signatures for _, part in parts for key, signatures in part.variant_signatures.items()}
+    rrsets = [rrset for _, rrset in authority]
+    return replace(last, authoritative=True, answer=answer, authority=rrsets, variant_signatures=variants)
 
 
 def resolve(
     index: ZoneIndex,
     qname: WireName,
     qtype: int,
-    is_in_other_zone: Callable[[WireName, int], bool] | None = None,
+    find_apex: Callable[[WireName, int], WireName | None] | None = None,
     max_octets: int = _MAX_MESSAGE_OCTETS,
     weights: Weights | None = None,
     visited: Sequence[WireName] = (),
 ) -> LookupResult:
     """Look up a lowercase, in-zone QNAME.
 
-    CNAME and DNAME chains are followed until they leave the zone, enter a nested zone (`is_in_other_zone`), loop
+    CNAME and DNAME chains are followed until they leave the zone, enter a nested zone according to `find_apex`, loop
     or reach MAX_CHAIN. Glue lookup stops once the response is certain to exceed `max_octets`. `visited` is the part
     of the chain in other zones, which counts toward loops and the limit.
     """
@@ -100,7 +103,7 @@ def resolve(
     while name is not None and name not in result.chain and name not in visited and len(result.chain) < remaining:
         result.chain.append(name)
         name = _resolve_name(index, name, qtype, result)
-        if name and (not is_within(name, index.origin) or (is_in_other_zone and is_in_other_zone(name, qtype))):
+        if name and (not is_within(name, index.origin) or (find_apex and find_apex(name, qtype) != index.origin)):
             result.next_name = name
             break
     if result.denial:
@@ -205,6 +208,7 @@ def _apply_dname(
     return None if qtype in {rdtype.CNAME, rdtype.ANY} else WireName(target.lower())
 
 
+@lru_cache(maxsize=1024)
 def _negative_soa(soa: RRset) -> RRset:
     """Return the SOA for negative answers, with its TTL capped at MINIMUM (RFC 2308 section 3)."""
     minimum_s = int.from_bytes(soa.rdatas[0][-4:], "big")

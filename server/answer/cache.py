@@ -1,0 +1,52 @@
+"""A bounded store of the responses that the responder has built, so that a repeated query needs no lookup.
+
+The cache knows nothing about DNS lookups. `responder.py` decides what may be stored and puts the parts together again.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+MAX_CACHE_BYTES: Final = 32 << 20
+
+_ENTRY_OVERHEAD_BYTES: Final = 300
+"""The memory of an entry's tuple, of the headers of its byte strings, and of its slot in a dictionary that just grew."""
+
+CachedResponse = tuple[int, bytes, bytes, int, list[int], int]
+"""A response without the parts that differ between two queries with the same key.
+
+The items are the size of the query, the response's header after the ID, its bytes from the root label of the QNAME up to
+the EDNS options, the size of those options, the query counters of the zone, and the index of the QTYPE's counter.
+Python unpacks only a plain tuple without a loop, so this is not a named tuple.
+"""
+
+
+class ResponseCache:
+    """Responses by key, in two generations that each take up to half of `max_bytes`.
+
+    New entries go to `recent`. When that is full, it replaces the older generation. An older entry that is used again
+    moves back, so a flood of new names evicts only the entries that nobody asked for during a whole generation.
+    """
+
+    def __init__(self, max_bytes: int = MAX_CACHE_BYTES) -> None:
+        self.recent: dict[bytes, CachedResponse] = {}
+        self._older: dict[bytes, CachedResponse] = {}
+        self._generation_bytes = max_bytes // 2
+        self._free_bytes = self._generation_bytes
+
+    def revive(self, key: bytes) -> CachedResponse | None:
+        """Return an entry that is not in `recent`, and move it there."""
+        entry = self._older.pop(key, None)
+        if entry is not None:
+            self.put(key, entry)
+        return entry
+
+    def put(self, key: bytes, entry: CachedResponse) -> None:
+        size_bytes = len(key) + len(entry[2]) + _ENTRY_OVERHEAD_BYTES
+        if size_bytes > self._free_bytes:
+            self._older, self.recent, self._free_bytes = self.recent, {}, self._generation_bytes
+        self._free_bytes -= size_bytes
+        self.recent[key] = entry
+
+    def clear(self) -> None:
+        self._older, self.recent, self._free_bytes = {}, {}, self._generation_bytes
