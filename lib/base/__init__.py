@@ -7,6 +7,7 @@ Read `system.py` first: all code gets time, randomness and sockets from it, so t
     text, spelling                         Wording of messages, and suggestions after a typing mistake.
     model, field, overlay                  Immutable JSON models, field errors, and a dict that is cheap to copy.
     http_server, remote_client, tls, udp   Listeners, their limits, and client sockets.
+    datagrams                              Answering UDP requests in batches.
     ratelimit, fairness                    Rate limits and backoff; sharing one event loop.
     child, event_loop, log_*, extras       Setting up a process.
 """

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 if TYPE_CHECKING:
     from lib.base.child import Child
+    from lib.base.datagrams import Datagrams
 
 T = TypeVar("T")
 
@@ -45,6 +46,11 @@ class System:
 
     def open_socket(self, family: socket.AddressFamily, kind: socket.SocketKind) -> socket.socket:
         return socket.socket(family, kind)
+
+    def open_datagrams(self, sock: socket.socket) -> Datagrams:
+        from lib.base.datagrams import Datagrams  # Imported lazily to keep CLI startup fast.
+
+        return Datagrams(sock)
 
     def start_child(self, module: str) -> Child:
         from lib.base.child import ChildProcess  # Imported lazily to keep CLI startup fast.
@@ -130,6 +136,11 @@ def new_uid() -> str:
 def open_socket(family: socket.AddressFamily, kind: socket.SocketKind) -> socket.socket:
     """Create a socket, for code that cannot let the event loop create it. Raises OSError."""
     return _current.open_socket(family, kind)
+
+
+def open_datagrams(sock: socket.socket) -> Datagrams:
+    """Return the batches of requests on a bound, non-blocking UDP socket from `open_socket`."""
+    return _current.open_datagrams(sock)
 
 
 def start_child(module: str) -> Child:

@@ -1,24 +1,25 @@
-"""DNS over UDP, including rate limiting and source address selection."""
+"""DNS over UDP, including rate limiting."""
 
 from __future__ import annotations
 
 import asyncio
 import socket
-import struct
 from collections import Counter
-from collections.abc import Sequence, Sized
+from collections.abc import Sized
 from contextlib import aclosing
+from functools import cached_property
 from math import inf
-from typing import Any, Final
+from typing import Final
 
 import structlog
 
-from lib.base.system import monotonic, random
+from lib.base.datagrams import Datagrams, ReturnPath
+from lib.base.system import monotonic, open_datagrams, random
 from server.answer.rate_limit import RrlAction
 from server.config import Address
 from server.listening.context import ListenerContext
 from server.listening.proxy import ProxyError, decode_proxy_header
-from server.listening.sockets import IP_PKTINFO, is_wildcard
+from server.listening.sockets import is_wildcard
 from server.observe.query_log import Endpoint, Exchange
 from server.protocol.wire import UPDATE, ForwardedReply, Transport, read_rcode
 
@@ -36,12 +37,8 @@ MAX_UPDATES_PER_S: Final = 1000
 
 _LARGE_UPDATE_BYTES: Final = 1232
 """Larger updates can take milliseconds to parse, so all sources share one limit for them."""
-_MAX_DATAGRAM_BYTES: Final = 65535
 _SAMPLE_STRIDE: Final = 16
 """One query in this many is timed, unless the rate limiter needs more samples."""
-
-_ANCILLARY_BYTES: Final = 64
-_MAX_CACHED_SOURCES: Final = 1000
 
 log = structlog.get_logger(__name__)
 
@@ -66,6 +63,7 @@ class UdpListener:
         self._flooders: set[Endpoint] = set()
         self._update_second = 0
         self._parsed_update = False
+        self._resumption: asyncio.Handle | None = None
 
     def start(self) -> None:
         asyncio.get_running_loop().add_reader(self._socket.fileno(), self._process_batch, BATCH_SIZE, TIME_SLICE_S)
@@ -81,27 +79,30 @@ class UdpListener:
         self._close()
 
     def _close(self) -> None:
+        if self._resumption is not None:
+            self._resumption.cancel()
         for task in self._forwarded:
             task.cancel()
         self._socket.close()
 
-    def _send_forwarded(
-        self, reply: ForwardedReply, peer: Any, ancillary: Sequence[tuple[int, int, bytes]] = ()
-    ) -> None:
+    def _send_forwarded(self, reply: ForwardedReply, path: ReturnPath) -> None:
         """Send the update gateway's response when it arrives. The forwarder limits the rate of these responses."""
 
         async def send() -> None:
             async with aclosing(reply.messages) as messages:
                 message = await anext(messages)
             self._by_rcode[read_rcode(message)] += 1
-            try:
-                self._socket.sendmsg((message,), ancillary, 0, peer)
-            except OSError as error:
-                self._record_error("UDP send failed.", error)
+            self._send(message, path)
 
         task = asyncio.create_task(send())
         self._forwarded.add(task)
         task.add_done_callback(self._forwarded.discard)
+
+    def _send(self, reply: bytes, path: ReturnPath) -> None:
+        try:
+            self._socket.sendmsg((reply,), path.ancillary, 0, path.peer)
+        except OSError as error:
+            self._record_error("UDP send failed.", error)
 
     def sync_counters(self) -> None:
         """Flush pending counts to the shared counters. Only the native listener has any."""
@@ -118,29 +119,52 @@ class UdpListener:
             host = "127.0.0.1" if self._socket.family == socket.AF_INET else "::1"
         return host, port
 
+    @cached_property
+    def _datagrams(self) -> Datagrams:
+        return open_datagrams(self._socket)
+
     def _process_batch(self, limit: int, timeout_s: float = inf) -> None:
-        """Answer up to `limit` queued datagrams, stopping after about `timeout_s`."""
+        """Answer about `limit` queued datagrams, stopping after about `timeout_s`."""
         deadline_s = monotonic() + timeout_s
-        receive, send, reply_to = self._socket.recvfrom, self._socket.sendto, self._reply_to
-        for number in range(limit):
-            if number and monotonic() > deadline_s:
-                return
-            try:
-                packet, peer = receive(_MAX_DATAGRAM_BYTES)
-            except BlockingIOError:
-                self._update_counts.clear()
-                return
-            except OSError as error:  # ICMP errors caused by earlier responses surface here.
-                self._record_error("UDP receive failed.", error)
-                continue
-            reply = reply_to(packet, peer)
-            if isinstance(reply, ForwardedReply):
-                self._send_forwarded(reply, peer)
-            elif reply is not None:
+        datagrams = self._datagrams
+        while limit > 0:
+            if not datagrams.unanswered:
                 try:
-                    send(reply, peer)
-                except OSError as error:  # Unreachable peer or full send buffer. The client will retry.
-                    self._record_error("UDP send failed.", error)
+                    datagrams.receive()
+                except BlockingIOError:
+                    self._update_counts.clear()
+                    return
+                except OSError as error:  # ICMP errors caused by earlier responses surface here.
+                    self._record_error("UDP receive failed.", error)
+                    limit -= 1
+                    continue
+            replies = self._reply_until(datagrams, deadline_s)
+            limit -= len(replies)
+            for failure in datagrams.send(replies):  # Unreachable peer or full send buffer. The client will retry.
+                self._record_error("UDP send failed.", failure)
+            if monotonic() > deadline_s:
+                break
+        if datagrams.unanswered and self._resumption is None:  # The socket need not become readable again.
+            self._resumption = asyncio.get_running_loop().call_soon(self._resume)
+
+    def _resume(self) -> None:
+        self._resumption = None
+        self._process_batch(BATCH_SIZE, TIME_SLICE_S)
+
+    def _reply_until(self, datagrams: Datagrams, deadline_s: float) -> list[bytes | None]:
+        """Return the replies to the first requests, and to at least one."""
+        replies: list[bytes | None] = []
+        reply_to = self._reply_to
+        for packet, peer in datagrams.unanswered:
+            reply = reply_to(packet, peer)
+            if isinstance(reply, bytes) or reply is None:
+                replies.append(reply)
+            else:
+                self._send_forwarded(reply, datagrams.return_path(len(replies)))
+                replies.append(None)
+            if monotonic() > deadline_s:
+                break
+        return replies
 
     def _reply(self, packet: bytes, peer: Endpoint) -> bytes | ForwardedReply | None:
         if len(packet) > 2 and packet[2] >> 3 == UPDATE and not self._admit_update(packet, peer):
@@ -153,14 +177,12 @@ class UdpListener:
         except Exception:  # One failing query must not affect the others.
             log.exception("Query failed.", transport="udp", packet=packet[:512].hex())
             return None
-        if isinstance(reply, ForwardedReply):
-            return reply
-        if self._exceeded and reply is not None:
+        if self._exceeded and isinstance(reply, bytes):
             reply = self._apply_rate_limit(packet, client, reply)
-        if reply is None:
+        if isinstance(reply, bytes):
+            self._by_rcode[read_rcode(reply)] += 1
+        elif reply is None:
             self._context.counters.dropped += 1
-            return None
-        self._by_rcode[read_rcode(reply)] += 1
         return reply
 
     def _admit_update(self, packet: bytes, peer: Endpoint) -> bool:
@@ -214,60 +236,6 @@ class UdpListener:
     def _record_error(self, event: str, error: OSError) -> None:
         self._context.counters.udp_errors += 1
         log.debug(event, error=str(error))
-
-
-class WildcardUdpListener(UdpListener):
-    """A listener on a wildcard address. It replies from each query's destination address, as clients require."""
-
-    def __init__(self, sock: socket.socket, address: Address, context: ListenerContext) -> None:
-        super().__init__(sock, address, context)
-        self._sources: dict[bytes, list[tuple[int, int, bytes]]] = {}
-
-    def _process_batch(self, limit: int, timeout_s: float = inf) -> None:
-        deadline_s = monotonic() + timeout_s
-        receive, send, reply_to = self._socket.recvmsg, self._socket.sendmsg, self._reply_to
-        for number in range(limit):
-            if number and monotonic() > deadline_s:
-                return
-            try:
-                packet, ancillary, _, peer = receive(_MAX_DATAGRAM_BYTES, _ANCILLARY_BYTES)
-            except BlockingIOError:
-                self._update_counts.clear()
-                return
-            except OSError as error:
-                self._record_error("UDP receive failed.", error)
-                continue
-            reply = reply_to(packet, peer)
-            if isinstance(reply, ForwardedReply):
-                self._send_forwarded(reply, peer, self._reply_ancillary(ancillary))
-            elif reply is not None:
-                try:
-                    send((reply,), self._reply_ancillary(ancillary), 0, peer)
-                except OSError as error:
-                    self._record_error("UDP send failed.", error)
-
-    def _reply_ancillary(self, ancillary: list[tuple[int, int, bytes]]) -> list[tuple[int, int, bytes]]:
-        """Return ancillary data that sets the response's source address to the query's destination."""
-        if not ancillary:
-            return []
-        level, kind, pktinfo = ancillary[0]
-        cached = self._sources.get(pktinfo)
-        if cached is None:
-            if len(self._sources) >= _MAX_CACHED_SOURCES:
-                self._sources.clear()
-            cached = self._sources[pktinfo] = [(level, kind, _reply_pktinfo(level, kind, pktinfo))]
-        return cached
-
-
-def create_udp_listener(sock: socket.socket, address: Address, context: ListenerContext) -> UdpListener:
-    return (WildcardUdpListener if is_wildcard(address) else UdpListener)(sock, address, context)
-
-
-def _reply_pktinfo(level: int, kind: int, pktinfo: bytes) -> bytes:
-    """Convert received packet info (ip(7), ipv6(7)) for sending, leaving the interface choice to routing."""
-    if (level, kind) == (socket.IPPROTO_IP, IP_PKTINFO):
-        return struct.pack("=I4s4x", 0, pktinfo[4:8])
-    return struct.pack("=16sI", pktinfo[:16], 0)
 
 
 def _strip_proxy_header(packet: bytes, peer: Endpoint) -> tuple[bytes, Endpoint]:

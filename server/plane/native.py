@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import struct
 from collections.abc import Iterable, Iterator
 from itertools import islice
 from math import inf
 from operator import add
 from typing import Final
 
+from lib.base.datagrams import ReturnPath
 from lib.base.system import monotonic
 from lib.zonemodel import rdtype
 from lib.zonemodel.protocol.record import Record
@@ -19,10 +21,10 @@ from server.answer.rate_limit import ResponseRateLimiter, RrlAction
 from server.answer.responder import AnswerPolicy
 from server.config import Address, RateLimitConfig, ServerConfig
 from server.listening.context import ListenerContext
-from server.listening.sockets import is_wildcard
+from server.listening.sockets import IP_PKTINFO, is_wildcard
 from server.listening.tcp import TcpListener
-from server.listening.udp import BATCH_SIZE, MAX_DRAIN_DATAGRAMS, TIME_SLICE_S, UdpListener, WildcardUdpListener
-from server.observe.query_log import Endpoint, Exchange
+from server.listening.udp import BATCH_SIZE, MAX_DRAIN_DATAGRAMS, TIME_SLICE_S, UdpListener
+from server.observe.query_log import Exchange
 from server.plane.catalog import NativeCatalog
 from server.plane.index import NativeIndex
 from server.plane.python import PythonPlane
@@ -126,7 +128,7 @@ _EVENT_BATCH_SIZE: Final = 4
 """Events to take from each queue between deadline checks."""
 
 
-class NativeUdpListener(WildcardUdpListener):
+class NativeUdpListener(UdpListener):
     """A UDP listener with a native worker thread. The event loop answers only slow-path queries.
 
     `worker_id` selects the thread's counters and starts at 1.
@@ -212,21 +214,18 @@ class NativeUdpListener(WildcardUdpListener):
         if reply is None:
             return
         target = peer[:2] if self._socket.family == socket.AF_INET else peer
+        path = ReturnPath(target, [_reply_pktinfo(*pktinfo)] if pktinfo else ())
         if isinstance(reply, ForwardedReply):
-            self._send_forwarded(reply, target, self._reply_ancillary([pktinfo] if pktinfo else []))
-            return
-        try:
-            self._send(reply, target, pktinfo)
-        except OSError as error:
-            self._record_error("udp send failed", error)
-
-    def _send(
-        self, reply: bytes, peer: Endpoint | tuple[str, int, int, int], pktinfo: tuple[int, int, bytes] | None
-    ) -> None:
-        if pktinfo is None:
-            self._socket.sendto(reply, peer)
+            self._send_forwarded(reply, path)
         else:
-            self._socket.sendmsg((reply,), self._reply_ancillary([pktinfo]), 0, peer)
+            self._send(reply, path)
+
+
+def _reply_pktinfo(level: int, kind: int, pktinfo: bytes) -> tuple[int, int, bytes]:
+    """Convert received packet info (ip(7), ipv6(7)) for sending, leaving the interface choice to routing."""
+    if (level, kind) == (socket.IPPROTO_IP, IP_PKTINFO):
+        return level, kind, struct.pack("=I4s4x", 0, pktinfo[4:8])
+    return level, kind, struct.pack("=16sI", pktinfo[:16], 0)
 
 
 class NativePlane(PythonPlane):

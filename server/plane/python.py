@@ -10,7 +10,7 @@ from server.answer.responder import AnswerPolicy
 from server.config import Address, RateLimitConfig
 from server.listening.context import ListenerContext
 from server.listening.tcp import TcpListener
-from server.listening.udp import UdpListener, create_udp_listener
+from server.listening.udp import UdpListener
 from server.transfer.message_writer import TransferEncoder
 from server.zone.catalog import Catalog
 
@@ -33,7 +33,7 @@ class PythonPlane:
 
     def make_udp_listener(self, sock: socket.socket, address: Address, context: ListenerContext) -> UdpListener:
         """Create a listener for a socket that is already bound to `address`."""
-        return create_udp_listener(sock, address, context)
+        return UdpListener(sock, address, context)
 
     def make_tcp_listener(self, sock: socket.socket, address: Address, context: ListenerContext) -> TcpListener:
         return TcpListener(sock, address, context)

@@ -19,6 +19,8 @@ from typing import TYPE_CHECKING, Any, Final, Self
 
 import dns.exception
 
+from lib.base.datagrams import Request, ReturnPath
+
 if TYPE_CHECKING:
     from tests.simulator.world import Process, World
 
@@ -354,9 +356,28 @@ class VirtualSocket:
         data, source = self._take()
         return data[:size], source
 
-    def recvmsg(self, size: int, _: int = 0) -> tuple[bytes, list[Any], int, Endpoint]:
-        data, source = self.recvfrom(size)
-        return data, [], 0, source
+
+class VirtualDatagrams:
+    """The interface of `lib.base.datagrams.Datagrams`, with batches of one request."""
+
+    def __init__(self, sock: VirtualSocket) -> None:
+        self._socket = sock
+        self.unanswered: list[Request] = []
+
+    def receive(self) -> None:
+        self.unanswered = [self._socket.recvfrom(65535)]
+
+    def send(self, replies: list[bytes | None]) -> list[OSError]:
+        (reply,), (_, peer) = replies, self.unanswered.pop()
+        try:
+            if reply is not None:
+                self._socket.sendto(reply, peer)
+        except OSError as error:
+            return [error]
+        return []
+
+    def return_path(self, index: int) -> ReturnPath:
+        return ReturnPath(self.unanswered[index][1])
 
 
 class BlockingSocket(VirtualSocket):

@@ -30,7 +30,7 @@ import structlog
 from lib.base import system
 from server.plane.factory import PURE_PYTHON_ENV
 from tests.simulator.loop import SimulatedLoop
-from tests.simulator.network import BlockingSocket, Network, VirtualSocket
+from tests.simulator.network import BlockingSocket, Network, VirtualDatagrams, VirtualSocket
 
 T = TypeVar("T")
 
@@ -253,6 +253,9 @@ class World(system.System):
 
     def open_socket(self, family: socket.AddressFamily, kind: socket.SocketKind) -> socket.socket:
         return cast(socket.socket, VirtualSocket(self.current, family, kind))
+
+    def open_datagrams(self, sock: socket.socket) -> Any:
+        return VirtualDatagrams(cast(VirtualSocket, sock))
 
     def start_child(self, module: str) -> SimulatedChild:
         return SimulatedChild(self.current, module)
