@@ -44,6 +44,8 @@ class ResponseCache:
     def put(self, key: bytes, entry: CachedResponse) -> None:
         size_bytes = len(key) + len(entry[2]) + _ENTRY_OVERHEAD_BYTES
         if size_bytes > self._free_bytes:
+            if size_bytes > self._generation_bytes:
+                return
             self._older, self.recent, self._free_bytes = self.recent, {}, self._generation_bytes
         self._free_bytes -= size_bytes
         self.recent[key] = entry

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Final, Protocol
 
 from lib.zonemodel import rdtype
@@ -98,6 +99,9 @@ _ROOT_TO_RECORDS_BYTES: Final = 5
 _ROOT_TO_OPTIONS_BYTES: Final = _ROOT_TO_RECORDS_BYTES + _OPT_BYTES
 _KEY_PREFIXES: Final = tuple(bytes((each,)) for each in Transport)
 _COUNTERS: Final = {int.from_bytes(qtype): index for qtype, index in rdtype.QTYPE_INDEX.items()}
+
+_shared: Final = lru_cache(1024)(bytes)
+"""Return an equal byte string that is already in use. Few headers exist, and a shared one stays in the CPU's cache."""
 
 _NOERROR: Final = ErrorResponse(Rcode.NOERROR)
 
@@ -216,7 +220,8 @@ class Responder:
         if not answer.is_drawn and _has_complete_key(query, question):
             options_bytes = len(query.response_options)
             records = reply[question.end - _ROOT_TO_RECORDS_BYTES : len(reply) - options_bytes]
-            self._cache.put(key, (len(query.packet), reply[2:HEADER_BYTES], records, options_bytes, counts, counter))
+            header = _shared(reply[2:HEADER_BYTES])
+            self._cache.put(key, (len(query.packet), header, records, options_bytes, counts, counter))
         return self._finish(reply, question.end, len(opt), query.padded)
 
     def _compute_answer(self, query: Query, question: Question, zone: Zone, max_octets: int) -> Answer:
@@ -224,8 +229,7 @@ class Responder:
         reply = self._look_up(query, zone, question.name, question.qtype, max_octets)
         # A forwarder sets RD, and hands our answer to its client as it is. A resolver clears RD, and would discard the
         # records of other zones anyway (RFC 2181 section 5.4.1).
-        crosses_zones = self._policy.follow_cnames and _recursion_desired(query.packet)
-        if crosses_zones and reply.next_name is not None:
+        if reply.next_name is not None and self._policy.follow_cnames and _recursion_desired(query.packet):
             reply = self._follow_chain(query, question.qtype, zone, reply, max_octets)
         return encode_reply(reply, question.name, max_octets)
 

@@ -9,7 +9,7 @@ from collections.abc import Sized
 from contextlib import aclosing
 from functools import cached_property
 from math import inf
-from typing import Final
+from typing import Final, cast
 
 import structlog
 
@@ -28,6 +28,9 @@ BATCH_SIZE: Final = 64
 
 TIME_SLICE_S: Final = 0.002
 """Maximum processing time per wake-up."""
+
+DEADLINE_STRIDE: Final = 4
+"""Number of datagrams between two readings of the clock."""
 
 MAX_DRAIN_DATAGRAMS: Final = 50_000
 """Maximum number of datagrams answered at shutdown. This is more than the receive buffer can contain."""
@@ -155,15 +158,15 @@ class UdpListener:
         """Return the replies to the first requests, and to at least one."""
         replies: list[bytes | None] = []
         reply_to = self._reply_to
-        for packet, peer in datagrams.unanswered:
+        for index, (packet, peer) in enumerate(datagrams.unanswered):
+            if not index % DEADLINE_STRIDE and index and monotonic() > deadline_s:
+                break
             reply = reply_to(packet, peer)
-            if isinstance(reply, bytes) or reply is None:
+            if type(reply) is bytes or reply is None:
                 replies.append(reply)
             else:
-                self._send_forwarded(reply, datagrams.return_path(len(replies)))
+                self._send_forwarded(cast(ForwardedReply, reply), datagrams.return_path(index))
                 replies.append(None)
-            if monotonic() > deadline_s:
-                break
         return replies
 
     def _reply(self, packet: bytes, peer: Endpoint) -> bytes | ForwardedReply | None:
@@ -179,7 +182,7 @@ class UdpListener:
             return None
         if self._exceeded and isinstance(reply, bytes):
             reply = self._apply_rate_limit(packet, client, reply)
-        if isinstance(reply, bytes):
+        if type(reply) is bytes:
             self._by_rcode[read_rcode(reply)] += 1
         elif reply is None:
             self._context.counters.dropped += 1

@@ -23,7 +23,7 @@ from server.config import Address, RateLimitConfig, ServerConfig
 from server.listening.context import ListenerContext
 from server.listening.sockets import IP_PKTINFO, is_wildcard
 from server.listening.tcp import TcpListener
-from server.listening.udp import BATCH_SIZE, MAX_DRAIN_DATAGRAMS, TIME_SLICE_S, UdpListener
+from server.listening.udp import BATCH_SIZE, DEADLINE_STRIDE, MAX_DRAIN_DATAGRAMS, TIME_SLICE_S, UdpListener
 from server.observe.query_log import Exchange
 from server.plane.catalog import NativeCatalog
 from server.plane.index import NativeIndex
@@ -124,8 +124,6 @@ class NativeTransferEncoder(TransferEncoder):
 
 
 _NS_PER_S: Final = 1e9
-_EVENT_BATCH_SIZE: Final = 4
-"""Events to take from each queue between deadline checks."""
 
 
 class NativeUdpListener(UdpListener):
@@ -189,10 +187,10 @@ class NativeUdpListener(UdpListener):
 
     def _process_batch(self, limit: int, timeout_s: float = inf) -> None:
         deadline_s = monotonic() + timeout_s
-        for start in range(0, limit, _EVENT_BATCH_SIZE):
+        for start in range(0, limit, DEADLINE_STRIDE):
             if start and monotonic() > deadline_s:
                 return
-            if self._worker is None or not (events := self._worker.take_events(_EVENT_BATCH_SIZE)):
+            if self._worker is None or not (events := self._worker.take_events(DEADLINE_STRIDE)):
                 return
             for event in events:
                 if event.observer is None:
@@ -201,7 +199,7 @@ class NativeUdpListener(UdpListener):
                     client, reply = event.peer[:2], event.reply or None
                     exchange = Exchange(Transport.UDP, client, self._address, event.packet, reply, event.time_ns)
                     self._context.observers[event.observer].record(exchange)
-            if len(events) < _EVENT_BATCH_SIZE:
+            if len(events) < DEADLINE_STRIDE:
                 self._update_counts.clear()
             if self._parsed_update and timeout_s < inf:  # Yield early, because forged sources evade the update limit.
                 self._parsed_update = False

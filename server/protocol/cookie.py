@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Sequence
+from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
@@ -24,6 +25,7 @@ _MAX_AGE_S: Final = 3600
 _MAX_CLOCK_SKEW_S: Final = 300
 _RENEW_AFTER_S: Final = 1800
 _TIMESTAMP_MODULUS: Final = 1 << 32
+_CACHED_ANSWERS: Final = 1024
 
 
 class CookieSecretError(Exception):
@@ -41,11 +43,14 @@ class ServerCookies:
         self._now_s = now_s
         self._keys: tuple[bytes, ...] = ()
         self._subscribers: list[Callable[[tuple[bytes, ...]], None]] = []
+        # A resolver sends the same cookie with every query, and the answer stays the same for a second.
+        self._answer_at = lru_cache(_CACHED_ANSWERS)(self._compute_answer)
         self.set_secrets(keys)
 
     def set_secrets(self, keys: Sequence[bytes]) -> None:
         """Replace the secrets (RFC 9018 section 5)."""
         self._keys = tuple(keys) or (system.token_bytes(SECRET_BYTES),)
+        self._answer_at.cache_clear()
         for callback in self._subscribers:
             callback(self._keys)
 
@@ -62,9 +67,12 @@ class ServerCookies:
         size = len(cookie)
         if size != CLIENT_BYTES and not 16 <= size <= 40:
             return None  # RFC 7873 section 5.2.2
-        now = int(self._now_s())
+        return self._answer_at(cookie, client, int(self._now_s()))
+
+    def _compute_answer(self, cookie: bytes, client: str, now: int) -> bytes:
         address = pack_address(client)
-        if size == CLIENT_BYTES + _SERVER_BYTES and (now - _timestamp(cookie)) % _TIMESTAMP_MODULUS <= _RENEW_AFTER_S:
+        has_server_cookie = len(cookie) == CLIENT_BYTES + _SERVER_BYTES
+        if has_server_cookie and (now - _timestamp(cookie)) % _TIMESTAMP_MODULUS <= _RENEW_AFTER_S:
             expected = siphash(self._keys[0], cookie[:16] + address).to_bytes(8, "little")
             if secrets.compare_digest(expected, cookie[16:]):
                 return cookie

@@ -6,6 +6,7 @@ ignores other options.
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Iterator
 from enum import IntEnum
 from typing import Final
@@ -54,11 +55,8 @@ class EdeCode(IntEnum):
 PADDING_BLOCK_BYTES: Final = 468
 """Responses are padded to a multiple of this size (RFC 8467 section 4.1)."""
 
-_NSID: Final = NSID.to_bytes(2, "big")
-_COOKIE: Final = COOKIE.to_bytes(2, "big")
+_OPTION_HEADER: Final = struct.Struct("!HH")
 _COOKIE_HEADER: Final = encode_option(COOKIE, bytes(24))[:OPTION_HEADER_BYTES]
-_KEEPALIVE: Final = KEEPALIVE.to_bytes(2, "big")
-_PADDING: Final = PADDING.to_bytes(2, "big")
 _KEEPALIVE_UNITS_PER_S: Final = 10
 _MAX_KEEPALIVE: Final = 0xFFFF
 
@@ -83,20 +81,20 @@ class OptionHandler:
         """
         encoded, padded, cookie = b"", False, False
         position, end = 0, len(options)
-        while position < end:
-            code, data_offset = options[position : position + 2], position + OPTION_HEADER_BYTES
-            position = data_offset + int.from_bytes(options[position + 2 : data_offset], "big")
-            if code == _COOKIE and not cookie:  # Only the first cookie is used (RFC 7873 section 5.2).
+        while (data_offset := position + OPTION_HEADER_BYTES) <= end:
+            code, size = _OPTION_HEADER.unpack_from(options, position)
+            position = data_offset + size
+            if code == COOKIE and not cookie:  # Only the first cookie is used (RFC 7873 section 5.2).
                 answer = self.cookies.answer(options[data_offset:position], client)
                 if answer is None:
                     raise ValueError("invalid cookie length")
                 cookie = True
                 encoded += _COOKIE_HEADER + answer
-            elif code == _NSID and self._nsid not in encoded:
+            elif code == NSID and self._nsid not in encoded:
                 encoded += self._nsid
-            elif code == _KEEPALIVE and transport and self._keepalive not in encoded:
+            elif code == KEEPALIVE and transport and self._keepalive not in encoded:
                 encoded += self._keepalive
-            elif code == _PADDING:
+            elif code == PADDING:
                 padded = transport is Transport.TLS  # Padding is useless without encryption (RFC 7830 section 6).
         if position != end:
             raise ValueError("truncated EDNS option")

@@ -170,12 +170,10 @@ def read_meta_records(packet: bytes, position: int) -> MetaRecords:
 
 def _skip_name(packet: bytes, position: int) -> int:
     """Return the end offset of a name without following compression pointers."""
+    if position < len(packet) and not packet[position]:
+        return position + 1  # The root, which owns every OPT record.
     end = _skip_labels(packet, position)
-    if end > len(packet):
-        raise MalformedQueryError("truncated name")
-    if packet[end - 1] >= 0xC0:
-        end += 1
-    return end
+    return end + 1 if packet[end - 1] >= 0xC0 else end
 
 
 def _skip_labels(packet: bytes, position: int) -> int:

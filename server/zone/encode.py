@@ -91,9 +91,8 @@ class AnswerEncoder:
         self._start = _HEADER + qname_octets + _QUESTION_TAIL
         self._offsets: dict[bytes, int] = {}
         self._hops: dict[bytes, int] = {}
-        while (size := len(suffix)) > 1:
-            self._offsets[suffix] = _HEADER + qname_octets - size
-            suffix = suffix[suffix[0] + 1 :]
+        self._unindexed = suffix
+        """The part of the QNAME that is not in `_offsets` yet. Most answers have no name to compress."""
 
     def add(self, rrset: RRset, qname: bytes) -> int:
         """Append an RRset and return the number of records written. Owner `qname` points to the question."""
@@ -143,6 +142,9 @@ class AnswerEncoder:
 
         A suffix with capital letters is neither compressed nor pointed to, which keeps its case (RFC 4343 section 4.1).
         """
+        while (size := len(suffix := self._unindexed)) > 1:
+            self._offsets[suffix] = self._start - _QUESTION_TAIL - size
+            self._unindexed = suffix[suffix[0] + 1 :]
         new_suffixes: list[bytes] = []
         while len(name) > 1:
             offset = self._offsets.get(name)
@@ -181,8 +183,8 @@ def encode_reply(reply: LookupResult, qname: WireName, max_octets: int = _MAX_ME
             return _encode_denial(flags, soa, parent(qname), len(qname))
     encoder = AnswerEncoder(qname, len(qname), max_octets)
     answers = encoder.add_all(reply.answer, qname)
-    authorities = encoder.add_all(reply.authority, qname)
-    additionals = encoder.add_all(reply.glue, qname)
+    authorities = encoder.add_all(reply.authority, qname) if reply.authority else 0
+    additionals = encoder.add_all(reply.glue, qname) if reply.glue else 0
     trims = []
     for rrset in reply.additional:
         if len(encoder.body) > max_octets:
@@ -190,7 +192,7 @@ def encode_reply(reply: LookupResult, qname: WireName, max_octets: int = _MAX_ME
         trims.append(Trim(len(encoder.body), encode_headers(flags, answers, authorities, additionals)))
         additionals += encoder.add(rrset, qname)
     body, headers = bytes(encoder.body), encode_headers(flags, answers, authorities, additionals)
-    return Answer(headers, body, tuple(reversed(trims)), bool(reply.variant_signatures))
+    return Answer(headers, body, tuple(trims[::-1]), bool(reply.variant_signatures))
 
 
 @lru_cache(maxsize=1024)

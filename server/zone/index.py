@@ -120,10 +120,10 @@ class ZoneIndex(ABC):
 
     def barrier_above(self, name: WireName) -> WireName | None:
         """Return the topmost zone cut or DNAME owner strictly above `name`, or None if it is not occluded."""
-        barrier = None
-        while name != self.origin:
+        barrier, origin = None, self.origin
+        while name != origin:
             name = parent(name)
-            if self.is_cut(name) or self.has(name, rdtype.DNAME):
+            if self.has(name, rdtype.DNAME) or (name != origin and self.has(name, rdtype.NS)):
                 barrier = name
         return barrier
 

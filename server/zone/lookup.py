@@ -113,15 +113,15 @@ def resolve(
 
 def _resolve_name(index: ZoneIndex, name: WireName, qtype: int, result: LookupResult) -> WireName | None:
     """Add one name's records to `result` and return the next name in the chain, if any."""
-    barrier = index.barrier_above(name)
-    if barrier is None and qtype != rdtype.DS and index.is_cut(name):
+    barrier, exists = index.barrier_above(name), index.exists(name)
+    if barrier is None and exists and qtype != rdtype.DS and index.is_cut(name):
         barrier = name
     if barrier is not None:
         if index.is_cut(barrier):
             _add_referral(index, barrier, result)
             return None
         return _apply_dname(index, barrier, name, qtype, result)
-    if index.exists(name):
+    if exists:
         return _match(index, name, index.rrsets_at(name), qtype, result)
     wildcard = wildcard_name(index.closest_encloser(name))
     if index.exists(wildcard):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -29,7 +30,9 @@ class MatcherPair:
         self.cookies = ServerCookies()
         policy = AnswerPolicy(payload_bytes, OptionHandler(self.cookies), **settings)
         self.python, self.native = Catalog(), NativeCatalog(payload_bytes, 1, **settings)
-        self._matchers = Matcher(self.python, policy), Matcher(self.native, policy)
+        uncached = replace(policy, cache_bytes=0)
+        self._matchers = Matcher(self.python, uncached), Matcher(self.native, uncached)
+        self._cached = Matcher(self.python, policy)
         self.cookies.subscribe(self.native.native.set_cookie_secrets)
         self.native_responses = 0
 
@@ -51,21 +54,32 @@ class MatcherPair:
         self.python.complete = self.native.complete = True
 
     def assert_same_response(self, packet: bytes) -> None:
-        """Assert that the responses are identical over UDP and TCP."""
+        """Assert that the responses are identical over UDP and TCP, also from a warm cache.
+
+        The cache keeps its entries between calls, so a query that is repeated after a change finds any stale one.
+        """
         for transport in (Transport.UDP, Transport.TCP):
-            native, result, expected = self._answers(packet, transport)
+            expected, native, others = self._answers(packet, transport)
             # Retry once, because the cookie timestamp can advance between the calls.
-            if not (result == expected and native in {None, expected}):
-                native, result, expected = self._answers(packet, transport)
+            if native not in {None, expected} or any(each != expected for each in others):
+                expected, native, others = self._answers(packet, transport)
             self.native_responses += native is not None
             assert native in {None, expected}, packet.hex()
-            assert result == expected
+            assert others == [expected] * len(others), packet.hex()
 
-    def _answers(self, packet: bytes, transport: Transport) -> tuple[Reply, Reply, Reply]:
+    def _answers(self, packet: bytes, transport: Transport) -> tuple[Reply, Reply, list[Reply]]:
+        """Return the response of the reference, that of native code, and those of the other ways through Python."""
         native = self.native.native.answer(packet, CLIENT, transport is Transport.TCP)
-        replies = (each.answer(packet, CLIENT, transport) for each in self._matchers)
-        python, slow_path = (reply.compute() if isinstance(reply, DeferredReply) else reply for reply in replies)
-        return native, slow_path, python
+        self._cached.answer(relative_of(packet), "2001:db8::1", transport)
+        replies = (each.answer(packet, CLIENT, transport) for each in (*self._matchers, self._cached))
+        expected, *others = (reply.compute() if isinstance(reply, DeferredReply) else reply for reply in replies)
+        return expected, native, others
+
+
+def relative_of(packet: bytes) -> bytes:
+    """Return a query with the same cache key, but with another ID and the opposite letter case."""
+    end = max(packet.find(0, 12), 12)
+    return bytes(each ^ 0x55 for each in packet[:2]) + packet[2:12] + packet[12:end].swapcase() + packet[end:]
 
 
 def fixture_zones() -> list[Zone]:

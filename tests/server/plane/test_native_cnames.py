@@ -221,6 +221,25 @@ def test_answer_follows_the_life_of_the_target_zone() -> None:
         assert addresses() == []
 
 
+@pytest.mark.parametrize("seed", range(effort(2, full=30)))
+def test_cached_answers_follow_every_change_of_the_zones(seed: int) -> None:
+    rng, pair = Random(vary_seed(seed)), MatcherPair()
+    versions = {origin: [text, "", "host A 192.0.2.9\npi CNAME host.b.test.\n"] for origin, text in ZONES.items()}
+    names = [wire(f"{name}.a.test") for name in ("www", "three", "apex", "gone", "host.old", "lab", "pi.lab")]
+    packets = [make_query(name, qtype, DO_OPTS[0]) for name in names for qtype in (rdtype.A, rdtype.DS)]
+    pair.complete()
+    for _ in range(25):
+        origin = rng.choice(list(ZONES))
+        if change := rng.choice((None, None, None, "mark_unavailable", "remove")):
+            for catalog in (pair.python, pair.native):
+                getattr(catalog, change)(wire(origin))
+        else:
+            zone = build(parse(origin, rng.choice(versions[origin])), rng.choice(DENIALS))
+            pair.replace(zone, rng.choice((None, "shop", "blog")))
+        for packet in packets:
+            pair.assert_same_response(packet)
+
+
 def test_weights_of_the_target_zone_apply() -> None:
     pair, host = MatcherPair(), wire("host.b.test")
     target = build(parse("b.test", "host A 192.0.2.2\nhost A 192.0.2.3\n"))
