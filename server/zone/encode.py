@@ -179,7 +179,7 @@ def encode_reply(reply: LookupResult, qname: WireName, max_octets: int = _MAX_ME
     flags = reply.rcode | (AUTHORITATIVE if reply.authoritative else 0)
     if reply.denial and len(reply.authority) == 1 and not reply.answer:
         soa = reply.authority[0]
-        if qname != soa.owner and qname not in soa.rdatas[0]:
+        if qname != soa.owner and soa.rdatas[0].find(qname) < 0:
             return _encode_denial(flags, soa, parent(qname), len(qname))
     encoder = AnswerEncoder(qname, len(qname), max_octets)
     answers = encoder.add_all(reply.answer, qname)
