@@ -11,6 +11,7 @@ from aiohttp.test_utils import make_mocked_request
 from dns_api.cli.connection import Connection
 from dns_api.cli.console.cluster import Cluster as ConsoleReader
 from dns_api.cli.console.command import VIEWS
+from dns_api.cli.console.permissions import PermissionCache
 from dns_api.cli.console.server import Console, Page, Redirect, Request
 from tests.simulator.cluster import Cluster
 from tests.simulator.site import (
@@ -36,5 +37,6 @@ async def request(view: View, route: str, form: Mapping[str, str], *, is_post: b
             return f"Warning: {result.message}" if result.is_warning else result.message
         if not isinstance(result, Page):  # A download.
             return result.text or ""
+        result.context["may"] = await PermissionCache().read(reader, result.context.get("zone"))
         response = Console(reader, "token", {})._render(make_mocked_request("POST", "/"), result, form=form)
         return html.unescape(response.text or "")

@@ -59,7 +59,7 @@ OTHER_FORMS: Final = {
     "login": 1,
     "move": 2,
     "plan": 1,
-    "records": 3,
+    "records": 4,
     "search": 1,
     "servers": 1,
     "sharing": 2,

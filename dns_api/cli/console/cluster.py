@@ -39,7 +39,7 @@ from dns_api.standalone.tokens import RESERVED_NAMESPACES, Role
 from lib.kube.errors import KubeError
 from lib.kube.informer import Informer
 from lib.kube.objects import Manifest, ObjectKey
-from lib.zonemodel.name import is_at_or_below
+from lib.zonemodel.name import APEX, is_at_or_below
 from lib.zonemodel.reverse import is_reverse_domain
 
 IN_PROGRESS: Final = frozenset(
@@ -69,6 +69,8 @@ class Cluster(Reader):
         self.traffic = Traffic()
         self.worker = SerialExecutor()
         """For parsing what this user sends, so that other requests are served in the meantime."""
+        self.progress: dict[str, tuple[str, int, int]] = {}
+        """The latest report of each change that this user is applying. See `progress.py`."""
         self._identity: Identity | None = None
         self._zone_namespaces: set[str] | None = None
         self._decoded: dict[ObjectKey, Record] = {}
@@ -247,6 +249,11 @@ def zone_path(zone: StoredZone) -> str:
     return f"/zones/{zone.key}"
 
 
+def record_path(zone: StoredZone, record: Record | ApexRecord) -> str:
+    """Return the path of the record table, with a search for the name of a record."""
+    return f"{zone_path(zone)}?q={quote(APEX if record.name == APEX else record.fqdn)}"
+
+
 def dnssec_status(zone: StoredZone) -> dict[str, Any]:
     return dict(zone.provider_data.get("dnssec") or {})
 
@@ -268,12 +275,12 @@ def find_problems(zone: StoredZone, records: Sequence[Record], health: Health) -
         if finding is None and zone_failure is None:  # A record's status usually only repeats that of a failed Zone.
             finding = _explain_status(str(record), record.manifest)
         if finding is not None:
-            problems.append(Problem(record.fqdn, finding, f"{path}?q={quote(record.fqdn)}"))
+            problems.append(Problem(record.fqdn, finding, record_path(zone, record)))
     if unchecked := next((each for each in records if describe_denied_checks(each.conditions)), None):
         finding = Finding(
             Status.WARNING, describe_denied_checks(unchecked.conditions), subject=str(unchecked), cause="Not checked"
         )
-        problems.append(Problem(unchecked.fqdn, finding, f"{path}?q={quote(unchecked.fqdn)}"))
+        problems.append(Problem(unchecked.fqdn, finding, record_path(zone, unchecked)))
     return problems
 
 

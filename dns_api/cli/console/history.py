@@ -3,21 +3,36 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 from typing import Final
 
+from dns_api.cli.console.changes import FIELD_MANAGER
 from dns_api.cli.console.cluster import zone_path
-from dns_api.cli.console.pages import paginate
+from dns_api.cli.console.pages import paginate, table_path
 from dns_api.cli.console.review import Dialog, review_change
+from dns_api.cli.console.rows import with_readable_text
 from dns_api.cli.console.server import Page, Redirect, Request
-from dns_api.operations.history.entries import compare_change, select_entries
+from dns_api.operations.history.entries import Entry, compare_change, select_entries
 from dns_api.operations.history.reading import read_visible_history
 from dns_api.operations.history.rollback import RollBack, propose_rollback
 from dns_api.operations.history.undo import propose_undo, propose_undo_of_action
 from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.installation import is_embedded_api
 from dns_api.operations.read.store import relative_name
 
 _MAX_LISTED: Final = 5
 """How many record sets of a large action the list shows."""
+_MEANS: Final = {
+    FIELD_MANAGER: "in the console",
+    "dns-api-rollback": "by an undo or rollback",
+    "dns-api-replace": "by replacing an address",
+    "dns-api-evict": "by an eviction",
+    "dns-api-move": "by a move",
+    "dns-api-zone": "by a change to the zone",
+    "dns-api-apply": "with a manifest",
+    "dns-api-up": "with the configuration file",
+}
+"""By field manager."""
 
 
 async def history(request: Request) -> Page:
@@ -32,7 +47,25 @@ async def history(request: Request) -> Page:
     else:
         page = paginate(request, entries)
         page["rows"] = [(each, change) for each in page["rows"] for change in each.changes[:_MAX_LISTED] or [None]]
-    return Page("history", zone=zone, history=found, page=page, compare=compare_change, max_listed=_MAX_LISTED)
+    shown = {
+        "compare": lambda change: with_readable_text(compare_change(change, change.name)),
+        "author": partial(_name_author, knows_users=await is_embedded_api(request.cluster.client)),
+    }
+    return Page("history", zone=zone, history=found, page=page, max_listed=_MAX_LISTED, **shown)
+
+
+def _name_author(entry: Entry, *, knows_users: bool) -> tuple[str, str]:
+    """Return who has made an entry, and by which means.
+
+    `dns-api up` notes every user but its owner. Kubernetes notes only the program, and leaves users to its audit log.
+    """
+    program = next((each.author for each in entry.steps if each.author), "")
+    means = _MEANS.get(program, "with the command" if program.startswith("dns-api") else f"with {program}")
+    if user := next((each.user for each in entry.steps if each.user), ""):
+        return user.removeprefix("token:").removeprefix("sso:"), means if program else ""
+    if entry.is_manual and program.startswith("dns-api"):
+        return "Owner" if knows_users else "A user of the cluster", means
+    return entry.changed_by, ""
 
 
 async def undo(request: Request) -> Page | Redirect:
@@ -43,7 +76,7 @@ async def undo(request: Request) -> Page | Redirect:
     else:
         name = relative_name(request.field("name"), zone) if request.field("name") else None
         proposal = await propose_undo(request.cluster, zone.key, _read_revision(request, "revision"), name)
-    dialog = Dialog(zone_path(zone), zone, proposal.title, "Undo")
+    dialog = Dialog(table_path(request, zone), zone, proposal.title, "Undo", cancel=f"{zone_path(zone)}/history")
     return await review_change(request, proposal, dialog)
 
 
@@ -54,7 +87,8 @@ async def rollback(request: Request) -> Page | Redirect:
     (step,) = proposal.steps_of(RollBack)
     if step.shortfall and step.is_empty:
         raise CommandError("\n".join([*proposal.warnings, step.shortfall.plain]))
-    return await review_change(request, proposal, Dialog(zone_path(zone), zone, f"Roll back to revision {revision}"))
+    dialog = Dialog(zone_path(zone), zone, f"Roll back to revision {revision}", cancel=f"{zone_path(zone)}/history")
+    return await review_change(request, proposal, dialog)
 
 
 def _read_revision(request: Request, field: str) -> int:

@@ -8,6 +8,8 @@ bytes as the preview.
 from __future__ import annotations
 
 import base64
+import re
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -21,10 +23,12 @@ from dns_api.operations.change.builder import ZoneImportError
 from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.imports.apply import ImportOptions, list_leftovers, propose_import
 from dns_api.operations.imports.formats.master_file import read_pasted_text
+from dns_api.operations.imports.formats.mistakes import find_unreadable_lines, split_errors
 from dns_api.operations.imports.importer import format_problems
 from dns_api.operations.input.values import InputError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.zones.lifecycle import ZoneRequest
+from lib.base.text import pluralize
 from lib.zonemodel.zonefile.budget import ReadBudget, ReadLimits, Unit
 from lib.zonemodel.zonefile.reader import ZoneFileError, decode_zone_text
 
@@ -38,15 +42,17 @@ LIMITS: Final = ReadLimits(
 
 async def import_records(request: Request) -> Page | Redirect:
     zone, errors, text = await request.cluster.zone(request.path), dict[str, str](), request.form.get("text", "")
+    mistakes: list[tuple[int, str]] = []
     with collect_errors(errors):
         if request.is_post:
             await require_write_access(request, namespace_for_records(request.cluster, zone))
             if request.field("file"):
                 text = await request.cluster.worker.run_in_thread(lambda: _decode(request.field("file")))
         if request.is_post and "back" not in request.form:
-            proposal = await _propose_import(request, zone, text)
+            proposal = await _propose_import(request, zone, text, mistakes)
             return await review_change(request, proposal, Dialog(zone_path(zone), zone, has_form=True))
-    return Page("import", zone=zone, errors=errors, form={"text": text}, max_bytes=MAX_FORM_BYTES)
+    shown = {"form": {"text": text}, "max_bytes": MAX_FORM_BYTES, "mistakes": mistakes}
+    return Page("import", zone=zone, errors=errors, lines=re.split(r"\r\n?|\n", text) if mistakes else (), **shown)
 
 
 def _decode(encoded: str) -> str:
@@ -58,7 +64,8 @@ def _decode(encoded: str) -> str:
         raise InputError("text", f"cannot read the file: {error.strerror}") from error
 
 
-async def _propose_import(request: Request, zone: StoredZone, text: str) -> Proposal:
+async def _propose_import(request: Request, zone: StoredZone, text: str, mistakes: list[tuple[int, str]]) -> Proposal:
+    """Raise InputError for text that the user can correct, after adding each line and message to `mistakes`."""
     if request.user and "$GENERATE" in text.upper():  # It would get around the size of a user's form.
         raise InputError("text", "only the owner can use $GENERATE in the console", _USE_COMMAND)
     wanted = ZoneRequest(zone.domain, namespace_for_records(request.cluster, zone))
@@ -66,12 +73,22 @@ async def _propose_import(request: Request, zone: StoredZone, text: str) -> Prop
     try:
         source = await request.cluster.worker.run_in_thread(lambda: _read(text, zone.domain))
         imported = await propose_import(request.cluster, source, wanted, options)
-    except (ZoneFileError, ZoneImportError) as error:
+    except ZoneImportError as error:
         raise InputError("text", str(error)) from error
-    if unreadable := [each for each in imported.result.skipped if each.reason is SkipReason.UNREADABLE]:
-        raise InputError("text", unreadable[0].detail)  # The user can correct the text at once.
-    warnings = list(format_problems(replace(imported.result, skipped=())))
+    except ZoneFileError as error:
+        mistakes += ((each.line, each.message) for each in split_errors(error))
+        raise _count(mistakes) from error
+    for skipped in (each for each in imported.result.skipped if each.reason is SkipReason.UNREADABLE):
+        located = next(find_unreadable_lines([skipped], _NAME), None)
+        mistakes.append((located.line, located.message) if located else (0, f"{skipped.name}: {skipped.detail}"))
+    if mistakes:
+        raise _count(mistakes)
+    warnings = [each.removeprefix("warning: ") for each in format_problems(replace(imported.result, skipped=()))]
     return replace(imported.proposal, warnings=warnings, skipped=list_leftovers(imported.result))
+
+
+def _count(mistakes: Sequence[object]) -> InputError:
+    return InputError("text", f"nothing was imported, because the text has {pluralize(len(mistakes), 'mistake')}")
 
 
 def _read(text: str, domain: str) -> SourceZone:

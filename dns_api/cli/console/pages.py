@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
-from typing import Any, Final, TypeVar
+from typing import Any, Final
+from urllib.parse import parse_qsl, urlencode
 
 from aiohttp import web
 
@@ -13,21 +13,16 @@ from dns_api.cli.console.cluster import Problem, find_problems, zone_path
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
 from dns_api.operations.imports.gather import gather, missing_settings
-from dns_api.operations.input.networks import parse_network
-from dns_api.operations.input.values import InputError, parse_name
 from dns_api.operations.output.errors import CommandError
-from dns_api.operations.output.ordering import name_order, zone_order
-from dns_api.operations.read.apex import ApexRecord
+from dns_api.operations.output.ordering import zone_order
 from dns_api.operations.read.objects import StoredZone, parse_each
-from dns_api.operations.read.published import is_secondary_or_catalog
-from dns_api.operations.read.registrar import build_delegation
-from dns_api.operations.read.search import has_value
-from dns_api.operations.read.store import Record, get_zone, group_by_zone
+from dns_api.operations.read.store import get_zone, group_by_zone
 from lib.base import system
 from lib.kube.errors import Forbidden, NotFound
 
 PAGE_SIZE: Final = 50
-_Row = TypeVar("_Row", Record, ApexRecord)
+VIEW_FIELDS: Final = ("q", "type", "sort", "page")
+"""The parameters of the record table. Forms carry them in the field `view`, to return to the same rows."""
 
 
 def paginate(request: Request, items: Sequence[Any]) -> dict[str, Any]:
@@ -43,7 +38,19 @@ def paginate(request: Request, items: Sequence[Any]) -> dict[str, Any]:
     }
 
 
-def _by_urgency(problems: Sequence[Problem]) -> list[Problem]:
+def read_view(request: Request) -> dict[str, str]:
+    return {name: text for name, text in parse_qsl(request.field("view")[:2000]) if name in VIEW_FIELDS}
+
+
+def table_path(request: Request, zone: StoredZone) -> str:
+    """Return the path of the record table, with the search, order and page that the user has come from."""
+    if request.field("found"):  # The user has come from Find records.
+        return f"/search?{urlencode({'value': request.field('found')[:2000]})}"
+    view = read_view(request)
+    return f"{zone_path(zone)}?{urlencode(view)}" if view else zone_path(zone)
+
+
+def by_urgency(problems: Sequence[Problem]) -> list[Problem]:
     """A page shows only the first few, so old dangling records must not displace a change that is stuck."""
     return sorted(problems, key=lambda each: each.finding.check == "audit")
 
@@ -66,51 +73,8 @@ async def zones(request: Request) -> Page | Redirect:
     rows.sort(key=lambda row: (not row[2], zone_order(row[0].domain)))
     page, problems = paginate(request, rows), [each for row in rows for each in row[2]]
     problems += await cluster.hostname_problems(problems)
-    shown = {"page": page, "problems": _by_urgency(problems), "health": health, "is_limited": is_limited}
+    shown = {"page": page, "problems": by_urgency(problems), "health": health, "is_limited": is_limited}
     return Page("zones", errors=errors, **shown)
-
-
-async def records(request: Request) -> Page:
-    zone = await request.cluster.zone(request.path)
-    found = await request.cluster.records(zone)
-    apex = await request.cluster.apex_records(zone, found)
-    query, kind = request.field("q"), request.field("type")
-    matches = search_records(found, query, kind)
-    # All records of a secondary or catalog zone are of the kind that other zones have only a few of.
-    copied, fixed = (
-        (sorted(apex, key=lambda each: name_order(each.fqdn)), []) if is_secondary_or_catalog(zone) else ([], apex)
-    )
-    page = paginate(request, [*search_records(copied, query, kind), *matches])
-    shown: dict[str, Any] = {
-        "count": len(found) + len(copied),
-        "types": sorted({each.type for each in found} | {each.type for each in apex}),
-        "apex": search_records(fixed, query, kind) if page["number"] == 1 else [],
-        "delegation": build_delegation(zone, fixed, found),
-    }
-    health = await request.cluster.health([zone])
-    problems = find_problems(zone, found, health)
-    problems += await request.cluster.hostname_problems(problems, zone.domain)
-    return Page("records", zone=zone, page=page, problems=_by_urgency(problems), health=health, **shown)
-
-
-def search_records(records: Sequence[_Row], query: str, kind: str) -> list[_Row]:
-    """Return the records that match each word of `query` and, unless it is empty, the type."""
-    rows = [each for each in records if kind in ("", each.type)]
-    for word in query.lower().split():
-        if parse_network(word):  # As text, 192.0.2.1 would also match 192.0.2.10.
-            rows = [each for each in rows if has_value(each, word)]
-            continue
-        name = word
-        with suppress(InputError):
-            name = parse_name(word)
-        rows = [each for each in rows if name in each.fqdn or word in _search_text(each)]
-    return rows
-
-
-def _search_text(record: Record | ApexRecord) -> str:
-    if isinstance(record, ApexRecord):
-        return " ".join([record.type, *record.values]).lower()
-    return " ".join([str(record), *record.values, record.alias, record.owner.name if record.owner else ""]).lower()
 
 
 async def export(request: Request) -> web.Response:

@@ -8,11 +8,14 @@ from typing import Final
 
 from controllers.api.condition import Reason
 from dns_api.cli.console.cluster import zone_path
+from dns_api.cli.console.progress import track_progress
+from dns_api.cli.console.rows import with_readable_text
 from dns_api.cli.console.server import Link, Page, Redirect, Request
 from dns_api.operations.change.outcome import carry_out
 from dns_api.operations.change.proposal import Proposal, WriteContext
 from dns_api.operations.change.result import Result, Status
-from dns_api.operations.change.review import review
+from dns_api.operations.change.review import Plan, review
+from dns_api.operations.history.routine import is_routine
 from dns_api.operations.output.errors import CommandError, NotInEffectError, format_api_error
 from dns_api.operations.output.notices import Notice, listen
 from dns_api.operations.read.objects import StoredZone
@@ -56,6 +59,9 @@ class Dialog:
         backup: The backup to offer, if the change deletes the `zone`.
         choices: The labels of the checkboxes next to the confirming button, by field name.
         notes: What the user should know or do once the change is saved.
+        cancel: Where Cancel leads, if not to the zone's records or to the list of zones.
+        skips_routine: Whether a routine edit, which the user can undo, is applied without its plan.
+        typed_name: What the user must type to confirm.
         leftovers_path: Where to go instead of `path` if something is left undone. That page lists it.
     """
 
@@ -69,6 +75,9 @@ class Dialog:
     backup: Download | None = None
     choices: Mapping[str, str] = field(default_factory=dict)
     notes: Sequence[str] = ()
+    cancel: str = ""
+    skips_routine: bool = False
+    typed_name: str = ""
     leftovers_path: str = ""
 
 
@@ -78,22 +87,38 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
     with listen(notices.append):
         plan = await review(request.cluster, proposal, is_thorough=True)
     confirmed = request.form.get("confirm")
-    must_ask = confirmed is None and (dialog.always_asks or bool(plan.concerns or plan.derived))
     is_stale = confirmed not in (None, plan.token)
-    if not request.is_post or must_ask or is_stale or plan.rejections:
+    errors = {} if confirmed is None else _check_typed_name(request, dialog)
+    is_held = not request.is_post or is_stale or bool(errors or plan.rejections)
+    if is_held or (confirmed is None and await _must_ask(request, plan, dialog, notices)):
         shown = {"plan": plan, "warnings": [*plan.warnings, *_warnings_in(notices)], "is_stale": is_stale}
-        return Page("plan", 409 if is_stale else 200, zone=dialog.zone, dialog=dialog, **shown)
+        shown |= {"errors": errors, "readable": with_readable_text}
+        return Page("plan", 409 if is_stale else None, zone=dialog.zone, dialog=dialog, **shown)
 
-    context = WriteContext(request.cluster.client, LIFE_CYCLE_WAIT_S)
     wait_s = WAIT_S if dialog.wait_s is None else dialog.wait_s
-    with listen(notices.append):
+    with listen(notices.append), track_progress(request) as on_progress:
+        context = WriteContext(request.cluster.client, LIFE_CYCLE_WAIT_S, on_progress)
         result = await carry_out(context, plan, confirmed, wait_s=wait_s or None)
     if result.error and not result.is_changed and result.status is not Status.PENDING:
         raise result.error  # The form shows it, next to what the user has entered.
     if _is_under_way(result):
         result = replace(result, error=None)
     path = dialog.leftovers_path if result.leftovers and dialog.leftovers_path else dialog.path
+    if result.action and dialog.zone:  # The record table marks the rows that this action has written.
+        path += f"{'&' if '?' in path else '?'}changed={result.action}"
     return report(replace(result, notes=dialog.notes), path, notices)
+
+
+async def _must_ask(request: Request, plan: Plan, dialog: Dialog, notices: Sequence[Notice]) -> bool:
+    if dialog.skips_routine:
+        return bool(_warnings_in(notices)) or not await is_routine(request.cluster.client, plan)
+    return dialog.always_asks or bool(plan.concerns or plan.derived)
+
+
+def _check_typed_name(request: Request, dialog: Dialog) -> dict[str, str]:
+    if not dialog.typed_name or request.field("typed-name").lower().removesuffix(".") == dialog.typed_name.lower():
+        return {}
+    return {"typed-name": f"to confirm, type `{dialog.typed_name}`"}
 
 
 def _is_under_way(result: Result) -> bool:

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from dns_api.cli.console.changes import collect_errors
-from dns_api.cli.console.pages import paginate, search_records
+from dns_api.cli.console.cluster import record_path
+from dns_api.cli.console.pages import paginate
 from dns_api.cli.console.review import Dialog, review_change
+from dns_api.cli.console.rows import Row, build_rows, select_rows
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.diagnose.health import Health
 from dns_api.operations.input.networks import parse_network
 from dns_api.operations.output.ordering import zone_order
-from dns_api.operations.read.apex import ApexRecord
 from dns_api.operations.read.objects import StoredZone
-from dns_api.operations.read.store import Record
+from dns_api.operations.read.search import Query
+from dns_api.operations.read.store import group_by_zone
 from dns_api.operations.renumber import Renumbering, propose_renumbering
 
 
@@ -20,20 +22,24 @@ async def search(request: Request) -> Page | Redirect:
     if request.is_post and "back" not in request.form:
         with collect_errors(errors):
             return await _replace(request)
-    rows: list[tuple[StoredZone, Record | ApexRecord]] = []
     zones = await cluster.list_zones() if query else []
-    records = await cluster.records(*zones) if zones else []
-    for zone in sorted(zones, key=lambda each: zone_order(each.domain)):
-        own = [each for each in records if each.zone_key == zone.key]
-        rows += ((zone, each) for each in search_records(await cluster.apex_records(zone, own), query, ""))
-        rows += ((zone, each) for each in search_records(own, query, ""))
-    shown = {"page": paginate(request, rows), "is_network": parse_network(query) is not None}
+    members = group_by_zone(await cluster.records(*zones) if zones else [])
     health = await cluster.health(zones) if zones else Health()
-    return Page("search", health=health, errors=errors, **shown)
+    rows: list[tuple[StoredZone, Row]] = []
+    words = Query(query, has_full_names=True)
+    for zone in sorted(zones, key=lambda each: zone_order(each.domain)):
+        own = build_rows(members[zone.key], await cluster.apex_records(zone, members[zone.key]))
+        rows += ((zone, each) for each in select_rows(own, words, "", health))
+    page = paginate(request, rows)
+    listed = {zone.key: zone for zone, _ in page["rows"]}
+    editable = {key for key, zone in listed.items() if (await request.may(zone)).edit_records}
+    shown = {"page": page, "is_network": parse_network(query) is not None, "editable": editable}
+    return Page("search", health=health, errors=errors, record_path=record_path, **shown)
 
 
 async def _replace(request: Request) -> Page | Redirect:
     mapping = Renumbering.parse(request.field("value"), request.field("new"))
     proposal = await propose_renumbering(request.cluster, mapping, force="force" in request.form)
-    dialog = Dialog(f"/search?value={mapping.new}", has_form=True, leftovers_path=f"/search?value={mapping.old}")
+    old = f"/search?value={mapping.old}"
+    dialog = Dialog(f"/search?value={mapping.new}", has_form=True, cancel=old, leftovers_path=old)
     return await review_change(request, proposal, dialog)

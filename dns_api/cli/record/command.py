@@ -51,6 +51,7 @@ from dns_api.operations.read.store import (
 )
 from dns_api.operations.records.absence import delete_alias_if_present, delete_if_present
 from dns_api.operations.records.editor import ZoneEditor
+from dns_api.operations.records.targets import require_clear_targets
 from lib.kube.client import Client
 from lib.kube.objects import Manifest, ObjectKey
 from lib.zonemodel.name import APEX, OwnerName, is_at_or_below
@@ -265,7 +266,7 @@ class _Edit:
             aliased = [each for each in ADDRESSES if any(alias.type is each for alias in editor.find_aliases(name))]
             kinds = aliased if is_alias(kind) else [parse_type(kind)]
             return self._annotate(editor, editor.set_disabled(name, kinds, self.disable))
-        ttl = None if self.ttl is None else parse_record_ttl(self.ttl.removeprefix("\0"))
+        ttl = None if self.ttl is None else parse_record_ttl(self.ttl.removeprefix("\0"), editor.default_ttl_s)
         if is_alias(kind) and self.routing:
             raise InputError(
                 "type", "health checks and weights need values; for aliases with routing, write a manifest"
@@ -341,6 +342,8 @@ def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
         records = await list_records(reader.client, [zone], reader.namespace, await reader.list_record_sets([zone.key]))
         editor = await _read_editor(reader, zone, records, flags, force=record.force or flags.prints_manifests_only)
         name = relative_name(record.name, zone)
+        if edit.verb != "delete":
+            await _require_clear_targets(reader, zone, record.kind, edit.args, editor.records_at(name))
         if not edit.missing_ok:
             changes = edit.build(editor, name, record.kind)
         elif is_alias(record.kind):
@@ -358,6 +361,15 @@ def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
         return propose_edit(zone, changes, FIELD_MANAGER)
 
     run_change(flags, propose, advise=_advise, attempts=MAX_ATTEMPTS)
+
+
+async def _require_clear_targets(
+    reader: Reader, zone: StoredZone, kind: str, args: Sequence[str], existing: Sequence[Record]
+) -> None:
+    if args and is_alias(kind):
+        await require_clear_targets(reader, zone, ALIAS, args, existing)
+    elif args:
+        await require_clear_targets(reader, zone, parse_type(kind), group_values(parse_type(kind), args), existing)
 
 
 async def _advise(client: Client, _plan: Plan, result: Result) -> AsyncIterator[str]:

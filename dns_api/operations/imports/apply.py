@@ -264,7 +264,8 @@ async def propose_import(
     # An alias within the zone needs the zone's ID, which the provider has yet to assign.
     deferred = [each for each in result.skipped if each.reason is SkipReason.ZONE_ID] if destination.is_new else []
     may_be_foreign = destination.creates_class and not await _are_servers_ours(reader, request, options.domains)
-    warnings = _header_warnings(zone_class, request, may_be_foreign=may_be_foreign)
+    # Someone who imports into a zone that they have opened asks for its records, and not for its settings.
+    warnings = () if options.zone else _header_warnings(zone_class, request, may_be_foreign=may_be_foreign)
     result = replace(
         result,
         record_sets=_select_stored(result, planned),
@@ -314,8 +315,7 @@ def _explain(destination: _Destination, header: _HeaderPlan, *, kept: int, defer
     if destination.creation and isinstance(connection := destination.creation.request.connection, ServerConnection):
         yield f"Server: changes are sent to {connection.address}, with the key {connection.key.name}"
     if serial := header.parameters.get("soa", {}).get("minSerial"):
-        zone_class = short_name(destination.zone.class_key)
-        yield f"SOA: the serial is at least {serial} (soa.minSerial of ZoneClass {zone_class})"
+        yield f"SOA: the serial is at least {serial}, so that secondaries of the source accept it"
     if deferred:
         yield f"Then: {pluralize(deferred, 'alias record set')} to create, once the provider has created the zone"
     if kept:
@@ -469,16 +469,16 @@ async def _plan_header(
 
     def keep_class(reason: str) -> _HeaderPlan:
         problem = f"the serial is not raised above the source's {serial}, because {reason}"
-        fix = "if the zone has secondaries, they may ignore changes until soa.minSerial of the ZoneClass is higher"
+        fix = "if the zone has secondaries, they may ignore changes until its serial is higher"
         return _HeaderPlan({}, [], [], None, [f"{problem}; {fix}"] if is_source_ahead else [])
 
     old = header_of(zone_class, request.domain)
     if zone_class is None or old is None:
         if request.with_class:
             raise CommandError(f"--with-zone-class needs ZoneClass {zone.class_key} to be a readable hosted class")
-        return keep_class("you cannot read the zone's ZoneClass")
+        return keep_class("you cannot read the zone's settings")
     if not request.with_class and not is_dedicated(zone_class, request.domain):
-        return keep_class(f"ZoneClass {zone.class_key} was not created for this zone")
+        return keep_class(f"the settings {zone.class_key} were not created for this zone")
 
     plan = _HeaderPlan({}, [], [], None)
     new = source_header(request.apex, request.domain) if request.with_class else old
@@ -518,14 +518,14 @@ async def _find_class_obstacle(client: Client, patch: PatchHeader) -> str | None
     key = patch.zone.class_key
     zone_class = await client.get(ZONE_CLASSES, **key._asdict())
     if owner := find_owner(zone_class):
-        return f"ZoneClass {key} is managed by {owner.name}"
+        return f"the settings {key} are managed by {owner.name}"
     try:
         for other in await zones_of_class(client, zone_class):
             if other.key != patch.zone.key:
-                return f"ZoneClass {key} is also used by Zone {other.key}"
+                return f"the settings {key} are also used by Zone {other.key}"
         await patch.validate(client, is_thorough=True)
     except Forbidden:
-        return f"you may not change ZoneClass {key}"
+        return f"you may not change the settings {key}"
     return None
 
 

@@ -18,7 +18,7 @@ from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import APEX, label_octets, label_text, split_instance, validate_domain_name
 from lib.zonemodel.records import MAX_TTL_S, RecordType
 from lib.zonemodel.records.rdata import parse_rdata
-from lib.zonemodel.records.txt import TEXT_TYPES, parse_text
+from lib.zonemodel.records.txt import TEXT_TYPES, join_strings, parse_text
 from lib.zonemodel.zonefile.duration import parse_duration
 
 REVERSE_SUFFIXES: Final = (".in-addr.arpa", ".ip6.arpa")
@@ -29,6 +29,10 @@ DEFAULT: Final = "default"
 AUTO_TTL: Final = "auto"
 Ttl = int | Literal["auto"]
 """The TTL of a record in seconds, or AUTO_TTL to let the provider choose."""
+_URL: Final = re.compile(
+    r"(?P<scheme>[a-z][a-z0-9+.-]*+://(?:[^/@]*+@)?)?(?P<host>[^\s/:?#@]++)(?::\d++)?(?:[/?#]\S*)?", re.IGNORECASE
+)
+_ESCAPED_OCTETS: Final = re.compile(r"\\\\|(?:\\(?:12[89]|1[3-9]\d|2[0-4]\d|25[0-5]))++")
 _TARGET: Final = "host.example.com"
 EXAMPLES: Final = {
     "A": "192.0.2.5",
@@ -68,8 +72,18 @@ def _split_typed_instance(text: str) -> tuple[str, str] | None:
     return instance if instance and re.match(r"_[^.]+\._(tcp|udp)(\.|$)", instance[1], re.IGNORECASE) else None
 
 
+def host_of_url(text: str) -> str:
+    """Return the host of a pasted URL such as https://example.com/shop. Any other text is returned as it is."""
+    url = _URL.fullmatch(text.strip())
+    if url is None or url["host"].lower().rstrip(".").endswith(REVERSE_SUFFIXES):
+        return text
+    # Without a scheme, a slash can also be that of a network or of NAMESPACE/NAME. Neither has a domain before it.
+    return url["host"] if url["scheme"] or re.search(r"\.[^\W\d][\w-]*\.?$", url["host"]) else text
+
+
 def parse_domain(text: str) -> str:
-    """Return the domain of a zone. A network such as 192.0.2.0/24 becomes its reverse zone."""
+    """Return the domain of a zone. A network such as 192.0.2.0/24 becomes its reverse zone, and a URL its host."""
+    text = host_of_url(text)
     zones = reverse_zones(text)
     if len(zones) > 1:
         raise InputError("zone", f"{text} has {len(zones)} reverse zones; choose one from {zones[0]} to {zones[-1]}")
@@ -114,9 +128,12 @@ def parse_ttl(text: str) -> int:
     raise InputError("ttl", f"the TTL must be 1 to {MAX_TTL_S} seconds, such as 300, 5m, 1h or 1d, got {text!r}")
 
 
-def parse_record_ttl(text: str) -> Ttl:
-    """Like `parse_ttl`, but also accept `auto`."""
-    return AUTO_TTL if text.strip().lower() == AUTO_TTL else parse_ttl(text)
+def parse_record_ttl(text: str, default_s: int) -> Ttl:
+    """Like `parse_ttl`, but also accept `auto`, and `default` for the zone's default TTL."""
+    word = text.strip().lower()
+    if word == DEFAULT:
+        return default_s
+    return AUTO_TTL if word == AUTO_TTL else parse_ttl(text)
 
 
 def parse_value(kind: RecordType, text: str, domain: str) -> bytes:
@@ -129,14 +146,49 @@ def parse_value(kind: RecordType, text: str, domain: str) -> bytes:
             return parse_rdata(kind.code, text)
         if kind == "PTR" and (instance := _split_typed_instance(text.strip())):
             return _parse_instance_pointer(*instance, domain)
-        position = example.count(" ")
-        fields = text.strip().split(maxsplit=position + 1) if example.endswith(_TARGET) else [text.strip()]
-        if example.endswith(_TARGET) and len(fields) > position:
-            fields[position] = _absolute_target(fields[position], domain)
+        before, target, after = split_target(kind, text)
+        fields = [*before, _absolute_target(target, domain), *after] if target else [text.strip()]
         return parse_rdata(kind.code, " ".join(fields), dns.name.root)
     except (ValueError, InputError) as error:
         hint = f"write it like {example!r}" if example else "use zone file syntax"
         raise InputError("values", f"invalid {kind} value {text!r} ({str(error).rstrip('.')}); {hint}") from error
+
+
+def split_target(kind: str, text: str) -> tuple[list[str], str, list[str]]:
+    """Return the fields before the name that a value points to, that name, and the rest. Most types have no name."""
+    example = EXAMPLES.get(kind, "")
+    position = example.count(" ")
+    fields = text.strip().split(maxsplit=position + 1)
+    if not example.endswith(_TARGET) or len(fields) <= position:
+        return [], "", []
+    return fields[:position], fields[position], fields[position + 1 :]
+
+
+def format_as_typed(kind: str, value: str) -> str:
+    """Return a value in presentation format as a person would type it. `parse_value` gives the same record for both.
+
+    Text loses its quotes, unless they are needed, for example to keep the place where a DKIM key is split.
+    """
+    if kind not in TEXT_TYPES:
+        return value
+    with suppress(ValueError):
+        rdata = parse_text(value)
+        text = join_strings(rdata).decode()
+        if text and text == text.strip() and text.isprintable() and parse_text(text) == rdata:
+            return text
+    return unescape_letters(value)
+
+
+def unescape_letters(quoted: str) -> str:
+    r"""Replace the escapes of printable UTF-8 in quoted text, such as `\195\188`, with the characters."""
+
+    def decode(escapes: re.Match[str]) -> str:
+        with suppress(ValueError):
+            if (text := bytes(map(int, escapes[0].split("\\")[1:])).decode()).isprintable():
+                return text
+        return escapes[0]
+
+    return _ESCAPED_OCTETS.sub(decode, quoted)
 
 
 def _parse_instance_pointer(label: str, service: str, domain: str) -> bytes:
@@ -167,4 +219,4 @@ def parse_zone_key(text: str) -> ObjectKey | None:
     """Parse NAMESPACE/NAME. Returns None for other text, such as a domain."""
     scope, slash, name = text.partition("/")
     is_network = scope.isdigit() or name.isdigit()  # Networks and RFC 2317 names have a slash too.
-    return ObjectKey(scope, name) if slash and not is_network else None
+    return ObjectKey(scope, name) if slash and not is_network and host_of_url(text) == text else None

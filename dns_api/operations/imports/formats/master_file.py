@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -21,17 +22,18 @@ from controllers.providers.shared.source_zone import (
     type_name,
 )
 from dns_api.operations.imports.formats import cloudflare, dig
+from dns_api.operations.imports.formats.mistakes import find_unreadable_lines, join_errors
 from dns_api.operations.imports.formats.recovery import UNSTATED_TTL_S, UnparsedRecord, parse_fragment, parse_whole_zone
 from dns_api.operations.imports.formats.unquoted import find_unquoted_policies
 from dns_api.operations.imports.formats.unsupported import require_master_format
-from dns_api.operations.output.notices import warn
+from dns_api.operations.output.notices import listen, warn
 from lib.base.text import pluralize
 from lib.zonemodel import rdtype
 from lib.zonemodel.name import is_within
 from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.rrset import ZoneData
-from lib.zonemodel.zonefile.reader import IncludedFiles, Location
+from lib.zonemodel.zonefile.reader import IncludedFiles, Location, ZoneFileError
 
 NO_FRAGMENT_ORIGIN: Final = "there is no SOA record; to add records to an existing zone, set --origin"
 _SOA_OR_INCLUDE: Final = re.compile(r'^[^;"\n]*[ \t]SOA(\(|[ \t]+[^\s;])|^\$INCLUDE\s', re.IGNORECASE | re.MULTILINE)
@@ -49,10 +51,21 @@ def is_fragment(text: str) -> bool:
 
 def read_pasted_text(text: str, origin: str | None, name: str, default_ttl_s: int | None = None) -> SourceZone:
     """Read a whole master file, or a few records for the existing zone `origin`. Raises ZoneFileError."""
-    if error := next(find_unquoted_policies(text, name), None):
-        raise error
-    if not is_fragment(text):
-        return read_master_text(text, origin, name)
+    errors = list(find_unquoted_policies(text, name))
+    try:
+        with listen(lambda _: None) if errors else nullcontext():  # A whole file would repeat them as warnings.
+            is_whole = not is_fragment(text)
+            source = (
+                read_master_text(text, origin, name) if is_whole else _read_fragment(text, origin, name, default_ttl_s)
+            )
+    except ZoneFileError as error:
+        raise join_errors([*errors, error]) from error
+    if errors:
+        raise join_errors([*errors, *find_unreadable_lines(source.skipped, name)])
+    return source
+
+
+def _read_fragment(text: str, origin: str | None, name: str, default_ttl_s: int | None) -> SourceZone:
     require_master_format(text, name)
     if origin is None and (directive := _ORIGIN.search(text)):
         origin = directive[1]
@@ -63,7 +76,8 @@ def read_pasted_text(text: str, origin: str | None, name: str, default_ttl_s: in
     source.gap = "a source without an SOA record is not a whole zone"
     has_routing = any(each.reason is SkipReason.ROUTING for each in source.skipped)
     if not source.rrsets and not source.aliases and not has_routing:
-        raise unparsed[0].error if unparsed else Location(name, 1).error(f"there are no records in {origin}")
+        errors = [each.error for each in unparsed]
+        raise join_errors(errors) if errors else Location(name, 1).error(f"there are no records in {origin}")
     records = [each for each in source.rrsets if (each.owner, each.rdtype) != (source.origin, rdtype.NS)]
     if len(records) < len(source.rrsets):
         source.warnings.append("the zone's own NS records are not imported, because they are one of its settings")
@@ -111,12 +125,16 @@ def _read_records(text: str, name: str, parse: Callable[[str], ZoneData], unpars
     """Read a whole zone or a fragment in any dialect. `parse` reads standard text, and appends to `unparsed`."""
     gap = dig.find_transfer_gap(text, name)
     text = _BELOW_AT_SIGN.sub(r"\1", dig.without_signatures(text))
-    if cloudflare.is_export(text):
-        zone = parse(cloudflare.repair_export(text))
+    is_export = cloudflare.is_export(text)
+    try:
+        zone = parse(cloudflare.repair_export(text) if is_export else text)
+    except ZoneFileError as error:
+        earlier = [each.error for each in unparsed if each.type not in ("ALIAS", "ANAME", "AWS")]
+        raise join_errors([error, *earlier]) from error
+    if is_export:
         source = _build_source(replace(zone, rrsets=(), warnings=(), comments={}), unparsed)
         cloudflare.add_exported_records(source, zone)
     else:
-        zone = parse(text)
         source = _without_cli53_extensions(zone, unparsed)
     if zone.skipped:  # A stray dot, as in `www.`, or a mistake in $ORIGIN moves a record out of the zone.
         gap = f"{name} has {pluralize(len(zone.skipped), 'record set')} outside the zone"

@@ -37,12 +37,21 @@ class User:
 
     async def click(self, *names: str) -> None:
         for name in names:
-            await self.page.locator(f':is(a, button):is(:text-is("{name}"), [aria-label="{name}"])').last.click()
+            control = f':is(a, button):is(:text-is("{name}"), [aria-label="{name}"])'
+            scope = "#editor " if await self.page.locator(f"#editor {control}").count() else ""
+            await self.page.locator(scope + control).last.click()
             await self.page.wait_for_load_state()
+            await expect(self.page.locator("#table[aria-busy], #table form[aria-busy]")).to_have_count(
+                0, timeout=TIMEOUT_MS
+            )
 
     async def fill(self, **fields: str) -> None:
         for name, value in fields.items():
-            await (self.page.select_option if name == "type" else self.page.fill)(f"[name={name}]:visible", value)
+            # The record table has a filter and a bar with the same names as the form that it shows between its rows.
+            scope = "#editor " if await self.page.locator(f"#editor [name={name}]").count() else ""
+            await (self.page.select_option if name == "type" else self.page.fill)(
+                f"{scope}[name={name}]:visible", value
+            )
 
     async def sees(self, text: str, selector: str = "main") -> None:
         await expect(self.page.locator(selector)).to_contain_text(text, timeout=TIMEOUT_MS)

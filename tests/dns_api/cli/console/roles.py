@@ -41,6 +41,7 @@ class Row:
 TABLE: Final = {
     "/": Row(),
     "/doctor": Row(changes="edit", form={"cause": "Loop", "namespace": "{namespace}", "name": "classified"}),
+    "/progress": Row(),
     "/trace": Row(),
     "/traffic": Row("owner"),
     "/keys": Row(),

@@ -34,6 +34,8 @@ async def sign_in(url: str) -> AsyncIterator[Session]:
 
 
 async def confirm(session: Session, path: str, form: dict[str, str]) -> str:
-    """Preview a change, apply it, and return the next page."""
+    """Send a form, confirm its plan, and return the next page. A routine edit of a record has no plan."""
     plan = (await session.send(path, form))[1]
+    if path.endswith("/record") and 'name="confirm"' not in plan:
+        return plan
     return (await session.send(path, form | {"confirm": form_value(plan, "confirm")}))[1]

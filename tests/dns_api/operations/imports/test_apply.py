@@ -218,8 +218,8 @@ async def test_serial_is_raised_only_in_the_zones_own_class(
 @pytest.mark.parametrize(
     ("method", "class_meta", "reason"),
     [
-        ("PATCH", DEDICATED, "you may not change ZoneClass own/c"),
-        ("GET", DEDICATED, "you cannot read the zone's ZoneClass"),
+        ("PATCH", DEDICATED, "you may not change the settings own/c"),
+        ("GET", DEDICATED, "you cannot read the zone's settings"),
         ("", DEDICATED | GITOPS, "is managed by Flux"),
         ("", None, "was not created for this zone"),
     ],

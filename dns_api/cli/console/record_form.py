@@ -1,0 +1,220 @@
+"""Adding a record, and editing or deleting the one that the field `key` names.
+
+The form is a page of its own, which records.js shows inside the table. A link can fill in any of its fields.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any
+from urllib.parse import urlencode
+
+from controllers.api.group import RECORD_SETS
+from controllers.api.proxy import PROXIABLE_TYPES
+from controllers.api.reverse import PtrChoice
+from controllers.api.ttl import default_ttl_s
+from dns_api.cli.console.changes import FIELD_MANAGER, collect_errors, require_write_access
+from dns_api.cli.console.cluster import zone_path
+from dns_api.cli.console.forms import EditForm
+from dns_api.cli.console.pages import table_path
+from dns_api.cli.console.permissions import namespace_for_records
+from dns_api.cli.console.record_fields import (
+    RecordFields,
+    build_changes,
+    describe_fields,
+    format_fields,
+    parse_fields,
+    replacing_types,
+    value_lines,
+    with_switch,
+)
+from dns_api.cli.console.review import Dialog, report, review_change
+from dns_api.cli.console.server import Page, Redirect, Request
+from dns_api.operations.change.proposal import Proposal, join_proposals
+from dns_api.operations.change.result import done
+from dns_api.operations.change.steps import propose_edit
+from dns_api.operations.input.values import ALIAS, EXAMPLES, InputError
+from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.glue import Glue, glue_of, read_zone_class
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.store import ObjectStatus, Record
+from dns_api.operations.records.aliases import with_other_half
+from dns_api.operations.records.editor import ZoneEditor
+from dns_api.operations.records.rename import propose_rename
+from dns_api.operations.records.targets import AmbiguousTargetError, require_clear_targets
+from lib.kube.errors import NotFound
+from lib.zonemodel.records import CORE_TYPES, RecordType
+
+
+@dataclass(frozen=True, slots=True)
+class _Subject:
+    """What the form is about.
+
+    Attributes:
+        stored: The RecordSets that it edits: none for a new record, and two for most aliases.
+        overridden: The derived record that the user wants to replace with one of the zone's own.
+    """
+
+    zone: StoredZone
+    records: Sequence[Record]
+    stored: Sequence[Record]
+    overridden: Record | None
+    namespace: str
+    glue: Glue
+    default_ttl_s: int
+
+    @property
+    def old(self) -> Record | None:
+        return next(iter(self.stored), None)
+
+    @property
+    def shown(self) -> Record | None:
+        return self.old or self.overridden
+
+    def at(self, name: str) -> list[Record]:
+        return [each for each in self.records if each.name == name]
+
+    def editor(self, records: Sequence[Record], *, force: bool = True) -> ZoneEditor:
+        ttl_s = self.default_ttl_s
+        return ZoneEditor(self.zone, records, self.namespace, glue=self.glue, force=force, default_ttl_s=ttl_s)
+
+
+async def edit_record(request: Request) -> Page | Redirect:
+    subject = await _read_subject(request)
+    if "delete" in request.form:
+        return await _delete(request, subject)
+
+    stored = format_fields(subject.shown) if subject.shown else {}
+    form, errors = EditForm(request, stored, switches=["proxied"]), dict[str, str]()
+    typed = _with_fixed_fields(form.values if request.is_post else {**stored, **request.form}, subject)
+    is_gone = "key" in request.form and subject.old is None
+    if form.can_save and not is_gone:
+        with collect_errors(errors):
+            await require_write_access(request, subject.namespace)
+            if fields := await request.cluster.worker.run_in_thread(
+                lambda: parse_fields(typed, subject.zone, subject.shown, subject.default_ttl_s, errors)
+            ):
+                return await _save(request, subject, fields)
+
+    shown = {"form": typed, "old": subject.old, "overridden": subject.overridden, "is_gone": is_gone}
+    choices = {
+        "types": [*CORE_TYPES, ALIAS, *(each for each in RecordType if each not in CORE_TYPES)],
+        "replacing_types": replacing_types(subject.old),
+        "proxiable_types": sorted(PROXIABLE_TYPES | {ALIAS}),
+        "examples": EXAMPLES,
+        "ptr_choices": list(PtrChoice),
+        "default_ttl_s": subject.default_ttl_s,
+        "cancel": table_path(request, subject.zone),
+    }
+    choices |= await _describe(request, subject, typed)
+    return form.page("record", 409 if is_gone else None, zone=subject.zone, errors=errors, **choices, **shown)
+
+
+async def _read_subject(request: Request) -> _Subject:
+    cluster, zone = request.cluster, await request.cluster.zone(request.path)
+    records, zone_class = await cluster.records(zone), await read_zone_class(cluster.client, zone)
+    stored: list[Record] = []
+    if (cached := _find(records, request.field("key"))) and (old := await _read_again(request, cached)):
+        halves = [await _read_again(request, each) for each in with_other_half(cached, records) if each is not cached]
+        stored = with_other_half(old, filter(None, halves))
+    derived = _find(records, request.field("override"))
+    overridden = derived if derived and derived.is_overridable and not stored else None
+    namespace = stored[0].key.namespace if stored else namespace_for_records(cluster, zone)
+    glue = glue_of(zone_class, zone.domain)
+    return _Subject(zone, records, stored, overridden, namespace, glue, default_ttl_s(zone_class))
+
+
+def _find(records: Sequence[Record], key: str) -> Record | None:
+    return next((each for each in records if str(each.key) == key), None) if key else None
+
+
+async def _read_again(request: Request, cached: Record) -> Record | None:
+    """The cache can lag behind a concurrent edit."""
+    with suppress(NotFound):
+        live = replace(cached, manifest=await request.cluster.client.get(RECORD_SETS, **cached.key._asdict()))
+        if live.status is not ObjectStatus.DELETING and live.zone_key == cached.zone_key:
+            return live
+    return None
+
+
+def _with_fixed_fields(values: dict[str, str], subject: _Subject) -> dict[str, str]:
+    """Reset the fields that cannot be edited. An override keeps the name and the type of the derived record."""
+    form, shown = {"type": "A", **values}, subject.shown
+    if shown and form["type"] not in replacing_types(subject.old):
+        form["type"] = ALIAS if shown.alias else shown.type
+    if subject.overridden:
+        form["name"] = subject.overridden.name
+    return form
+
+
+async def _describe(request: Request, subject: _Subject, typed: dict[str, str]) -> dict[str, Any]:
+    """Return what the form would publish. records.js sends the form with `back` to update that while the user types."""
+    try:
+        await require_write_access(request, subject.namespace)
+    except CommandError:
+        return {}
+    published = await request.cluster.worker.run_in_thread(lambda: describe_fields(typed, subject.zone, subject.shown))
+    try:
+        if published.values:
+            await require_clear_targets(
+                request.cluster, subject.zone, typed["type"], value_lines(typed), subject.stored
+            )
+    except AmbiguousTargetError as error:
+        return {"published": published, "targets": error.choices}
+    return {"published": published}
+
+
+async def _delete(request: Request, subject: _Subject) -> Page | Redirect:
+    path = table_path(request, subject.zone)
+    if not subject.stored:
+        return report(done([], notes=["The record has already been deleted."]), path)
+    editor = subject.editor(subject.stored)
+    changes = [change for each in subject.stored for change in editor.delete(each.name, each.type)]
+    dialog = Dialog(path, subject.zone, verb="Delete", cancel=path)
+    return await review_change(request, propose_edit(subject.zone, changes, FIELD_MANAGER), dialog)
+
+
+async def _save(request: Request, subject: _Subject, fields: RecordFields) -> Page | Redirect:
+    zone, table = subject.zone, table_path(request, subject.zone)
+    existing = [each for each in subject.at(fields.name) if each.alias or each.type is fields.kind]
+    await require_clear_targets(request.cluster, zone, fields.kind or ALIAS, fields.values, existing)
+    dialog = Dialog(table, zone, has_form=True, cancel=table)
+    disabled = "disable" in request.form if request.form.keys() & {"disable", "enable"} else None
+    run = request.cluster.worker.run_in_thread
+    if subject.old and fields.name != subject.old.name:
+        proposal = await run(lambda: _propose_rename(subject, fields, disabled))
+        return await review_change(request, proposal, replace(dialog, verb="Rename"))
+    if "another" in request.form:
+        kept = {name: request.field(name) for name in ("type", "ttl", "view") if request.field(name)}
+        dialog = replace(dialog, path=f"{zone_path(zone)}/record?{urlencode(kept)}")
+    proposal = await run(lambda: _propose_edit(subject, fields, disabled))
+    return await review_change(request, proposal, replace(dialog, skips_routine=True))
+
+
+def _propose_edit(subject: _Subject, fields: RecordFields, disabled: bool | None) -> Proposal:
+    records = subject.stored or subject.records
+    if subject.old and fields.kind in replacing_types(subject.old):  # A CNAME replaces both A and AAAA records.
+        records = [subject.old if each.key == subject.old.key else each for each in subject.records]
+    changes = build_changes(subject.editor(records), fields, subject.stored, subject.overridden)
+    if disabled is not None:
+        for each in subject.stored:
+            subject.editor(subject.at(each.name)).switch(each, disabled)  # Another record may have taken its place.
+        changes = with_switch(changes, disabled=disabled)
+    return propose_edit(subject.zone, [each for each in changes if each.old != each.new], FIELD_MANAGER)
+
+
+def _propose_rename(subject: _Subject, fields: RecordFields, disabled: bool | None) -> Proposal:
+    old = subject.stored[0]
+    if fields.kind not in (None, old.type):
+        raise InputError("type", "the name and the type cannot change together", "save one change first")
+    edits = build_changes(subject.editor(subject.stored), fields._replace(name=old.name), subject.stored, None)
+    if disabled is not None:
+        edits = with_switch(edits, disabled=disabled)
+    editor = subject.editor(subject.records, force=False)
+    renames = [
+        propose_rename(subject.zone, each, editor.copy_to(fields.name, edit.record), FIELD_MANAGER)
+        for each, edit in zip(subject.stored, edits, strict=False)
+    ]
+    return replace(join_proposals(renames), is_entered=True)

@@ -1,0 +1,125 @@
+"""The rows of the lists of records: what they show, and their order."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Any, Final
+
+from controllers.api.action import read_stamp
+from dns_api.operations.change import diff
+from dns_api.operations.diagnose.health import Health
+from dns_api.operations.input.values import ALIAS, format_as_typed, unescape_letters
+from dns_api.operations.output.ordering import name_order, natural_order
+from dns_api.operations.read.apex import ApexRecord
+from dns_api.operations.read.search import Query
+from dns_api.operations.read.store import ObjectStatus, Record
+from dns_api.operations.records.aliases import with_other_half
+from lib.zonemodel.records.txt import TEXT_TYPES
+
+
+@dataclass(frozen=True)
+class Row:
+    """A record set. `stored` has its RecordSets: none if the provider makes it, and two for most aliases."""
+
+    record: Record | ApexRecord
+    stored: Sequence[Record] = ()
+
+    @property
+    def key(self) -> str:
+        return str(self.stored[0].key) if self.stored else f"{self.record.name}/{self.record.type}"
+
+    @property
+    def type(self) -> str:
+        return ALIAS if self.stored and self.stored[0].alias else self.record.type
+
+    @property
+    def values(self) -> list[str]:
+        if self.type == ALIAS:
+            return [self.stored[0].alias]
+        lines = self.stored[0].answer_lines if self.stored else self.record.values
+        return [format_as_typed(self.type, each) for each in lines]
+
+    @property
+    def owner(self) -> str:
+        """What manages the record. It is empty for a record that is edited by hand."""
+        if isinstance(self.record, ApexRecord):
+            return self.record.manager
+        return self.record.owner.name if self.record.owner else ""
+
+    @property
+    def is_editable(self) -> bool:
+        if isinstance(self.record, ApexRecord):
+            return False
+        owner = self.record.owner
+        return self.record.status is not ObjectStatus.DELETING and not (owner and owner.is_source)
+
+    @property
+    def action(self) -> str:
+        """The ID of the command or click that has last written the record."""
+        stamp = read_stamp(self.stored[0].manifest["metadata"].get("annotations") or {}) if self.stored else None
+        return stamp.action if stamp else ""
+
+    def least_healthy(self, health: Health) -> Record:
+        return min(self.stored, key=lambda each: health.record_status(each) == ObjectStatus.LIVE)
+
+    def status(self, health: Health) -> str:
+        return health.record_status(self.least_healthy(health)) if self.stored else self.record.status
+
+    def matches(self, query: Query, health: Health) -> bool:
+        return query.matches(self.record, (self.type, self.status(health), self.owner or "manual"))
+
+    @cached_property
+    def position(self) -> tuple[int, list[tuple[str, str]], str]:
+        """The default order: the records that people edit, then those of tools and sources, and then the provider's."""
+        return 2 if not self.stored else int(bool(self.owner)), name_order(self.record.fqdn), self.type
+
+
+ORDERS: Final[dict[str, Callable[[Row, Health], Any]]] = {
+    "name": lambda row, _: row.position[1:],
+    "type": lambda row, _: row.type,
+    "value": lambda row, _: natural_order(" ".join(row.values)[:100].casefold()),
+    "ttl": lambda row, _: row.record.ttl or 0,
+    "proxy": lambda row, _: not any(each.is_proxied for each in row.stored),
+    "owner": lambda row, _: row.owner.casefold(),
+    "status": lambda row, health: (row.status(health) == ObjectStatus.LIVE, row.status(health)),
+}
+
+
+def build_rows(records: Sequence[Record], apex: Iterable[ApexRecord] = ()) -> list[Row]:
+    """Return the rows of one zone in the default order."""
+    aliases: dict[str, list[Record]] = {}
+    rows = [Row(each) for each in apex]
+    for record in records:
+        if record.alias:
+            aliases.setdefault(record.name, []).append(record)
+        else:
+            rows.append(Row(record, [record]))
+    for named in aliases.values():
+        while named:
+            halves = with_other_half(named[0], named)
+            rows.append(Row(halves[0], halves))
+            named[:] = [each for each in named if each not in halves]
+    return sorted(rows, key=lambda each: each.position)
+
+
+def select_rows(rows: list[Row], query: Query, kind: str, health: Health) -> list[Row]:
+    """Return the rows that match a search and, unless it is empty, a type. An alias also has the types of its halves."""
+    if kind:
+        rows = [row for row in rows if kind == row.type or any(kind == each.type for each in row.stored)]
+    return [each for each in rows if each.matches(query, health)] if query else rows
+
+
+def sort_rows(rows: list[Row], order: str, health: Health) -> list[Row]:
+    """Sort by a key of ORDERS, or in reverse if it has the prefix `-`. Any other `order` keeps the default."""
+    if (key := ORDERS.get(order.removeprefix("-"))) is None:
+        return rows
+    return sorted(rows, key=lambda each: key(each, health), reverse=order.startswith("-"))
+
+
+def with_readable_text(row: diff.Row) -> diff.Row:
+    """Return a row of a plan or of the history with letters instead of their escapes."""
+    if row.type not in TEXT_TYPES:
+        return row
+    return replace(row, old=list(map(unescape_letters, row.old)), new=list(map(unescape_letters, row.new)))

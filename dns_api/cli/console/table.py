@@ -1,0 +1,63 @@
+"""The record table of a zone. `record_form.py` and `selection.py` handle its edits, and records.js shows them in it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+from urllib.parse import urlencode
+
+from aiohttp import web
+
+from dns_api.cli.console.cluster import find_problems
+from dns_api.cli.console.pages import VIEW_FIELDS, by_urgency, paginate
+from dns_api.cli.console.rows import Row, build_rows, select_rows, sort_rows
+from dns_api.cli.console.server import Page, Request
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.published import is_secondary_or_catalog
+from dns_api.operations.read.registrar import build_delegation
+from dns_api.operations.read.search import Query
+
+_MAX_PINNED: Final = 3
+
+
+async def records(request: Request) -> Page | web.Response:
+    zone = await request.cluster.zone(request.path)
+    if "keys" in request.form:  # For "Select all", which covers the other pages too.
+        return web.json_response([each.key for each in await read_matches(request, zone) if each.is_editable])
+    return await show_table(request, zone, {})
+
+
+async def read_matches(request: Request, zone: StoredZone) -> list[Row]:
+    """Return the rows with RecordSets that match the search in a request."""
+    rows, health = build_rows(await request.cluster.records(zone)), await request.cluster.health([zone])
+    return select_rows(rows, Query(request.field("q")), request.field("type"), health)
+
+
+async def show_table(request: Request, zone: StoredZone, errors: Mapping[str, str]) -> Page:
+    cluster = request.cluster
+    found, health = await cluster.records(zone), await cluster.health([zone])
+    apex = await cluster.apex_records(zone, found)
+    rows = build_rows(found, apex)
+    matches = select_rows(rows, Query(request.field("q")), request.field("type"), health)
+    page = paginate(request, sort_rows(matches, request.field("sort"), health))
+
+    # A record that was just saved is shown even if it belongs on another page, or does not match the search.
+    action = request.field("changed")
+    changed = [each for each in rows if each.action == action] if action else []
+    elsewhere = [each for each in changed if each not in page["rows"]] if len(changed) <= _MAX_PINNED else []
+
+    view = {name: request.field(name) for name in VIEW_FIELDS if request.field(name)}
+    problems = find_problems(zone, found, health)
+    problems += await cluster.hostname_problems(problems, zone.domain)
+    shown: dict[str, Any] = {
+        # All records of a secondary or catalog zone are of the kind that other zones have only a few of.
+        "count": len(rows) - (0 if is_secondary_or_catalog(zone) else len(apex)),
+        "selectable": sum(each.is_editable for each in matches),
+        "types": sorted({each.type for each in rows}),
+        "rows": [*elsewhere, *page["rows"]],
+        "view": view,
+        "view_text": urlencode(view),
+        "delegation": build_delegation(zone, apex, found),
+        "problems": by_urgency(problems),
+    }
+    return Page("records", zone=zone, page=page, health=health, errors=errors, **shown)
