@@ -7,8 +7,9 @@ type (`a-www` for the A records of `www`); the legacy format uses the record's o
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import combinations
 from typing import Final
 
 from lib.zonemodel.records import RecordType
@@ -21,7 +22,9 @@ REGISTRY_TYPES: Final = tuple(
 _WILDCARD_WORDS: Final = frozenset({"wildcard", "wild", "wc", "star", "asterisk", "any", "all"})
 """The usual values of `--txt-wildcard-replacement`. Any other label without a record is taken for a deleted record."""
 _SAMPLE_SIZE: Final = 20
-"""The number of entries from which `find_registered` infers an affix."""
+"""The number of entries from which `RegistrySearch` infers an affix."""
+_MAX_SETTINGS: Final = 8
+"""The number of affixes that are tried on each entry. An affix that has been dropped is inferred again if needed."""
 
 _SetName = tuple[str, str]
 
@@ -88,43 +91,88 @@ def _restore_wildcard(name: str, affix: Affix) -> str:
     return f"*{dot}{rest}" if affix.wildcard and first == affix.wildcard.lower() else name
 
 
-def find_registered(
-    entry_names: Collection[str], listed: Sequence[_SetName], aliases: Collection[_SetName]
-) -> Iterator[_SetName]:
-    """Yield the record sets that one owner's entries stand for, without knowing the settings of external-dns.
+class RegistrySearch:
+    """Finds the record sets that entries stand for, without knowing the settings of external-dns.
 
     Suppose that a zone has entries at `txt.a-www` and `txt.cname-shop`. The prefix `txt.` leads from both entries to
-    existing records, so that prefix is taken to be the setting. Instances that share an owner ID can have different
-    settings, so the search is repeated for the entries that are left.
+    existing records, so that prefix is taken to be the setting. The work for one entry does not depend on the zone's size.
 
     `listed` has the absolute name and the type of each record set in the zone, and `aliases` those that are aliases.
     """
-    existing, alias_names = set(listed), set(aliases)
 
-    def read(entry_name: str, affix: Affix) -> set[_SetName]:
-        name, kind = parse_txt_name(entry_name, affix) or ("", None)
+    def __init__(self, listed: Iterable[_SetName], aliases: Iterable[_SetName]) -> None:
+        self._existing, self._aliases = set(listed), set(aliases)
+        self._types: dict[str, dict[str, list[str]]] = {}
+        """The record types by parent name and first label."""
+        for name, kind in self._existing:
+            label, _, parent = name.partition(".")
+            self._types.setdefault(parent, {}).setdefault(label, []).append(kind)
+
+    def find(self, entry_names: Collection[str]) -> set[_SetName]:
+        """Return the record sets of one owner's entries.
+
+        Instances that share an owner ID can have different settings. The entries that the settings found so far do not
+        explain are therefore collected, and each sample of them is searched for further settings.
+        """
+        found: set[_SetName] = set()
+        settings: dict[Affix, None] = {}
+        sample: list[str] = []
+        for entry_name in sorted(entry_names):
+            if not any(self._explain(entry_name, affix, found) for affix in settings):
+                sample.append(entry_name)
+            if len(sample) == _SAMPLE_SIZE:
+                settings[self._explain_sample(sample, found)] = None
+                settings, sample = dict.fromkeys(list(settings)[-_MAX_SETTINGS:]), []
+        self._explain_sample(sample, found)
+        return found
+
+    def _explain_sample(self, sample: Collection[str], found: set[_SetName]) -> Affix:
+        """Apply the affixes that explain the most entries first, and return the best one."""
+        supporters: dict[Affix, set[str]] = {Affix(): set()}
+        for entry_name in sample:
+            for affix in {Affix(), *self._guess_affixes(entry_name)}:
+                if self._read(*_parse_or_empty(entry_name, affix)):
+                    supporters.setdefault(affix, set()).add(entry_name)
+        candidates, remaining = sorted(supporters, key=_complexity), set(sample)
+
+        def choose() -> Affix:
+            return max(candidates, key=lambda each: len(supporters[each] & remaining))
+
+        best = affix = choose()
+        while explained := {each for each in remaining if self._explain(each, affix, found)}:
+            remaining -= explained
+            affix = choose()
+        return best
+
+    def _explain(self, entry_name: str, affix: Affix, found: set[_SetName]) -> bool:
+        """Add an entry's record sets to `found`. Return whether the affix fits, even if the record has been deleted."""
+        name, kind = _parse_or_empty(entry_name, affix)
+        own = self._read(name, kind)
+        label, _, parent = name.partition(".")
+        if kind and not own and not _WILDCARD_WORDS.isdisjoint(re.split("[-_]", label)):
+            own = self._existing & {(f"*.{parent}", kind)}
+        found |= own
+        return bool(own or kind)
+
+    def _read(self, name: str, kind: RecordType | None) -> set[_SetName]:
         # An entry without a type is from the time when only A and CNAME records had entries.
-        own = {(name, each) for each in ([kind] if kind else ["A", "CNAME"])} & existing
+        own = {(name, each) for each in ([kind] if kind else ["A", "CNAME"])} & self._existing
         if kind in (RecordType.CNAME, None):  # These entries also stand for an alias.
-            own |= {(name, "A"), (name, "AAAA")} & alias_names
+            own |= {(name, "A"), (name, "AAAA")} & self._aliases
         return own
 
-    remaining = sorted(entry_names)
-    while remaining:
-        sample = remaining[:_SAMPLE_SIZE]
-        guesses = {Affix(), *(affix for each in sample for affix in _guess_affixes(each, listed))}
-        affix = max(sorted(guesses, key=_complexity), key=lambda each: sum(bool(read(name, each)) for name in sample))
-        unexplained = []
-        for entry_name in remaining:
-            found = read(entry_name, affix)
-            name, kind = parse_txt_name(entry_name, affix) or ("", None)
-            label, _, parent = name.partition(".")
-            if kind and not found and not _WILDCARD_WORDS.isdisjoint(re.split("[-_]", label)):
-                found = existing & {(f"*.{parent}", kind)}
-            yield from found
-            if not found and not kind:
-                unexplained.append(entry_name)
-        remaining = unexplained if len(unexplained) < len(remaining) else remaining[_SAMPLE_SIZE:]
+    def _guess_affixes(self, entry_name: str) -> Iterator[Affix]:
+        """Yield the settings under which external-dns would give this name to the entry of one of the record sets."""
+        labels = entry_name.split(".")
+        for count in range(1, len(labels)):
+            head, types = ".".join(labels[:count]), self._types.get(".".join(labels[count:]), {})
+            for label in _find_labels(labels[:count], types) - {head}:
+                prefix, _, suffix = head.rpartition(label)
+                yield from _list_affixes(prefix, suffix, types[label])
+
+
+def _parse_or_empty(entry_name: str, affix: Affix) -> tuple[str, RecordType | None]:
+    return parse_txt_name(entry_name, affix) or ("", None)
 
 
 def _complexity(affix: Affix) -> tuple[int, int, str]:
@@ -132,21 +180,21 @@ def _complexity(affix: Affix) -> tuple[int, int, str]:
     return len((affix.prefix + affix.suffix).replace(TYPE_TEMPLATE, "")), len(affix.suffix), affix.prefix + affix.suffix
 
 
-def _guess_affixes(entry_name: str, listed: Sequence[_SetName]) -> Iterator[Affix]:
-    """Yield the settings under which external-dns would give this name to the entry of one of the record sets."""
-    for name, kind in listed:
-        label, _, parent = name.partition(".")
-        if name == entry_name or not entry_name.endswith(f".{parent}"):
-            continue
-        prefix, found, suffix = entry_name.removesuffix(f".{parent}").rpartition(label)
-        if not found:
-            continue
-        for word in (kind.lower(), "cname"):
-            if prefix.endswith(f"{word}-"):
-                yield Affix(prefix.removesuffix(f"{word}-"), suffix)
+def _find_labels(texts: Sequence[str], labels: Collection[str]) -> set[str]:
+    """Return the labels that are a part of one of the texts."""
+    parts = (text[start:end] for text in texts for start, end in combinations(range(len(text) + 1), 2))
+    return {part for part in parts if part in labels}
+
+
+def _list_affixes(prefix: str, suffix: str, kinds: Iterable[str]) -> Iterator[Affix]:
+    """Yield the settings that put `prefix` and `suffix` around the first label of a record of one of the types."""
+    for word in {"cname", *(kind.lower() for kind in kinds)}:
+        if prefix.endswith(f"{word}-"):
+            yield Affix(prefix.removesuffix(f"{word}-"), suffix)
+        if word in prefix or word in suffix:
             templated = [re.sub(rf"(?<![a-z]){word}(?![a-z])", TYPE_TEMPLATE, each) for each in (prefix, suffix)]
             if templated != [prefix, suffix]:
                 yield Affix(*templated)
-        # Without a type or a separator before it, the label may be only a part of another label.
-        if not prefix[-1:].isalnum():
-            yield Affix(prefix, suffix)
+    # Without a type or a separator before it, the label may be only a part of another label.
+    if not prefix[-1:].isalnum():
+        yield Affix(prefix, suffix)

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import cProfile
+
 import pytest
 
-from ownership.external_dns import Affix, find_registered, format_txt_name
+from ownership.external_dns import Affix, RegistrySearch, format_txt_name
 
 OWNED = [("www.example.com", "A"), ("www.example.com", "AAAA"), ("a-b.eu.example.com", "CNAME"), ("*.example.com", "A")]
 HAND_MADE = [
@@ -33,7 +35,7 @@ def find(
     entries: list[str], records: list[tuple[str, str]], aliases: list[tuple[str, str]] | None = None
 ) -> set[object]:
     listed = [*records, *((each, "TXT") for each in entries)]
-    return set(find_registered(entries, listed, aliases or []))
+    return RegistrySearch(listed, aliases or []).find(entries)
 
 
 @pytest.mark.parametrize("affix", AFFIXES, ids=str)
@@ -72,3 +74,28 @@ def test_instances_with_one_owner_id_can_have_different_prefixes() -> None:
     owned = [(f"host{number}.example.com", "A") for number in range(100)]
     entries = [format_txt_name(*each, Affix(prefix=f"k{index % 3}.")) for index, each in enumerate(owned)]
     assert find(entries, [*owned, *HAND_MADE]) == set(owned)
+
+
+@pytest.mark.parametrize(
+    ("entry", "record", "entries_per_owner"),
+    [
+        ("txt.a-gone{}.example.com", None, 1000),
+        ("txt.gone{}.example.com", None, 1000),
+        ("txt.a-host{}.example.com", "host{}.example.com", 10),
+        ("k{0}.a-host{0}.example.com", "host{}.example.com", 1000),
+    ],
+    ids=["deleted records", "deleted records without a type", "many owners", "a prefix for each entry"],
+)
+def test_work_is_linear(entry: str, record: str | None, entries_per_owner: int) -> None:
+    def count_calls(size: int) -> int:
+        entries = [entry.format(100 + number) for number in range(size)]
+        owned = [(record.format(100 + number), "A") for number in range(size) if record]
+        found = set()
+        with cProfile.Profile() as profile:
+            search = RegistrySearch([*owned, ("example.com", "A"), *((each, "TXT") for each in entries)], [])
+            for start in range(0, size, entries_per_owner):
+                found |= search.find(entries[start : start + entries_per_owner])
+        assert found >= set(owned)
+        return sum(each.callcount for each in profile.getstats())
+
+    assert count_calls(400) < 2.4 * count_calls(200)

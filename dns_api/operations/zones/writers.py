@@ -26,7 +26,7 @@ from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.records.txt import join_strings
 from ownership.backends.protocol import TxtRecord
-from ownership.external_dns import find_registered, parse_txt_value
+from ownership.external_dns import RegistrySearch, parse_txt_value
 from ownership.naming import is_ownership_name, quote
 from ownership.view import list_owned
 
@@ -135,10 +135,11 @@ def _find_external_dns(
             entries[fields.get("owner", "")].add(name)
     aliases = [(name_text(each.owner), each.type) for each in source.aliases]
     aliases += ((name_text(each.owner), each.type) for each in source.routed if not each.values)
+    search = RegistrySearch(listed, aliases)
     for owner, names in entries.items():
         writer = Writer(Origin.OTHER_WRITER, f"external-dns with the owner ID {quote(owner)}", _FROM_EXTERNAL_DNS)
         yield from (((name, RecordType.TXT), REGISTRY) for name in names)
-        yield from ((key, writer) for key in find_registered(names, listed, aliases))
+        yield from ((key, writer) for key in search.find(names))
 
 
 def _describe_owner(source: SourceZone, owner: str) -> Writer:
