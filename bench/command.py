@@ -1,4 +1,4 @@
-"""CPU time of `dns-api record list` and of `kubectl get recordsets`, in a zone of ten RecordSets. It is mostly start-up."""
+"""CPU time of short commands in a zone of 50 RecordSets, and of `kubectl get recordsets`. It is mostly start-up."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from bench.edit import find_kubectl
-from bench.report import Measurement, compare
+from bench.report import Measurement, compare, ratio
 from bench.standalone_process import run_standalone
-from bench.workload import run_workload
+from bench.workload import domain, run_workload
 
-RECORDS: Final = 10
+RECORDS: Final = 50
 ROUNDS: Final = 11
 MAX_RATIO: Final = 5.0
 
@@ -24,12 +24,18 @@ def measure() -> Iterator[Measurement]:
         run_workload(standalone.kubeconfig, 1, RECORDS, 60.0)
         target = f"--kubeconfig={standalone.kubeconfig}"
         cache = f"--cache-dir={standalone.directory / 'kubectl'}"
+        dns_api = (sys.executable, "-m", "dns_api")
         commands = {
-            "`record list`": (sys.executable, "-m", "dns_api", "record", "list", target),
+            "`record list`": (*dns_api, "record", "list", target),
             "`kubectl get`": (find_kubectl(), "get", "recordsets", target, cache),
+            "`zone --help`": (*dns_api, "zone", "--help"),
+            "`zone export`": (*dns_api, "zone", "export", domain(0), target),
         }
         rounds = [{name: 1000 * command_cpu_s(command) for name, command in commands.items()} for _ in range(ROUNDS)]
-    yield from compare("CPU", {name: [each[name] for each in rounds] for name in commands}, "ms", MAX_RATIO)
+    runs = {name: [each[name] for each in rounds] for name in commands}
+    yield from compare("CPU", {name: runs[name] for name in ("`record list`", "`kubectl get`")}, "ms", MAX_RATIO)
+    for name in ("`zone --help`", "`zone export`"):
+        yield ratio(f"CPU: {name} / `record list`", runs[name], runs["`record list`"], 1)
 
 
 def command_cpu_s(command: Sequence[str], exit_code: int = 0) -> float:

@@ -41,7 +41,8 @@ CORE_FINALIZER: Final = f"{GROUP}/core"
 PROVIDER_FINALIZER: Final = f"{GROUP}/provider"
 # Objects that the Go implementation of dns-api has managed can still have its finalizers. This implementation never
 # adds those finalizers. It treats each like the equivalent finalizer of its own, and removes both together.
-_GO_PROVIDERS: Final = (f"route53.{GROUP}", f"cloudflare.{GROUP}")
+CLOUDFLARE: Final = f"cloudflare.{GROUP}"
+_GO_PROVIDERS: Final = (f"route53.{GROUP}", CLOUDFLARE)
 CORE_FINALIZERS: Final = frozenset(
     {CORE_FINALIZER, f"{GROUP}/zone-finalizer", f"{GROUP}/zoneunit-finalizer"}
     | {f"{group}/recordset-finalizer" for group in (GROUP, *_GO_PROVIDERS)}

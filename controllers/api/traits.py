@@ -12,7 +12,7 @@ from enum import Enum, StrEnum, auto
 from types import MappingProxyType
 from typing import Final
 
-from controllers.api.group import EXTERNAL, GROUP
+from controllers.api.group import CLOUDFLARE, EXTERNAL, GROUP
 from lib.zonemodel.hosted_zone import GROUP as HOSTED
 
 
@@ -119,7 +119,7 @@ TRAITS: Final[Mapping[str, ProviderTraits]] = MappingProxyType(
             aliases=Aliases.BY_RESOURCE,
             setting_scopes=_ALL_FEATURES | {SettingScope.ROUTE53},
         ),
-        f"cloudflare.{GROUP}": ProviderTraits(
+        CLOUDFLARE: ProviderTraits(
             releases_records=True,
             creates_zones=True,
             is_cloud=True,

@@ -297,3 +297,10 @@ def _parse_host_and_port(text: str, option: str, syntax: str, *, listening: bool
     if port is None:
         raise typer.BadParameter(f"must be {syntax}, got {text!r}; the port is missing", param_hint=option)
     return host, port
+
+
+HELP_FLAGS: Final = ("--help", "-h", "--help-all")
+
+
+def placeholder_command() -> None:
+    """Do nothing. Used to list a command in the help without importing it."""

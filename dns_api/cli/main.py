@@ -20,7 +20,7 @@ from typing import Annotated, Any, Final, NoReturn
 
 import typer
 
-from dns_api.cli.flags import RootGroup, add_group, with_option_groups
+from dns_api.cli.flags import HELP_FLAGS, RootGroup, add_group, placeholder_command, with_option_groups
 from dns_api.cli.run.help_sections import HelpAllOption, is_full_help
 from dns_api.cli.run.process import GC_THRESHOLDS
 from dns_api.cli.startup import QUICK_COMMANDS, prepare_quick_command
@@ -138,7 +138,7 @@ def build_app(command_name: str | None, subcommand: str = "") -> typer.Typer:
         if name == command_name:
             _add_command(app, name, importlib.import_module(module), subcommand)
         else:
-            app.command(name, help=text)(_placeholder_command)
+            app.command(name, help=text)(placeholder_command)
     return app
 
 
@@ -176,10 +176,6 @@ def _global_options(
     """Manage DNS with Kubernetes resources and serve it from an authoritative name server."""
 
 
-def _placeholder_command() -> None:
-    """Do nothing. Used to list a command in the help without importing it."""
-
-
 def _exit_on_signal(signum: int, _: FrameType | None) -> NoReturn:
     raise SystemExit(128 + signum)
 
@@ -191,13 +187,13 @@ def _completion_args() -> list[str]:
 
 
 def _find_subcommand(args: list[str], command_name: str) -> str:
-    """Return the argument after the command, or "" if there is none or an option comes first."""
-    return args[1] if len(args) > 1 and args[0] == command_name else ""
+    """Return the argument after the command, or "" if an option comes first. A group without one shows its help."""
+    return [*args, "--help"][1] if args[:1] == [command_name] else ""
 
 
 def _start_early(args: list[str]) -> AbstractContextManager[object]:
     """Let `dns-api up` answer DNS queries before its command is imported."""
-    if args[:1] != ["up"] or not {"--help", "-h", "--help-all", "--check"}.isdisjoint(args):
+    if args[:1] != ["up"] or not {*HELP_FLAGS, "--check"}.isdisjoint(args):
         return nullcontext()
     from dns_api.standalone.up.dns import MAIN_MODULE
     from lib.base import system

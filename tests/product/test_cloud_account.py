@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from dns_api.cli.zone.command import EXIT_SKIPPED
+from dns_api.cli.zone.export_command import EXIT_SKIPPED
 from lib.base import system
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.controllers.providers.route53.harness import ACCOUNT, KEY_ID, SECRET, foreign_zone

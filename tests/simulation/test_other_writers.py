@@ -11,7 +11,7 @@ from unittest.mock import patch
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from dns_api.cli.zone.command import EXIT_SKIPPED
+from dns_api.cli.zone.export_command import EXIT_SKIPPED
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
 from tests.dns_api.cli.command import Cli, Result, documents

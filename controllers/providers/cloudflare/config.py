@@ -6,11 +6,12 @@ import math
 from dataclasses import dataclass, field
 from typing import Final
 
+from controllers.api.group import CLOUDFLARE
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.lifecycle import protocol
 from lib.base.ratelimit import RateLimitPolicy
 
-GROUP: Final = "cloudflare.dns.appthrust.io"
+GROUP: Final = CLOUDFLARE
 BINDING: Final = ProviderBinding.for_provider(GROUP)
 REQUESTS_PER_S: Final = 2.0
 """With the burst, this takes at most 720 of the 1,200 requests per five minutes that all tools of a user share."""

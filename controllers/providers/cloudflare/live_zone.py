@@ -9,9 +9,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from controllers.api.group import CLOUDFLARE
 from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.providers.cloudflare.codec import AUTO_TTL, CloudflareRecord, comparable_tags
-from controllers.providers.cloudflare.config import BINDING
 from controllers.providers.shared.source_zone import SkipError, SkipReason, SourceZone, to_name, type_code
 from lib.zonemodel.name import WireName
 from lib.zonemodel.records.model import name_text
@@ -43,7 +43,7 @@ def add_settings(source: SourceZone, owner: WireName, kind: str, records: Sequen
     RecordSet cannot keep becomes an assumption, so a strict import fails.
     """
     key, name = (owner, "CNAME" if kind == "ALIAS" else kind), source.relative(owner)
-    source.provider = BINDING.provider_name
+    source.provider = CLOUDFLARE
     source.add_comments(*key, (each.comment for each in records))
     options: dict[str, Any] = {}
     problems = []
@@ -90,7 +90,7 @@ def add_set(source: SourceZone, owner: WireName, kind: str, rdatas: Sequence[byt
 
 def convert_records(domain: str, records: Iterable[CloudflareRecord], zone_id: str) -> SourceZone:
     """Convert the records of a zone as the API returns them."""
-    source = SourceZone.for_domain(domain, BINDING.provider_name, zone_id)
+    source = SourceZone.for_domain(domain, CLOUDFLARE, zone_id)
     groups: dict[tuple[str, str], list[CloudflareRecord]] = {}
     for record in records:
         groups.setdefault((f"{record.name}.", record.type), []).append(record)

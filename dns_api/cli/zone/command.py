@@ -1,113 +1,58 @@
-"""`dns-api zone`: manage zones."""
+"""`dns-api zone`: the list of its subcommands, which are imported only when they run."""
 
 from __future__ import annotations
 
 import importlib
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
-from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import Final
 
 import typer
 
-from dns_api.cli.connection import (
-    ConnectionFlags,
-    ContextOption,
-    KubeconfigOption,
-    NamespaceOption,
-    connect,
-    exit_on_error,
-    run_with_client,
-)
-from dns_api.cli.flags import with_option_groups
+from dns_api.cli.flags import HELP_FLAGS, placeholder_command, with_option_groups
 from dns_api.cli.run.help_sections import build_command_group
-from dns_api.cli.zone.arguments import ZONE_HELP
-from dns_api.operations.imports.gather import gather, missing_settings
-from dns_api.operations.input.manifests import ManifestError, load_manifests
-from dns_api.operations.output.errors import CommandError
-from dns_api.operations.output.files import require_other_file
-from dns_api.operations.read.apex import is_hosted
-from dns_api.operations.read.reader import Reader
-from dns_api.operations.read.store import get_zone
-from lib.base import system
-from lib.base.files import replace_file
-from lib.kube.client import Client
-from lib.kube.objects import Manifest
 
-if TYPE_CHECKING:
-    from dns_api.operations.zones.unmanaged import Unmanaged
-
-
-@dataclass(slots=True)
-class FoundZone:
-    """The objects to export. `unmanaged` has the record sets that only the provider has, if it could be listed."""
-
-    manifests: Sequence[Manifest] = ()
-    unmanaged: Unmanaged | None = None
-    import_command: str = ""
-
-
-def read_zone_objects(name: str, flags: ConnectionFlags) -> FoundZone:
-    """Fetch a Zone with its RecordSets, ZoneClass and HostedZone, or print an error and exit."""
-    connection = connect(flags.kubeconfig, flags.context)
-    found = FoundZone()
-
-    async def read(client: Client) -> None:
-        zone = await get_zone(client, name, flags.namespace or connection.namespace)
-        found.manifests = await gather(client, zone.key.name, zone.key.namespace)
-        if not is_hosted(zone):
-            from dns_api.operations.zones.unmanaged import (  # Loads every provider.
-                find_unmanaged,
-                format_import_command,
-            )
-
-            typer.echo("warning: the SOA record is a placeholder, because the provider manages it", err=True)
-            found.unmanaged = await find_unmanaged(Reader(client, connection.namespace), zone, ())
-            found.import_command = await format_import_command(client, zone)
-        for line in missing_settings(found.manifests):
-            typer.echo(f"warning: skipped {line}", err=True)
-
-    run_with_client(connection, read)
-    return found
-
-
-EXIT_SKIPPED: Final = 3
-
-_EXPORT_HELP: Final = (
-    "Export a Zone and its RecordSets as a zone file (RFC 1035).\n\n"
-    "The SOA and NS records come from the first available of --name-server, the HostedZone, the ZoneClass and the Zone status.\n\n"
-    "A zone at Route 53 or Cloudflare is listed with your own credentials, to name the records that dns-api does not manage.\n\n"
-    "Exit codes: 0 success; 1 invalid manifests; 2 usage error; 3 some objects or hand-made records were skipped."
-)
-
-
-_MODULES: Final = {
-    "create": "dns_api.cli.zone.lifecycle_command",
-    "list": "dns_api.cli.zone.list_command",
-    "show": "dns_api.cli.zone.settings_command",
-    "set": "dns_api.cli.zone.settings_command",
-    "sources": "dns_api.cli.zone.views_command",
-    "include": "dns_api.cli.zone.views_command",
-    "confirm": "dns_api.cli.zone.approval_command",
-    "convert": "dns_api.cli.zone.secondary_command",
-    "retransfer": "dns_api.cli.zone.secondary_command",
-    "move": "dns_api.cli.zone.move_command",
-    "delete": "dns_api.cli.zone.lifecycle_command",
-    "undelete": "dns_api.cli.zone.lifecycle_command",
-    "history": "dns_api.cli.zone.history_command",
-    "undo": "dns_api.cli.zone.history_command",
-    "rollback": "dns_api.cli.zone.history_command",
-    "evict": "dns_api.cli.zone.eviction_command",
-    "import": "dns_api.cli.zone.import_command",
+SUBCOMMANDS: Final = {
+    "create": ("lifecycle_command", "Create a zone and wait until it is served."),
+    "list": ("list_command", "List zones with their provider and status."),
+    "show": ("settings_command", "Show a zone's status and settings, and the records to enter at the registrar."),
+    "set": ("settings_command", "Change the settings of one or more zones, after showing a plan."),
+    "sources": ("views_command", "Show or change which Services, Ingresses and routes a zone publishes."),
+    "include": (
+        "views_command",
+        "Publish the records of another zone too, unless this zone's own records override them.",
+    ),
+    "confirm": (
+        "approval_command",
+        "Show a blocked change, or the names that an edit of the source settings has frozen, and confirm it.",
+    ),
+    "convert": ("secondary_command", "Turn a secondary zone into a primary zone, without a gap."),
+    "retransfer": (
+        "secondary_command",
+        "Transfer a secondary zone again, even if the primary's serial is the same or lower.",
+    ),
+    "move": ("move_command", "Move a zone to another provider, class or server group without an interruption."),
+    "delete": ("lifecycle_command", "Delete a zone."),
+    "undelete": (
+        "lifecycle_command",
+        "Cancel the deletion of a Zone that is still terminating, and bring back the records that were deleted with it.",
+    ),
+    "history": ("history_command", "Show the recent changes to a zone's records, oldest first."),
+    "undo": ("history_command", "Take back one action and keep later edits, after showing a plan."),
+    "rollback": ("history_command", "Restore a zone's records to an earlier revision, after showing a plan."),
+    "evict": ("eviction_command", "Delete another namespace's records from your zone, and keep them out."),
+    "import": ("import_command", "Convert zones from files or a live server to Zone and RecordSet manifests."),
+    "export": ("export_command", "Export a Zone and its RecordSets as a zone file (RFC 1035)."),
 }
-"""The module of each subcommand. It defines the function NAME_command, and may replace its docstring with NAME_HELP."""
+"""The module of each subcommand in this package, and the first sentence of its help.
+
+The module defines the function NAME_command, and may replace its docstring with NAME_HELP.
+"""
 _RARE_SUBCOMMANDS: Final = ("sources", "include", "confirm", "convert", "retransfer", "move", "undelete", "evict")
 
 
 def register(app: typer.Typer, subcommand: str = "") -> None:
     """Add the command group.
 
-    If `subcommand` names one, the modules of the others are not imported. That of `import` loads every provider.
+    If `subcommand` names one or asks for the help, no other module is imported. That of `import` loads every provider.
     """
     commands = build_command_group(
         "zone",
@@ -115,82 +60,12 @@ def register(app: typer.Typer, subcommand: str = "") -> None:
         rare=_RARE_SUBCOMMANDS,
         rare_topics="sources, views, moves, secondary zones and repairs",
     )
-    is_known = subcommand in (*_MODULES, "export")
-    for name, module_name in _MODULES.items():
-        if name == subcommand or not is_known:
-            module = importlib.import_module(module_name)
+    needs_all = subcommand not in SUBCOMMANDS and subcommand not in HELP_FLAGS
+    for name, (module_name, summary) in SUBCOMMANDS.items():
+        if name == subcommand or needs_all:
+            module = importlib.import_module(f"dns_api.cli.zone.{module_name}")
             text = getattr(module, f"{name.upper()}_HELP", None)
             commands.command(name, help=text)(with_option_groups(getattr(module, f"{name}_command")))
-    commands.command("export", help=_EXPORT_HELP)(export_command)
-    app.add_typer(commands)
-
-
-def export_command(
-    sources: Annotated[
-        list[str] | None,
-        typer.Argument(
-            help=f"{ZONE_HELP} Or manifest files or directories, or - for standard input.",
-            metavar="ZONE|FILE|DIR|-",
-        ),
-    ] = None,
-    zone: Annotated[str | None, typer.Option(help="Zone to export, if the manifests contain several.")] = None,
-    namespace: NamespaceOption = None,
-    name_server: Annotated[list[str] | None, typer.Option(help="Override the zone's name servers. Repeatable.")] = None,
-    serial: Annotated[
-        int | None,
-        typer.Option(
-            min=0, max=2**32 - 1, help="SOA serial. Default: the HostedZone's serial, or the current Unix time."
-        ),
-    ] = None,
-    aliases: Annotated[bool, typer.Option(help="Write aliases as ALIAS lines, which are not standard.")] = True,
-    output: Annotated[
-        Path | None, typer.Option("--output-file", help="File to write instead of standard output.")
-    ] = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
-) -> None:
-    from dns_api.operations.imports.exporter import ExportOptions, ZoneExportError, export_zone  # Slow to import.
-
-    if sources and not zone and _names_a_zone(sources):
-        zone, sources = sources[0], None
-    options = ExportOptions(zone, namespace, tuple(name_server or ()), serial, aliases)
-    with exit_on_error(CommandError):
-        require_other_file(output, map(Path, sources or ()))
-    with exit_on_error(ManifestError, ZoneExportError):
-        if sources:
-            found = FoundZone(load_manifests(sources))
-        elif zone is None:
-            raise typer.BadParameter("give a zone, or manifest files", param_hint="ZONE|FILE")
         else:
-            found = read_zone_objects(zone, ConnectionFlags(namespace, kubeconfig, context))
-            options = replace(options, zone_name=None, namespace=None)  # They contain only that Zone.
-        if found.unmanaged is not None:
-            options = replace(options, unmanaged=found.unmanaged.hand_made, of_others=found.unmanaged.list_others())
-        result = export_zone(found.manifests, options, int(system.time()))
-        _write(result.format_file(), output)
-    if result.alias_warning:
-        typer.echo(f"warning: {result.alias_warning}; use --no-aliases to omit them", err=True)
-    for line in result.skipped:
-        typer.echo(f"skipped: {line}", err=True)
-    for line in options.unmanaged or ():
-        typer.echo(f"skipped: {line} is not managed by dns-api", err=True)
-    for line in found.unmanaged.describe_others() if found.unmanaged else ():
-        typer.echo(f"left alone: {line}", err=True)
-    if result.notice:
-        fix = f"; to import them, run `{found.import_command}`" if found.import_command else ""
-        typer.echo(f"warning: {result.notice}{fix}", err=True)
-    raise typer.Exit(EXIT_SKIPPED if result.skipped or options.unmanaged else 0)
-
-
-def _names_a_zone(arguments: Sequence[str]) -> bool:
-    """Return whether the arguments of `export` are a zone rather than manifests."""
-    first = arguments[0]
-    is_path = first == "-" or first.endswith((".yaml", ".yml", ".json", "/")) or first.startswith(("/", "."))
-    return len(arguments) == 1 and not is_path and not Path(first).exists()
-
-
-def _write(text: str, output: Path | None) -> None:
-    if output is None:
-        typer.echo(text, nl=False)
-    else:
-        replace_file(output, text.encode())
+            commands.command(name, help=summary)(placeholder_command)
+    app.add_typer(commands)

@@ -15,15 +15,12 @@ from controllers.api.move import place_name
 from controllers.api.proxy import PROXIABLE_TYPES
 from controllers.api.server_group import PRIVATE_GROUP
 from controllers.api.traits import traits_of
-from controllers.core.providercontract.contract import Contract
-from controllers.core.webhook.claims import validate_record_set
 from controllers.providers.cloudflare.live_zone import AUTO_TTL_S, Settings
 from controllers.providers.hosted.config import CONTROLLER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader
-from dns_api.operations.change.admission import SharedNameRules, find_contract
 from dns_api.operations.change.builder import ApexError, head_from_parameters, head_from_server_names
 from dns_api.operations.imports.formats import cloudflare
-from dns_api.operations.read.conditions import is_waiting_fallback
+from dns_api.operations.read.conditions import find_condition, is_current, is_waiting_fallback
 from dns_api.operations.read.objects import at_active_place
 from dns_api.operations.read.published import assemble_zone
 from dns_api.operations.read.store import Record
@@ -51,7 +48,8 @@ class ExportOptions:
     """The Zone to export, with optional name server and serial overrides.
 
     `unmanaged` has the hand-made record sets that only the zone's provider has, or is None if they are unknown.
-    `of_others` has those of other writers.
+    `of_others` has those of other writers. `is_stored` says that the manifests come from the API server, so that their
+    status describes them.
     """
 
     zone_name: str | None = None
@@ -61,6 +59,7 @@ class ExportOptions:
     aliases: bool = True
     unmanaged: Sequence[str] | None = None
     of_others: Sequence[str] = ()
+    is_stored: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,7 +125,7 @@ def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, n
         f"{_label(each)}: a zone file cannot express its routing" for each in (*members, *aliases) if _is_routed(each)
     )
     records = []
-    for record in _admit(members, zone, domain):
+    for record in _to_records(members, zone, domain, is_stored=options.is_stored):
         if record.rdatas and (record.ttl or record.has_automatic_ttl):
             records.append(record)
         else:  # A third-party Provider can make both fields optional.
@@ -332,38 +331,29 @@ def _serial(manifests: Sequence[ReadOnlyManifest], zone: ReadOnlyManifest, optio
     return now_s % 2**32 if hosted is None or hosted.serial is None else hosted.serial
 
 
-def _admit(members: Sequence[ReadOnlyManifest], zone: ReadOnlyManifest, domain: Fqdn) -> list[Record]:
-    """Check RecordSets with the admission rules, which manifests from files have not passed. Raises ZoneExportError."""
+def _to_records(
+    members: Sequence[ReadOnlyManifest], zone: ReadOnlyManifest, domain: Fqdn, *, is_stored: bool
+) -> list[Record]:
+    """Return the RecordSets, which must pass the admission rules. Raises ZoneExportError.
+
+    Those rules take longer to load than an export takes. They are skipped if the controller has accepted every RecordSet.
+    """
     with suppress(ValueError):
         zone = at_active_place(zone)
     # A manifest from a file can lack what an export does not need.
     provider = zone["spec"].get("provider") or _UNKNOWN_PROVIDER
     records = [Record({**each, "spec": {"provider": provider, **each["spec"]}}, domain) for each in members]
-    errors = [
-        f"{_label(record.manifest)}: {error}"
-        for record in records
-        for error in validate_record_set(record.manifest, None, _contract_of(record.manifest), domain)
-    ]
-    if errors:
-        raise ZoneExportError("\n".join(errors))
-    spec = {"domainName": domain, "provider": provider, "zoneClassRef": {"name": "export"}}
-    _require_no_conflict(records, SharedNameRules(_contract_of(zone), {"metadata": {"name": "export"}, "spec": spec}))
+    if not (is_stored and all(map(_is_accepted, members))):
+        from dns_api.operations.imports.export_checks import find_problems
+
+        if problems := find_problems(records, provider, domain, _label):
+            raise ZoneExportError("\n".join(problems))
     return records
 
 
-def _contract_of(manifest: ReadOnlyManifest) -> Contract | None:
-    return find_contract(_text(manifest, "spec.provider.name"), _text(manifest, "spec.provider.version"))
-
-
-def _require_no_conflict(records: Sequence[Record], rules: SharedNameRules) -> None:
-    by_name: dict[str, list[Record]] = {}
-    for record in records:
-        siblings = by_name.setdefault(record.name, [])
-        for other in siblings:
-            if rules.find_conflict(record.manifest, other.manifest):
-                detail = f"{other.type} and {record.type} at {record.name}"
-                raise ZoneExportError(f"{_label(other.manifest)} and {_label(record.manifest)} conflict: {detail}")
-        siblings.append(record)
+def _is_accepted(manifest: ReadOnlyManifest) -> bool:
+    condition = find_condition(manifest, "Accepted")
+    return condition is not None and condition.get("status") == "True" and is_current(manifest, condition)
 
 
 def _skip_reason(manifest: ReadOnlyManifest, zone: ReadOnlyManifest, options: ExportOptions) -> str | None:

@@ -9,7 +9,9 @@ import sys
 from typing import Any
 
 import pytest
+from typer.testing import CliRunner
 
+from dns_api.cli.main import build_app
 from dns_api.standalone.up.dns import MAIN_MODULE
 from tests.dns_api.cli.command import Cli
 from tests.product.run import Products
@@ -126,6 +128,29 @@ def test_zone_list_loads_no_more_modules_than_record_list(products: Products) ->
         of_zones = set(run("zone", "list", KUBECONFIG=str(up.kubeconfig))["modules"])
         of_records = set(run("record", "list", KUBECONFIG=str(up.kubeconfig))["modules"])
     assert len(of_zones) <= len(of_records), sorted(of_zones - of_records)
+
+
+@pytest.mark.parametrize("arguments", [["--help"], ["--help-all"], ["-h"]])
+def test_zone_help_imports_no_subcommand(arguments: list[str]) -> None:
+    modules = run("zone", *arguments)["modules"]
+    assert [each for each in modules if each.startswith("dns_api.cli.zone.")] == ["dns_api.cli.zone.command"]
+
+
+@pytest.mark.parametrize("flag", ["--help", "--help-all"])
+def test_zone_help_is_the_same_without_the_subcommands(flag: str) -> None:
+    light, full = (CliRunner().invoke(build_app("zone", each), ["zone", flag]).output for each in (flag, ""))
+    assert "Delete a zone." in light
+    assert light == full
+
+
+@pytest.mark.real_process
+def test_export_of_a_hosted_zone_loads_no_admission(products: Products) -> None:
+    with products.run() as up:
+        cli = Cli({"KUBECONFIG": str(up.kubeconfig)})
+        cli.ok("zone", "create", "z.test", "--name-server=ns.z.test=192.0.2.53")
+        cli.ok("record", "add", "www.z.test", "A", "192.0.2.1")
+        state = run("zone", "export", "z.test", KUBECONFIG=str(up.kubeconfig))
+    assert SLOW_IMPORTS.intersection(state["modules"]) == set()
 
 
 def test_main_help_imports_no_parsers() -> None:

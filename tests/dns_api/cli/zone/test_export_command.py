@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from dns_api.cli.connection import ConnectionFlags
-from dns_api.cli.zone.command import FoundZone
+from dns_api.cli.zone.export_command import FoundZone
 from dns_api.operations.input.manifests import ManifestError
 from lib.zonemodel.zonefile.codec import parse_zone_text, read_zone_file
 from tests.dns_api.cli.command import Cli, Result
@@ -88,7 +88,7 @@ def test_zone_flag_reads_from_the_api(monkeypatch: pytest.MonkeyPatch) -> None:
         queries.append((name, flags))
         return FoundZone([zone_class(), zone(), address("www")])
 
-    monkeypatch.setattr("dns_api.cli.zone.command.read_zone_objects", read)
+    monkeypatch.setattr("dns_api.cli.zone.export_command.read_zone_objects", read)
     result = run("--zone", "z", "--serial", "1", "--kubeconfig", "config")
     assert "www 300 IN A 192.0.2.1\n" in result.stdout
     assert queries == [("z", ConnectionFlags(kubeconfig=Path("config")))]
@@ -98,7 +98,7 @@ def test_api_read_error_is_printed(monkeypatch: pytest.MonkeyPatch) -> None:
     def read(name: str, flags: ConnectionFlags) -> FoundZone:
         raise ManifestError("the API at https://127.0.0.1:1 does not answer")
 
-    monkeypatch.setattr("dns_api.cli.zone.command.read_zone_objects", read)
+    monkeypatch.setattr("dns_api.cli.zone.export_command.read_zone_objects", read)
     result = run("--zone", "z")
     assert (result.code, result.stderr) == (1, "error: the API at https://127.0.0.1:1 does not answer\n")
 
