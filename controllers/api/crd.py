@@ -136,7 +136,7 @@ KINDS = (
         strict=False,
         immutable=("zoneRef", "provider", "type", "name"),
         atomic=("status",),
-        selectable=("zoneRef.name", "type"),
+        selectable=("zoneRef.name", "type", "name"),
     ),
     KindDefinition(
         ZONE_UNITS,

@@ -506,5 +506,6 @@ spec:
     selectableFields:
     - jsonPath: .spec.zoneRef.name
     - jsonPath: .spec.type
+    - jsonPath: .spec.name
     subresources:
       status: {}

@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
+from controllers.api.group import ZONES
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
@@ -18,6 +19,7 @@ from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding,
 from controllers.audit.records import check_alone, describe_failure, read_manifest, read_zone
 from dns_api.operations.change.audit_selection import select_related
 from dns_api.operations.change.records import Change
+from dns_api.operations.change.surroundings import read_surroundings
 from dns_api.operations.diagnose.audit import (
     RecordsByZone,
     read_audited_record,
@@ -29,6 +31,7 @@ from dns_api.operations.read.glue import header_of
 from dns_api.operations.read.manifests import in_list_order, without
 from dns_api.operations.read.objects import StoredZone, parse_each
 from dns_api.operations.read.reader import Reader
+from dns_api.operations.read.selection import named
 from dns_api.operations.read.store import StoredRecordSet
 from lib.kube.errors import Forbidden, KubeError
 from lib.kube.objects import Manifest, ObjectKey
@@ -209,6 +212,10 @@ async def _read_related(
     written_zones: Sequence[AuditedZone],
 ) -> tuple[dict[ObjectKey, AuditedZone], list[Manifest]]:
     with suppress(Forbidden):
+        if not deleted_zones and not written_zones and (around := await read_surroundings(reader, changes)):
+            namesakes = await reader.list_objects(ZONES, where=named([around.zone.name]))
+            own = (each for each in parse_each(StoredZone.parse, namesakes) if each.key == around.zone)
+            return read_audited_zones(own), list(around.record_sets)
         near = Neighborhood(reader)
         old = [each.old.manifest for each in changes if each.old]
         domains = {each.key: Fqdn(each.domain) for each in written_zones}

@@ -29,6 +29,7 @@ from dns_api.operations.change.predict.result import Prediction
 from dns_api.operations.change.proposal import Effect, Fate
 from dns_api.operations.change.proxy_warnings import find_proxy_warnings
 from dns_api.operations.change.records import ADDRESSES, Change, split_replacements
+from dns_api.operations.change.surroundings import read_surroundings
 from dns_api.operations.input.classless import is_private_reverse_zone
 from dns_api.operations.read.apex import is_hosted, read_copied_records
 from dns_api.operations.read.credentials import list_credentials
@@ -182,8 +183,11 @@ async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
     for effect in evidence.having(Fate.KEPT, Fate.CREATED):
         if all(each.removes_records for each in effect.changes):
             continue
+        children = await _read_children(evidence, effect)
+        if not children and await read_surroundings(evidence.reader, effect.changes):
+            continue  # There is no delegation or DNAME above the changed names.
         after = ZoneAfterChanges(await evidence.read_records(effect.zone), effect.changes)
-        for record, occlusion in after.written_but_hidden(await _read_children(evidence, effect)):
+        for record, occlusion in after.written_but_hidden(children):
             text = f"{record} is not served, because it is {occlusion}; add it to the zone that answers for it"
             yield Concern(text, Severity.HIDDEN, hidden=record.key)
         if hidden := after.newly_hidden():

@@ -229,6 +229,15 @@ def _select_removed(old: Sequence[Entry], written: Sequence[Entry]) -> list[Entr
     return [each for each in old if each.slot not in kept or not _is_plain_data(each)]
 
 
+def is_plain_data(manifest: Manifest) -> bool:
+    """Return whether a RecordSet leads to no other name, and other records can depend on nothing but its existence."""
+    with suppress(KeyError, ValueError):  # It has bypassed admission.
+        return _is_plain_data(
+            Entry(manifest["spec"]["name"], zone_ref_key(manifest), manifest, _read_targets(manifest, ""))
+        )
+    return False
+
+
 def _is_plain_data(entry: Entry) -> bool:
     if entry.targets or entry.type in ("CNAME", "DNAME", "NS", "DS"):
         return False

@@ -19,6 +19,7 @@ from dns_api.operations.read.selection import (
     EVERYTHING,
     ListRequest,
     Selection,
+    at_names,
     below_domains,
     in_zones,
     units_of,
@@ -238,13 +239,17 @@ class Reader:
                     return {"domainName": key.name, "provider": each["spec"]["provider"]}
         return None
 
-    async def list_record_sets(self, zones: Sequence[ObjectKey], *, complete: bool = False) -> list[Manifest]:
+    async def list_record_sets(
+        self, zones: Sequence[ObjectKey], *, complete: bool = False, names: Collection[str] | None = None
+    ) -> list[Manifest]:
         """List the RecordSets of `zones`. Those in unreadable namespaces are partial, and come from the ZoneUnits.
 
-        If the ZoneUnits are unreadable too, they are omitted or, with `complete`, Forbidden is raised.
+        If the ZoneUnits are unreadable too, they are omitted or, with `complete`, Forbidden is raised. With `names`,
+        RecordSets at other relative names may be left out.
         """
+        where = in_zones(zones) if names is None else at_names(zones, names)
         try:
-            listed = await self.list_objects(RECORD_SETS, where=in_zones(zones))
+            listed = await self.list_objects(RECORD_SETS, where=where)
         except Forbidden:
             namespaces, published = {key.namespace for key in zones}, list[Manifest]()
             for namespace in sorted(namespaces):
@@ -252,7 +257,7 @@ class Reader:
                     for unit in select_active_units(await self.list_objects(ZONE_UNITS, namespace, units_of(zones))):
                         published += _partial_record_sets(unit)
             namespaces |= {each["metadata"]["namespace"] for each in published}
-            lists = await self._list_each(RECORD_SETS, sorted(namespaces), in_zones(zones))
+            lists = await self._list_each(RECORD_SETS, sorted(namespaces), where)
             listed = [each for each in published if each["metadata"]["namespace"] not in lists]
             listed += (each for items in lists.values() for each in items)
         keys = set(zones)

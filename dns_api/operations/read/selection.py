@@ -68,6 +68,15 @@ def in_zones(zones: Iterable[ObjectKey]) -> Selection:
     return Selection({"spec.zoneRef.name": {each.name for each in zones}})
 
 
+def at_names(zones: Collection[ObjectKey], names: Collection[str]) -> Selection:
+    """Select the RecordSets of `in_zones` that have one of the relative `names`, or all if that is cheaper."""
+    selected = in_zones(zones)
+    has_selector_syntax = any(char in name for name in names for char in ",=\\")
+    if has_selector_syntax or len(zones) * len(names) > MAX_REQUESTS:
+        return selected
+    return Selection({**selected.fields, "spec.name": set(names)})
+
+
 def units_of(zones: Iterable[ObjectKey]) -> Selection:
     """Select the ZoneUnits of Zones and of their namesakes, at all places."""
     return Selection({"spec.zone.ref.name": {each.name for each in zones}})

@@ -14,7 +14,7 @@ from dns_api.standalone.apiserver.selector import (
     Matcher,
     build_matcher,
     build_search,
-    get_indexed_term,
+    get_indexed_terms,
     get_selected_name,
     index_terms,
     restrict,
@@ -98,7 +98,7 @@ async def list_page(api: ApiContext, target: RequestTarget, options: ListOptions
     matches = build_matcher(target.resource, options.label_selector, options.field_selector)
     matches = restrict(matches, build_search(options.search))
     matches = restrict(matches, options.is_permitted)
-    if get_indexed_term(target.resource, options.field_selector):
+    if get_indexed_terms(target.resource, options.field_selector):
         await _update_index(api, target.resource)
     records, version = _read_snapshot(api, target, options, position)
     if matches is not None:
@@ -170,10 +170,9 @@ def _list_current(
     if name is not None and (namespace or not resource.namespaced):
         record = api.store.get(Key(*resource.storage_key, namespace, name))
         return [record] if record is not None and record.key[2:] > after else []
-    if term := get_indexed_term(resource, options.field_selector):
-        keys = [
-            key for key in _get_index(api, resource).find(term) if namespace in ("", key.namespace) and key[2:] > after
-        ]
+    if terms := get_indexed_terms(resource, options.field_selector):
+        fewest = min(map(_get_index(api, resource).find, terms), key=len)
+        keys = [key for key in fewest if namespace in ("", key.namespace) and key[2:] > after]
         return list(filter(None, map(api.store.get, sorted(keys, key=lambda key: key[2:]))))
     return api.store.records(*resource.storage_key, namespace, after)
 

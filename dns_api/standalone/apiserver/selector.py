@@ -109,12 +109,10 @@ def get_selected_name(field_selector: str) -> str | None:
     return None
 
 
-def get_indexed_term(resource: Resource, field_selector: str) -> str | None:
-    """Return one of the results of `index_terms` that every selected object has, if the selector requires any."""
-    for requirement in parse_field_selector(field_selector):
-        if requirement.key in resource.selectable_fields and requirement.operator is Operator.IN:
-            return f"{requirement.key}={next(iter(requirement.values))}"
-    return None
+def get_indexed_terms(resource: Resource, field_selector: str) -> list[str]:
+    """Return the results of `index_terms` that every selected object has."""
+    required = (each for each in parse_field_selector(field_selector) if each.operator is Operator.IN)
+    return [f"{each.key}={next(iter(each.values))}" for each in required if each.key in resource.selectable_fields]
 
 
 def index_terms(resource: Resource, record: Record) -> list[str]:

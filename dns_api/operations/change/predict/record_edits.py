@@ -38,13 +38,11 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
     from dns_api.operations.change.predict.derived_records import Followers
     from dns_api.operations.change.predict.exposure import find_exposures
     from dns_api.operations.change.predict.name_server_redirects import reject_name_server_redirects
-    from dns_api.operations.change.predict.scope import read_scope
+    from dns_api.operations.change.predict.scope import read_edit_scope
     from dns_api.operations.change.predict.state import parse_state
 
     try:
-        objects = await read_scope(
-            reader, [record.manifest for each in changes for record in (each.old, each.new) if record]
-        )
+        objects = await read_edit_scope(reader, changes)
     except Forbidden:
         return Prediction(is_denied=True)
     stored = objects[RECORD_SETS]

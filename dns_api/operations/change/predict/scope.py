@@ -18,6 +18,8 @@ from typing import Final
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
+from dns_api.operations.change.records import Change
+from dns_api.operations.change.surroundings import read_surroundings
 from dns_api.operations.diagnose.references import Neighborhood
 from dns_api.operations.read.manifests import domain_of, in_list_order, zone_ref_key
 from dns_api.operations.read.moves import classes_in_use
@@ -45,6 +47,30 @@ from lib.zonemodel.reverse import reverse_owner
 Address = IPv4Address | IPv6Address
 Listed = dict[ResourceRef, list[Manifest]]
 _CUT_TYPES: Final = ("NS", "DNAME")
+
+
+async def read_edit_scope(reader: Reader, changes: Sequence[Change]) -> Listed:
+    """Like `read_scope`, but with only the changed names of the zone if nothing else can matter."""
+    around = await read_surroundings(reader, changes)
+    is_by_owner = around is not None and all(each.record.key.namespace == around.zone.namespace for each in changes)
+    if around is not None and is_by_owner and (zone := await _read_lone_zone(reader, around.zone)):
+        excerpt = _Excerpt(zone, around.record_sets, await _read_items(reader, zone, around.names))
+        listed = await _list_scope(Neighborhood(reader), set(), (), [excerpt])
+        # A change guard compares the change with the size of the zone.
+        has_guard = any("changeGuard" in each["spec"] for each in listed[ZONE_CLASSES])
+        if excerpt.units and not has_guard and not any(each["spec"].get("withdrawals") for each in excerpt.units):
+            return listed
+    return await read_scope(reader, [record.manifest for each in changes for record in (each.old, each.new) if record])
+
+
+async def _read_lone_zone(reader: Reader, key: ObjectKey) -> StoredZone | None:
+    """Return a Zone, unless it has moved, or a parent, child, view or reverse Zone can exchange records with it."""
+    namesakes = _parse_zones(await reader.list_objects(ZONES, where=named([key.name])))
+    zone = next((each for each in namesakes if each.key == key), None)
+    if zone is None or zone.spec.moves or await _list_reverse_zones(reader, [key.namespace]):
+        return None
+    related = [*await reader.list_zones_above([zone.domain]), *await reader.list_zones_below([zone.domain])]
+    return zone if all(each.key == key for each in related) else None
 
 
 async def read_scope(reader: Reader, changed: Sequence[Manifest], *, with_audit: bool = False) -> Listed:
@@ -230,9 +256,9 @@ def _class_names(zones: Iterable[Manifest]) -> Iterator[str]:
 
 @dataclass(frozen=True, slots=True)
 class _Excerpt:
-    """The RecordSets and ZoneUnit items of a reverse Zone at only some names.
+    """The RecordSets and ZoneUnit items of a Zone at only some names.
 
-    A reverse Zone can have a PTR record for every address in all forward zones, so reading all of it would be slow.
+    For example, a reverse Zone can have a PTR record for every address in all forward zones, so reading all of it would be slow.
     """
 
     zone: StoredZone
@@ -331,16 +357,21 @@ async def _read_excerpt(reader: Reader, zone: StoredZone, addresses: Iterable[Ad
     names = {name for each in addresses if (name := reverse_owner(each, zone.domain))}
     listed = await reader.list_objects(RECORD_SETS, where=with_records_at(names, among=in_zones([zone.key])))
     record_sets = [each for each in listed if zone_ref_key(each) == zone.key and each["spec"].get("name") in names]
+    return _Excerpt(zone, record_sets, await _read_items(reader, zone, names))
 
+
+async def _read_items(reader: Reader, zone: StoredZone, names: Collection[str]) -> list[Manifest]:
+    """Return part 0 of a zone's ZoneUnits as the only part, with the items and results of `names` and of the zone cuts."""
     with_names_or_cuts = with_records_at(names, or_types=_CUT_TYPES, among=units_of([zone.key]))
     parts = await reader.list_objects(ZONE_UNITS, zone.key.namespace, with_names_or_cuts)
     items = [item for part in parts for item in part["spec"].get("recordSets", ())]
-    content = {
-        "parts": [],
-        "recordSets": [each for each in items if each["name"] in names or each["type"] in _CUT_TYPES],
-    }
+    items = [each for each in items if each["name"] in names or each["type"] in _CUT_TYPES]
+    owners = {(each["recordSetNamespace"], each["recordSetName"]) for each in items}
+    results = [result for part in parts for result in part.get("status", {}).get("recordSets", ())]
+    results = [each for each in results if (each["recordSetNamespace"], each["recordSetName"]) in owners]
+    spec, status = {"parts": [], "recordSets": items}, {"recordSets": results}
     main = await reader.list_objects(ZONE_UNITS, zone.key.namespace, named([zone.place_key.name]))
-    return _Excerpt(zone, record_sets, [each | {"spec": each["spec"] | content} for each in main])
+    return [each | {"spec": each["spec"] | spec, "status": each.get("status", {}) | status} for each in main]
 
 
 def _name_servers(classes: Iterable[Manifest]) -> list[Field]:
