@@ -29,7 +29,7 @@ from controllers.api.condition import (
     summarize_condition,
 )
 from controllers.api.derived import is_for_source, tenant_of
-from controllers.api.group import RECORD_SETS, UNDELETE, ZONES
+from controllers.api.group import CORE_FINALIZERS, RECORD_SETS, UNDELETE, ZONES
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet, RecordSetStatus
 from controllers.api.record_withdrawal import (
@@ -80,11 +80,13 @@ from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition, first_rejection
 from controllers.core.zoneunit.conversion import conversion_requests
 from controllers.core.zoneunit.deletion import can_undelete
+from controllers.core.zoneunit.floods import Floods
 from controllers.core.zoneunit.guard import BatchWindow, GuardedChangeSet
 from controllers.core.zoneunit.hold import POLL_S
 from controllers.core.zoneunit.pacing import SHARE_OBJECTS, StatusShares, find_backlog, postpone_excess
 from controllers.core.zoneunit.projection import (
     adds_only_progress,
+    awaits_provider,
     project_record_set,
     project_zone,
     strip_provider_status,
@@ -259,6 +261,7 @@ class CoreReconciler:
         self._provisional: dict[ObjectKey, dict[tuple[str, ObjectKey], float]] = {}
         self._unreported = UnreportedChanges(wall_clock)
         self._bursts = Bursts(clock)
+        self._floods = Floods(clock)
         self._overlaps = OverlapTracker(informers)
         self._contracts = ContractCache()
         self._delegation_reports = delegation_reports or DelegationReports()
@@ -311,6 +314,8 @@ class CoreReconciler:
             # The Zone exists but cannot be parsed, so it must not be composed as if it were missing. Poll, because the
             # informer may send no event when such a Zone is deleted.
             return Requeue(POLL_S)
+        if delay_s := self._floods.delay_s(key):
+            return Requeue(delay_s)
         cache = self._caches[key]
         cache.progress.forget_sent()
         cache.resume(is_quiet=self._unreported.remaining_s)
@@ -471,6 +476,8 @@ class CoreReconciler:
         if zone is None or not validate_references(zone, inputs).accepted:
             return False
         cache.precheck_zone(zone, inputs)
+        if zone.deleting:
+            return False  # A terminating Zone takes no new content, so its RecordSets need no evaluation.
         time_slice, has_yielded = TimeSlice(), False
         for claim in inputs.record_sets:
             cache.precheck_record_set(claim, zone, inputs)
@@ -536,11 +543,13 @@ class CoreReconciler:
         These are generated RecordSets, and hand-written ones if their namespace changes more than SHARE_OBJECTS at
         once. Skipping the report saves a status write for each.
         """
-        if inputs.zone is None or inputs.zone.deleting:
-            # Delay no status if the Zone is missing or terminating. The endpoint controller reads a RecordSet's
-            # Accepted condition to decide whether the hostname may leave such a Zone.
+        if inputs.zone is None:
             return set()
         changed = [claim for claim in inputs.record_sets if claim.key in self._unreported]
+        if inputs.zone.deleting:
+            # The endpoint controller reads a generated RecordSet's Accepted condition to decide whether the hostname
+            # may leave a missing or terminating Zone, so that status is never delayed.
+            changed = [claim for claim in changed if claim.deleting and not is_for_source(claim)]
         by_hand = Counter(claim.meta.namespace for claim in changed if not is_for_source(claim))
         return {claim.key for claim in changed if is_for_source(claim) or by_hand[claim.meta.namespace] > SHARE_OBJECTS}
 
@@ -685,6 +694,7 @@ class CoreReconciler:
         for zone in keys_for_claim(change):
             is_member = change.new is not None and zone_key_of(change.new) == zone
             self._caches[zone].observe(change.key, change.new if is_member else None)
+            self._floods.observe(zone, change)
             if self._caches[zone].progress.take_echo(change.old, change.new):
                 continue
             if is_member and self._joins_burst(zone, change):
@@ -776,7 +786,7 @@ def _changed_record_sets(
     for claim in inputs.record_sets:
         key = claim.key
         acceptance = composition.record_results.get(key)
-        if acceptance is None:
+        if acceptance is None or _is_released(claim, composition):
             continue
         item = current.items.get(key)
         result = None if key in composition.stale_results else current.results.get(key)
@@ -784,6 +794,9 @@ def _changed_record_sets(
         if cache.is_up_to_date(key, cache_key):
             continue
         result = combine_results(item, result, cache.standby)
+        is_bulk = key in quiet and key not in held and not is_for_source(claim)
+        if is_bulk and awaits_provider(claim, acceptance, item, result):
+            continue
         project = partial(
             project_record_set,
             claim,
@@ -820,6 +833,12 @@ def _changed_record_sets(
         # RecordSets, so it must be evaluated again each time.
         if acceptance == ACCEPTED:
             cache.mark_if_converged(claim, item)
+
+
+def _is_released(claim: RecordSet, composition: Composition) -> bool:
+    """Return whether a RecordSet is gone once this reconcile has removed the finalizer, and so needs no status."""
+    is_finalized = claim.deleting and claim.key not in composition.needs_finalizer
+    return is_finalized and CORE_FINALIZERS.issuperset(claim.meta.finalizers)
 
 
 def _find_hidden_claims(inputs: ZoneInputs, composition: Composition) -> dict[ObjectKey, UnitRecordSet]:

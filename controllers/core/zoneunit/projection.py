@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.condition import (
+    ACCEPTED,
     AdvisoryType,
     Cause,
     Condition,
@@ -169,6 +170,20 @@ def _find_lasting_conflict(
     # not been edited, because the provider is expected to give the same answer.
     is_same_request = acceptance.accepted and conflict.observed_generation == claim.meta.generation
     return conflict if is_same_request else None
+
+
+def awaits_provider(
+    claim: RecordSet, acceptance: ConditionResult, item: UnitRecordSet | None, result: UnitRecordSetStatus | None
+) -> bool:
+    """Return whether a RecordSet's change is on its way to the provider, and nothing has gone wrong so far.
+
+    This is a shortcut for `adds_only_progress`. A bulk change can then skip building a status that is not written.
+    """
+    if acceptance != ACCEPTED or claim.spec.disabled or find_unmet(claim.status.conditions):
+        return False
+    if item is None or result is None or not result.describes(item):
+        return True
+    return claim.deleting and not find_unmet(result.conditions)
 
 
 def adds_only_progress(claim: RecordSet, status: RecordSetStatus) -> bool:

@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 import structlog
 
@@ -37,6 +37,7 @@ from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, parse_zone_unit, p
 from controllers.core.state.inputs import ZoneInputs
 from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.composition import Composition
+from controllers.core.zoneunit.floods import is_bulk_write
 from controllers.core.zoneunit.write_failure import WriteFailure, blocked_members, errors_by_claim, fallback_specs
 from controllers.runtime.writes import delete_unchanged, run_concurrently
 from lib.base.model import Model
@@ -45,6 +46,9 @@ from lib.kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound, T
 from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
 _log = structlog.get_logger(__name__)
+
+MAX_UNMARKED_PARTS: Final = 8
+"""If a bulk write changes more parts, the provider waits for all. It would otherwise publish again after every few."""
 
 
 @dataclass(slots=True)
@@ -131,7 +135,8 @@ class ZoneUnitWriter:
         # Treat a write to several parts of a moving zone's standby copy as one change. The standby provider's name
         # servers may be queried at any time, so that provider must not apply only some of the parts.
         is_copy = len(changed) > 1 and bool(changed[0].zone.standby)
-        needs_mark = is_copy or bool(moved) or _spans_parts(inputs, composition, changed, replacements)
+        is_bulk = len(changed) > MAX_UNMARKED_PARTS and is_bulk_write(inputs.key, inputs.record_sets)
+        needs_mark = is_copy or is_bulk or bool(moved) or _spans_parts(inputs, composition, changed, replacements)
         # An interrupted reconcile can leave the write-in-progress annotation on a part. Collect those parts, so that
         # the annotation is removed below.
         marked = {unit.key for unit in inputs.units if WRITE_IN_PROGRESS in unit.meta.annotations}

@@ -1,0 +1,73 @@
+"""A pause of a zone's reconciles while its owner creates or deletes RecordSets in bulk.
+
+Suppose that an import creates 3,000 RecordSets. A reconcile after every few of them would write the same ZoneUnit part
+several times, and the provider would publish the zone again each time. So once more than LONE_CHANGES have arrived
+without a gap, the zone is reconciled only every MAX_WAIT_S, and once more when the changes stop.
+
+Only the Zone's own namespace can cause that pause. The changes of tenants are limited by `pacing`, and those of sources
+are collected by `bursts`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import Final
+
+from controllers.api.derived import is_for_source
+from controllers.api.record_set import RecordSet
+from controllers.api.update_key import DYNAMIC_LABEL
+from lib.kube.informer import Change
+from lib.kube.objects import ObjectKey
+
+LONE_CHANGES: Final = 64
+GAP_S: Final = 0.25
+"""A flood has ended if no further change arrives for this long."""
+MAX_WAIT_S: Final = 3.0
+
+
+@dataclass(slots=True)
+class _Flood:
+    changes: int
+    latest: float
+    due: float
+
+
+class Floods:
+    """A tracker of the zones in which a bulk write is going on."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._floods: dict[ObjectKey, _Flood] = {}
+
+    def observe(self, zone: ObjectKey, change: Change[RecordSet]) -> None:
+        """Count an event of one of the zone's RecordSets."""
+        old, new, now = change.old, change.new, self._clock()
+        if new is None or (old is not None and old.meta.generation == new.meta.generation):
+            return
+        is_created = old is None and not new.status.conditions
+        if not (is_created or new.deleting) or not _is_from_owner(zone, new):
+            self._floods.pop(zone, None)  # Someone is waiting for this change.
+            return
+        flood = self._floods.setdefault(zone, _Flood(0, now, now))
+        flood.changes, flood.latest = flood.changes + 1, now
+        if flood.changes == LONE_CHANGES + 1:
+            flood.due = now + MAX_WAIT_S
+
+    def delay_s(self, zone: ObjectKey) -> float:
+        """Return how long a reconcile must wait. If it can start, count the following changes from zero."""
+        flood, now = self._floods.get(zone), self._clock()
+        if flood is not None and (wait_s := min(flood.due, flood.latest + GAP_S) - now) > 0:
+            return wait_s
+        self._floods.pop(zone, None)
+        return 0.0
+
+
+def is_bulk_write(zone: ObjectKey, pending: Iterable[RecordSet]) -> bool:
+    """Return whether the RecordSets that need work include those of a bulk write by the Zone's owner."""
+    return sum(_is_from_owner(zone, claim) for claim in pending) > LONE_CHANGES
+
+
+def _is_from_owner(zone: ObjectKey, claim: RecordSet) -> bool:
+    is_hand_written = not is_for_source(claim) and DYNAMIC_LABEL not in claim.meta.labels
+    return is_hand_written and claim.meta.namespace == zone.namespace
