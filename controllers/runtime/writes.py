@@ -9,12 +9,13 @@ from dataclasses import dataclass
 from typing import Any, Final, Generic, TypeVar
 
 from lib.base import system
+from lib.base.fairness import next_stage
 from lib.base.model import Model
 from lib.kube.client import Client
 from lib.kube.errors import Conflict, Invalid, KubeError, NotFound
 from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
-MAX_CONCURRENT_WRITES: Final = 16
+MAX_CONCURRENT_WRITES: Final = 24
 DUPLICATE_CAUSE: Final = "FieldValueDuplicate"
 
 
@@ -105,6 +106,7 @@ async def run_concurrently(writes: Iterable[Coroutine[Any, Any, None]]) -> None:
                 await write
             except Exception as error:  # noqa: BLE001 - raised below
                 errors[index] = error
+            await next_stage()
 
     workers = [work() for _ in pending[:MAX_CONCURRENT_WRITES]]
     try:

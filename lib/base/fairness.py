@@ -19,6 +19,15 @@ EXPENSIVE_TURN_S: Final = 0.02
 MAX_REST_S: Final = 2.0
 
 
+async def next_stage() -> None:
+    """Let the other tasks catch up, so that concurrent requests run the following code one after another.
+
+    The code and data of a whole API request exceed the processor's caches, and those of one stage do not. So requests
+    that pass each stage together take much less CPU time than the same requests from start to end in a row.
+    """
+    await asyncio.sleep(0)
+
+
 class TimeSlice:
     """A share of the event loop for one long computation."""
 

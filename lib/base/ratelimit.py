@@ -11,6 +11,7 @@ from typing import Final, TypeVar
 from weakref import WeakValueDictionary
 
 from lib.base import system
+from lib.base.fairness import next_stage
 
 PRUNE_THRESHOLD: Final = 1024
 
@@ -180,6 +181,7 @@ async def map_concurrently(work: Callable[[T], Awaitable[R]], items: Sequence[T]
             except Exception as error:  # noqa: BLE001 - raised below
                 errors[index] = error
                 return
+            await next_stage()
 
     async with asyncio.TaskGroup() as group:
         workers = [group.create_task(worker()) for _ in items[:limit]]

@@ -58,9 +58,9 @@ class System:
         return ChildProcess(module)
 
     def run(self, main: Coroutine[Any, Any, T]) -> T:
-        import asyncio  # Imported lazily to keep CLI startup fast.
+        from lib.base.event_loop import run_event_loop  # Imported lazily to keep CLI startup fast.
 
-        return asyncio.run(main)
+        return run_event_loop(main)
 
     def serve(self, main: Callable[[], Coroutine[Any, Any, None]], prepare: Callable[[], None]) -> None:
         from lib.base.event_loop import run_event_loop  # Imported lazily to keep CLI startup fast.

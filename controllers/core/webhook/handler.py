@@ -46,6 +46,7 @@ from controllers.core.webhook.status import (
     validate_zone_status,
 )
 from controllers.core.webhook.zone_unit import validate_zone_unit, validate_zone_unit_delete, validate_zone_unit_status
+from lib.base.fairness import next_stage
 from lib.base.field import Field, FieldError
 from lib.kube.decoding import UNREADABLE_REASON, is_readable
 from lib.kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef, find_oversized_metadata
@@ -319,11 +320,13 @@ class AdmissionHandlers:
             return allow(request.uid)
         resolution, zone = await self._resolve(request), await self._lookup_zone(request)
         domain = zone.spec.domain_name if zone else None
+        await next_stage()
         if errors := validate_record_set(request.object, request.old, resolution, domain):
             for index, error in enumerate(errors):
                 if zone and error.field == "spec.provider" and request.old is None:  # A tenant cannot read the Zone.
                     errors[index] = replace(error, allowed=f"{error.allowed}; {format_provider_hint(zone)}")
             return deny(request, errors)
+        await next_stage()
         # A client prints the warnings of many manifests together, without saying which object each is about.
         spec = request.object["spec"]
         subject = f"{owner_fqdn(spec['name'], Fqdn(domain)) if domain else spec['name']} {spec['type']}"
@@ -419,6 +422,7 @@ async def _handle_review(
     respond: Callable[[AdmissionRequest], Awaitable[dict[str, Any]]], review: Mapping[str, Any]
 ) -> dict[str, Any]:
     """Call `respond` and turn a failed lookup into a retryable denial."""
+    await next_stage()
     request = parse_request(review)
     if problem := _find_excess(request):
         message = f"{request.kind} {request.name} cannot be stored: {problem}."

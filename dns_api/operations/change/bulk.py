@@ -8,7 +8,7 @@ from typing import Final, TypeVar
 from dns_api.operations.output.progress import ProgressCallback
 from lib.base.ratelimit import map_concurrently
 
-MAX_CONCURRENT_WRITES: Final = 16
+MAX_CONCURRENT_WRITES: Final = 32
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")

@@ -15,6 +15,7 @@ from dns_api.standalone.apiserver.request import RequestTarget, UserInfo, WriteO
 from dns_api.standalone.resource import JsonObject
 from dns_api.standalone.status import ApiError, internal_error
 from lib.base import system
+from lib.base.fairness import next_stage
 
 log = structlog.get_logger()
 
@@ -72,6 +73,7 @@ class AdmissionChain:
             if operation in webhook.operations:
                 request = _build_request(operation, target, obj, old, options, user)
                 warnings.extend(await _call_webhook(webhook, request))
+        await next_stage()
         return warnings
 
 

@@ -6,6 +6,8 @@ import asyncio
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final, TypeVar
 
+from lib.base.fairness import next_stage
+
 MAX_BATCH_ITEMS: Final = 50
 MAX_BATCH_BYTES: Final = 128 * 1024
 MAX_INLINE_BYTES: Final = 8 * 1024
@@ -23,6 +25,7 @@ class SerialExecutor:
 
     async def run(self, size_bytes: int, work: Callable[[], Result]) -> Result:
         """Run `work` inline if `size_bytes` is small, otherwise in a thread. `work` must be thread-safe."""
+        await next_stage()
         return work() if size_bytes <= MAX_INLINE_BYTES else await self.run_in_thread(work)
 
     async def run_in_thread(self, work: Callable[[], Result]) -> Result:
