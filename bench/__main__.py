@@ -18,6 +18,7 @@ from typing import Any, Final
 from bench import (
     admission,
     alternatives,
+    bulk,
     cluster_edit,
     command,
     connections,
@@ -50,6 +51,7 @@ from tools.apparmor import unconfined_programs
 _MODULES: Final[dict[str, ModuleType]] = {
     "admission": admission,
     "alternatives": alternatives,
+    "bulk": bulk,
     "cluster-edit": cluster_edit,
     "command": command,
     "connections": connections,
@@ -76,6 +78,7 @@ _MODULES: Final[dict[str, ModuleType]] = {
 _PEERS: Final = {"nsd": NSD, "knot": KNOT, "bind": BIND}
 _PARTS: Final[dict[str, Collection[str]]] = {
     "alternatives": alternatives.PARTS,
+    "bulk": bulk.PARTS,
     "fleet": fleet.PARTS,
     "python-server": python_server.PARTS,
 }

@@ -41,12 +41,12 @@ class StandaloneProcess:
 
 @contextmanager
 def run_standalone(
-    *manifests: Path, options: Sequence[str] = (), directory: Path | None = None
+    *manifests: Path, options: Sequence[str] = (), directory: Path | None = None, entry: Sequence[str] = COMMAND
 ) -> Iterator[StandaloneProcess]:
     """Run `dns-api up` on free ports with its data under `directory`, which defaults to a temporary one."""
     with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name:
         directory = directory or Path(name)
-        command = [*COMMAND, "up", "--data-dir", str(directory / "data")]
+        command = [*entry, "up", "--data-dir", str(directory / "data")]
         command += ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0", "--console=off", *options]
         for path in manifests:
             command += ["-f", str(path)]
