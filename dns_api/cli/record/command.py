@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
@@ -51,6 +52,7 @@ from dns_api.operations.read.store import (
 )
 from dns_api.operations.records.absence import delete_alias_if_present, delete_if_present
 from dns_api.operations.records.editor import ZoneEditor
+from dns_api.operations.records.lookup import propose_at_names
 from dns_api.operations.records.targets import require_clear_targets
 from lib.kube.client import Client
 from lib.kube.objects import Manifest, ObjectKey
@@ -339,9 +341,11 @@ def _dismiss(record: RecordArguments, texts: Sequence[str], flags: WriteFlags) -
 def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
     async def propose(reader: Reader) -> Proposal:
         zone = await _find_zone(reader, record)
-        records = await list_records(reader.client, [zone], reader.namespace, await reader.list_record_sets([zone.key]))
-        editor = await _read_editor(reader, zone, records, flags, force=record.force or flags.prints_manifests_only)
         name = relative_name(record.name, zone)
+        return await propose_at_names(reader, zone, [name], partial(propose_with, reader, zone, name))
+
+    async def propose_with(reader: Reader, zone: StoredZone, name: OwnerName, records: Sequence[Record]) -> Proposal:
+        editor = await _read_editor(reader, zone, records, flags, force=record.force or flags.prints_manifests_only)
         if edit.verb != "delete":
             await _require_clear_targets(reader, zone, record.kind, edit.args, editor.records_at(name))
         if not edit.missing_ok:
