@@ -26,6 +26,7 @@ from bench import (
     dnssec,
     edit,
     everyday,
+    features,
     fleet,
     ownership,
     parsers,
@@ -59,6 +60,7 @@ _MODULES: Final[dict[str, ModuleType]] = {
     "dnssec": dnssec,
     "edit": edit,
     "everyday": everyday,
+    "features": features,
     "fleet": fleet,
     "ownership": ownership,
     "parsers": parsers,
@@ -89,6 +91,8 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"Any of {', '.join(_MODULES)}. Default: all.")
     parser.add_argument("--records", type=int, help="Number of RecordSets, for a shorter run of one benchmark.")
     parser.add_argument("--rounds", type=int, help="Number of runs for each result.")
+    parser.add_argument("--seed", type=int, help="For features: the seed of the inputs. Default: a new one.")
+    parser.add_argument("--features", dest="titles", nargs="+", help="For features: globs for the titles to run.")
     parser.add_argument("--zones", type=int, nargs="+", help="For everyday: the numbers of zones. Default: 10 300.")
     parser.add_argument(
         "--seconds",

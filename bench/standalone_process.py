@@ -29,6 +29,7 @@ class StandaloneProcess:
     api_url: str
     dns_port: int
     directory: Path
+    console_url: str = ""
 
     def peak_memory_mb(self) -> float:
         """Return the peak resident set size (VmHWM)."""
@@ -62,6 +63,7 @@ def run_standalone(
                 addresses["API"],
                 int(addresses["DNS"].rsplit(":", 1)[1]),
                 directory,
+                addresses.get("console", ""),
             )
         finally:
             process.terminate()
@@ -73,7 +75,7 @@ def read_addresses(stream: IO[str]) -> dict[str, str]:
     addresses: dict[str, str] = {}
     for line in stream:
         fields = line.split()
-        if len(fields) >= 2 and fields[0] in {"API", "DNS"}:
+        if len(fields) >= 2 and fields[0] in {"API", "DNS", "console"}:
             addresses[fields[0]] = fields[1]
         if line.startswith("Stop with"):
             return addresses

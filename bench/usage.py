@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import time
 import urllib.request
 from pathlib import Path
@@ -28,12 +27,13 @@ def _own_cpu_s(pid: int) -> float:
     return time.clock_gettime(~pid << 3 | _CPUCLOCK_SCHED)
 
 
-def wait_until_idle(pid: int) -> None:
-    """Wait until a process has used less than 5% of a core for two seconds."""
-    used_s = -math.inf
-    while (now_s := cpu_s(pid)) - used_s >= 0.1:
-        used_s = now_s
-        time.sleep(2)
+def wait_until_idle(pid: int, interval_s: float = 2, intervals: int = 1) -> None:
+    """Wait until a process has used less than 5% of a core in each of several consecutive intervals."""
+    idle = 0
+    while idle < intervals:
+        before_s = cpu_s(pid)
+        time.sleep(interval_s)
+        idle = idle + 1 if cpu_s(pid) - before_s < 0.05 * interval_s else 0
 
 
 def memory_mb(pid: int) -> float:
