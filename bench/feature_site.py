@@ -112,8 +112,8 @@ class Site:
 @contextmanager
 def open_site(size: int, seed: int) -> Iterator[Site]:
     http = f"127.0.0.1:{free_port()}"
-    options = ("--console=127.0.0.1:0", f"--dyndns={http}", "--ingress-source-enabled")
-    with run_standalone(options=options) as up:
+    options = (f"--dyndns={http}", "--ingress-source-enabled")
+    with run_standalone(options=options, console="127.0.0.1:0") as up:
         yield Site(up, f"http://{http}", size, Random(seed))
 
 

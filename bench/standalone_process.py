@@ -42,13 +42,17 @@ class StandaloneProcess:
 
 @contextmanager
 def run_standalone(
-    *manifests: Path, options: Sequence[str] = (), directory: Path | None = None, entry: Sequence[str] = COMMAND
+    *manifests: Path,
+    options: Sequence[str] = (),
+    directory: Path | None = None,
+    entry: Sequence[str] = COMMAND,
+    console: str = "off",
 ) -> Iterator[StandaloneProcess]:
     """Run `dns-api up` on free ports with its data under `directory`, which defaults to a temporary one."""
     with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name:
         directory = directory or Path(name)
         command = [*entry, "up", "--data-dir", str(directory / "data")]
-        command += ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0", "--console=off", *options]
+        command += ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0", f"--console={console}", *options]
         for path in manifests:
             command += ["-f", str(path)]
         process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
