@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 from typing import Final
-from urllib.parse import urlencode, urljoin
+from urllib.parse import urlencode
 
 from bench import usage
 from bench.standalone_process import COMMAND, StandaloneProcess, run_standalone
@@ -47,6 +47,7 @@ class Site:
         self._commands = Cost(0, 0)
         self._browser = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
         with self._browser.open(up.console_url, timeout=TIMEOUT_S) as response:
+            self._console_root = response.url.rstrip("/")
             self._csrf = _find_field(response.read().decode(), "csrf")
 
     def path(self, name: str) -> Path:
@@ -90,7 +91,7 @@ class Site:
     def open(self, path: str, form: Mapping[str, str] | None = None) -> str:
         """Return a page of the console, or submit a form. Raises HTTPError."""
         data = None if form is None else urlencode({"csrf": self._csrf, **form}).encode()
-        with self._browser.open(urljoin(self.up.console_url, path), data, TIMEOUT_S) as response:
+        with self._browser.open(self._console_root + path, data, TIMEOUT_S) as response:
             return str(response.read().decode())
 
     def submit(self, path: str, form: Mapping[str, str]) -> None:
@@ -112,7 +113,7 @@ class Site:
 @contextmanager
 def open_site(size: int, seed: int) -> Iterator[Site]:
     http = f"127.0.0.1:{free_port()}"
-    options = (f"--dyndns={http}", "--ingress-source-enabled")
+    options = (f"--dyndns={http}", "--ingress-source-enabled", "--log-level=error")
     with run_standalone(options=options, console="127.0.0.1:0") as up:
         yield Site(up, f"http://{http}", size, Random(seed))
 

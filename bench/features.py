@@ -72,6 +72,9 @@ def _create_small_zones(site: Site) -> None:
         await workload.wait_until_programmed(client, count * 5, TIMEOUT_S)
 
     site.call(create)
+
+
+def _write_inputs(site: Site) -> None:
     site.path("zone").write_text(zone_file(site.rng, DOMAIN, site.size))
     manifests = [workload.record_set(0, 100 + number) for number in range(site.size // 2)]
     site.path("records.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": manifests}))
@@ -140,8 +143,8 @@ def _verify(site: Site) -> None:
 
 
 FEATURES: Final = (
-    Feature("API: create small zones", _create_small_zones, is_bulk=True, is_required=True),
     _command(f"zone import zone --apply {_WAIT}", is_bulk=True, is_required=True),
+    Feature("API: create small zones", _create_small_zones, is_bulk=True, is_required=True),
     _command(f"zone import zone --apply --prune {_WAIT}", is_bulk=True),
     _command("zone create new.test --zone-class=bench"),
     _command("zone list", is_bulk=True),
@@ -197,7 +200,7 @@ FEATURES: Final = (
     _command(f"dnssec status {DOMAIN}"),
     _command(f"zone create {NETWORK} --zone-class=bench --timeout=15m", is_bulk=True),
     _command(f"record add with-ptr.{DOMAIN} A 10.0.255.7 {_WAIT}"),
-    _command(f"zone create {DOMAIN} --name=inside --zone-class=bench --server-group=inside --no-wait"),
+    _command(f"zone create {DOMAIN} --name=inside --server-group=inside --name-server=ns.inside.test --no-wait"),
     _command(f"zone include inside {DOMAIN} --yes --no-wait", is_bulk=True),
     _command(f"zone delete default/{DOMAIN} --with-records --force {_WAIT}", is_bulk=True),
 )
@@ -216,6 +219,7 @@ def measure(records: int = 200, seed: int | None = None, titles: Sequence[str] =
 def _run_all(features: Sequence[Feature], size: int, seed: int) -> list[Cost]:
     costs = []
     with open_site(size, seed) as site:
+        _write_inputs(site)
         for feature in features:
             costs.append(site.measure(feature.action))
             print(f"  with {size:,}: {costs[-1].cpu_s:6.2f} s for {feature.title}", flush=True)
