@@ -54,6 +54,8 @@ class Key:
         dnskey: The DNSKEY rdata in presentation format.
         created_s: Unix time at which the key was generated or imported.
         due_s: Unix time at which the key's waiting period ends, or None if it is not in one.
+        is_unannounced: Whether this is a zone's first KSK, whose DS record was never offered or seen in the parent.
+            It is false for an imported key, which can have a DS record that dns-api knows nothing about.
     """
 
     role: Role
@@ -61,6 +63,7 @@ class Key:
     state: KeyState
     created_s: int
     due_s: int | None = None
+    is_unannounced: bool = False
 
     @cached_property
     def record(self) -> Any:
@@ -161,6 +164,11 @@ class KeyRing:
         if not self.policy.enabled:
             return []
         return self.select(Role.KSK, KeyState.READY, KeyState.ACTIVE)
+
+    @property
+    def is_unannounced(self) -> bool:
+        """Whether nobody has been given a DS record for these keys, so that no resolver can depend on them."""
+        return bool(self.keys) and all(key.is_unannounced for key in self.select(Role.KSK))
 
     @property
     def dnskeys(self) -> frozenset[str]:

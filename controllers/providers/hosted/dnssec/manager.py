@@ -42,7 +42,14 @@ from controllers.providers.hosted.dnssec.inputs import (
 )
 from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
 from controllers.providers.hosted.dnssec.parent import ParentCheck, ParentMonitor, ParentRequest
-from controllers.providers.hosted.dnssec.rollover import add_keys, advance, end_of_life_s, restart_waits, set_state
+from controllers.providers.hosted.dnssec.rollover import (
+    add_keys,
+    advance,
+    end_of_life_s,
+    restart_waits,
+    set_state,
+    set_unannounced,
+)
 from controllers.providers.hosted.dnssec.secret import (
     ABANDON_ANNOTATION,
     NO_DS_ANNOTATION,
@@ -395,6 +402,8 @@ class KeyManager:
         new_private_keys: Mapping[str, bytes] = {}
         if policy.enabled and not inputs.is_moving:
             ring, new_private_keys = add_keys(ring, zone.requested(RETIRE_ANNOTATION), self._now_s())
+            if needs_first_keys and not inputs.was_signed:
+                ring = set_unannounced(ring, True)
 
         is_secret_outdated = zone.secret is not None and zone.secret.ring != ring
         if ring != zone.ring or is_secret_outdated:
@@ -431,7 +440,15 @@ class KeyManager:
         if not is_served and not zone.missing:
             return ring
 
-        parent = self._check_parent(zone, inputs, ring.policy).found
+        check = self._check_parent(zone, inputs, ring.policy)
+        if check.saw_ds:  # Someone may have computed it from the DNSKEY record.
+            ring = set_unannounced(ring, False)
+        if ring.is_unannounced and not ring.policy.enabled:
+            # As for the first keys, a parent that does not answer is no obstacle.
+            return replace(ring, keys=()) if check.is_done else ring
+        parent = check.found
+        if parent is not None and (inputs.published is None or inputs.published.unsigned_until_s):
+            parent = replace(parent, lacks_domain=False)  # Resolvers that forward the domain have unsigned answers.
         if parent is not None and zone.ds_mismatch:
             standby = zone.secret.standby if zone.secret else None
             if standby is not None and parent.all_refer_to(*standby.select(Role.KSK)):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
 import dns.flags
@@ -103,6 +103,7 @@ class DsAnswer(NamedTuple):
 
     records: frozenset[str]
     ttl_s: int
+    is_nxdomain: bool = False
 
 
 class _ParentServers(NamedTuple):
@@ -151,6 +152,7 @@ class ParentMonitor:
         note = ""
         if parent is not None:
             note = f"dns-api does this in Zone {parent.unit.spec.zone.ref.key} if it can; see the status of the zone's delegation."
+        has_managed_parent = parent is not None
         if parent is not None and not parent.is_trusted_by(unit):
             parent = None
 
@@ -160,12 +162,12 @@ class ParentMonitor:
         check.saw_ds = found.has_records
         if isinstance(found, Incomplete):
             check.found = None
-            note += f" {found.reason} Check resolvers or dnssec.parentServers in the ZoneClass."
+            note += f" {found.reason} Unless the domain is private, check the resolvers or dnssec.parentServers."
         elif _is_ds_on_its_way(parent, found):
             check.found = None
             check.saw_ds = True
         else:
-            check.found = found
+            check.found = replace(found, lacks_domain=False) if has_managed_parent else found
         check.note = note.strip()
         self.checked.publish(key)
         return Requeue(check.interval_s(is_managed=parent is not None))
@@ -176,7 +178,7 @@ class ParentMonitor:
         servers = await self._find_servers(domain, request, own_names)
         replies = await self._query(domain, (*servers.required, *servers.optional))
         answers = {
-            address: DsAnswer(each.records - request.ignored_ds, each.ttl_s) for address, each in replies.items()
+            address: each._replace(records=each.records - request.ignored_ds) for address, each in replies.items()
         }
         has_records = any(answer.records for answer in answers.values())
         if request.confirmed_absent and not has_records:
@@ -187,7 +189,8 @@ class ParentMonitor:
         if not answers:
             return Incomplete("Cannot find the parent's name servers.")
         ds_sets = frozenset(answer.records for answer in answers.values())
-        return ParentDS(domain, ds_sets, max(answer.ttl_s for answer in answers.values()), started_s)
+        lacks_domain = all(answer.is_nxdomain for answer in answers.values())
+        return ParentDS(domain, ds_sets, max(answer.ttl_s for answer in answers.values()), started_s, lacks_domain)
 
     async def _find_servers(self, domain: str, request: ParentRequest, own_names: Collection[str]) -> _ParentServers:
         if request.servers:
@@ -245,5 +248,5 @@ def parse_ds(reply: object, domain: str) -> DsAnswer | None:
     # A server that has only the child also denies the DS set, but with the child's SOA (RFC 4035 section 3.1.4.1).
     for rrset in reply.authority:
         if rrset.rdtype == rdtype.SOA and name.parent().is_subdomain(rrset.name):
-            return DsAnswer(frozenset(), 0)
+            return DsAnswer(frozenset(), 0, reply.rcode() == dns.rcode.NXDOMAIN and not reply.answer)
     return None

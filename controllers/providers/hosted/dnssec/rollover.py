@@ -31,6 +31,7 @@ class Evidence(Enum):
     SERVED = "All name servers serve this state."
     KNOWN_ALGORITHM = "A Ready or Active KSK has the same algorithm."
     IMPORTED_DS = "All of the parent's servers already have its DS record, and no KSK is Ready or Active."
+    NEVER_UNSIGNED = "The zone was signed from its start, and the parent does not know the domain yet."
     DS_PRESENT = "All of the parent's servers have its DS record."
     DS_MISSING = "One of the parent's servers lacks its DS record."
     DS_REPLACED = "All of the parent's servers have replaced its DS record with that of its successor."
@@ -69,6 +70,8 @@ TRANSITIONS: Final = (
     Transition(KSK, (PUBLISHED,), Evidence.IMPORTED_DS, Wait.NONE, ACTIVE),
     # A DS record is safe once every cached DNSKEY set contains the key.
     Transition(KSK, (PUBLISHED,), Evidence.KNOWN_ALGORITHM, Wait.DNSKEY_TTL, READY),
+    # Without a delegation, no resolver can have an unsigned answer from the domain's earlier servers either.
+    Transition(KSK, (PUBLISHED,), Evidence.NEVER_UNSIGNED, Wait.NONE, READY),
     # With a first key or a new algorithm, every cached record must also be signed with that algorithm.
     Transition(KSK, (PUBLISHED,), Evidence.SERVED, Wait.ZONE_TTL, READY),
     Transition(KSK, (READY,), Evidence.DS_PRESENT, Wait.NONE, ACTIVE),
@@ -85,12 +88,17 @@ TRANSITIONS: Final = (
 
 @dataclass(frozen=True, slots=True)
 class ParentDS:
-    """The distinct DS sets that the parent's servers returned, from queries that started at Unix time `checked_s`."""
+    """The distinct DS sets that the parent's servers returned, from queries that started at Unix time `checked_s`.
+
+    `lacks_domain` means that all servers answered NXDOMAIN. A parent that dns-api manages never counts as that, because
+    its delegation comes and goes with the Zone, and an earlier Zone may have been unsigned.
+    """
 
     domain: str
     answers: frozenset[frozenset[str]]
     ttl_s: int
     checked_s: float
+    lacks_domain: bool = False
 
     @property
     def has_records(self) -> bool:
@@ -171,7 +179,7 @@ class _Step:
                 return replace(key, due_s=due_s)
         if transition.target is None:
             return None
-        return replace(key, state=transition.target, due_s=None)
+        return replace(key, state=transition.target, due_s=None, is_unannounced=False)
 
     def _find_transition(self, key: Key) -> Transition | None:
         for row in TRANSITIONS:
@@ -187,6 +195,8 @@ class _Step:
                 return key.algorithm in _algorithms(self.ring.offered)
             case Evidence.IMPORTED_DS:
                 return self._parent_has_ds(key) and not self.ring.offered
+            case Evidence.NEVER_UNSIGNED:
+                return key.is_unannounced and self.parent is not None and self.parent.lacks_domain
             case Evidence.DS_PRESENT:
                 return self._parent_has_ds(key)
             case Evidence.DS_MISSING:
@@ -259,6 +269,11 @@ def set_state(ring: KeyRing, keys: Collection[Key], state: KeyState) -> KeyRing:
     """Put keys back into an earlier state, because what was known about them has turned out to be out of date."""
     updated = (replace(key, state=state, due_s=None) if key in keys else key for key in ring.keys)
     return replace(ring, keys=tuple(updated))
+
+
+def set_unannounced(ring: KeyRing, is_unannounced: bool) -> KeyRing:
+    keys = (replace(key, is_unannounced=is_unannounced) if key.role is KSK else key for key in ring.keys)
+    return replace(ring, keys=tuple(keys))
 
 
 def end_of_life_s(ring: KeyRing, key: Key) -> int | None:

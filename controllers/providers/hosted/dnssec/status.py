@@ -32,6 +32,7 @@ class KeyStatus(Model):
     algorithm: Annotated[str, Field(description="Signing algorithm.")]
     state: Annotated[KeyState, Field(description="Position of the key in its life cycle.")]
     created: Annotated[str, Field(description="When the key was generated or imported (RFC 3339).")]
+    dnskey: Annotated[str | None, Field(description="DNSKEY record of a KSK whose DS record is offered.")] = None
 
 
 class DnssecStatus(Model):
@@ -71,7 +72,7 @@ def build_status(domain: str, ring: KeyRing, action: NextAction, secret: str, ex
     return DnssecStatus(
         phase=action.phase,
         ds=tuple(ds_record(domain, key) for key in ring.offered),
-        keys=tuple(map(_describe_key, ring.keys)),
+        keys=tuple(_describe_key(key, ring) for key in ring.keys),
         next_action=action.text.strip(),
         next_action_time=format_unix_time(action.due_s) if action.due_s else None,
         signatures_expire=format_unix_time(expiration_s) if expiration_s else None,
@@ -79,9 +80,12 @@ def build_status(domain: str, ring: KeyRing, action: NextAction, secret: str, ex
     )
 
 
-def _describe_key(key: Key) -> KeyStatus:
+def _describe_key(key: Key, ring: KeyRing) -> KeyStatus:
     created = format_unix_time(key.created_s)
-    return KeyStatus(tag=key.tag, role=key.role, algorithm=key.record.algorithm.name, state=key.state, created=created)
+    dnskey = key.dnskey if key in ring.offered else None  # Some registrars ask for it instead of the DS record.
+    return KeyStatus(
+        tag=key.tag, role=key.role, algorithm=key.record.algorithm.name, state=key.state, created=created, dnskey=dnskey
+    )
 
 
 def next_action(ring: KeyRing, parent_note: str) -> NextAction:
@@ -90,6 +94,10 @@ def next_action(ring: KeyRing, parent_note: str) -> NextAction:
     `parent_note` is appended to actions that concern the parent zone.
     """
     if not ring.policy.enabled:
+        if ring.is_unannounced:
+            return NextAction(
+                Phase.DISABLING, "Removing the signatures. No DS record was offered, so none must be removed."
+            )
         if ring.unsign_s is None:
             return NextAction(Phase.DISABLING, f"Remove the DS records from the parent zone. {parent_note}")
         return NextAction(Phase.DISABLING, f"Waiting for cached DS records to expire. {parent_note}", ring.unsign_s)
