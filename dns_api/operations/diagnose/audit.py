@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABEL
 from controllers.api.group import DISMISS_ANNOTATION, RECORD_SETS, ZONES
+from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding, Lookup, audit
 from controllers.audit.records import is_audited, parse_dismissed, read_manifest, read_zone
 from dns_api.operations.diagnose.references import Neighborhood
@@ -169,6 +170,8 @@ def read_audited_record(stored: StoredRecordSet, zones: Mapping[ObjectKey, Audit
     if zone is None or stored.is_unpublished or "deletionTimestamp" in obj["metadata"]:
         return None
     owner = find_owner(obj)
+    if owner and not owner.is_source and DYNAMIC_LABEL in stored.meta.labels:
+        owner = None  # The key may have been revoked. If not, the review of the fix warns that it can undo the change.
     with suppress(ValueError, KeyError):  # It has bypassed admission.
         return read_manifest(obj, zone.domain, owner.name if owner else "")
     return None

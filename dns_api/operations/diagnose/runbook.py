@@ -12,6 +12,7 @@ import yaml
 from controllers.api.condition import Cause, ConditionType, Reason
 from dns_api.operations.read.conditions import find_unmentioned_block
 from dns_api.operations.read.objects import StoredZone, parse_conditions
+from dns_api.operations.read.published import secondary_status
 from dns_api.operations.read.store import Record, blocks_record_changes, has_frozen_names, summarize_status
 from lib.kube.objects import ObjectKey
 
@@ -41,11 +42,18 @@ def find_action(obj: Mapping[str, Any], reason: str) -> str | None:
     if reason == Reason.PROVIDER_CHANGE_PENDING and has_frozen_names(obj):
         confirm = f"dns-api zone confirm {ObjectKey.parse(obj)}"
         return f"If the records must stay, change spec.sources as described. To delete them, run `{confirm}`."
+    if reason == Reason.PROVIDER_UNAVAILABLE and _has_failed_transfer(obj):
+        change = f"dns-api zone set {ObjectKey.parse(obj)} --primary ADDRESS"
+        return f"Check that the primary runs and allows the transfer, or change its address or key with `{change}`."
     cause = find_cause(obj, reason)
     if cause in _OWNERSHIP_ACTIONS:
         return _OWNERSHIP_ACTIONS[cause]
     entry = load_runbook().get(reason)
     return entry[1] if entry is not None else None
+
+
+def _has_failed_transfer(obj: Mapping[str, Any]) -> bool:
+    return "secondary" in obj.get("spec", ()) and bool(secondary_status(StoredZone.parse(obj)).get("error"))
 
 
 def find_cause(obj: Mapping[str, Any], reason: str) -> Cause | None:

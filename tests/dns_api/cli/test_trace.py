@@ -95,7 +95,9 @@ def test_everyday_mistakes(cli: Cli, served_zone: str) -> None:
     assert f"{nas} get A 192.0.2.1 (and TXT records), if" in conclusion(cli, nas)
     for pasted in (f"https://user@{nas}:8443/a?b=c", f"{nas}:22", f"{nas}/login", f" {nas.upper()}. "):
         assert conclusion(cli, pasted) == conclusion(cli, nas)
-    assert re.search(r"get MX 10 nas.*, but in _dmarc.*'rejct'\.$", conclusion(cli, f"me@mail.{served_zone}"))
+    assert re.search(
+        r"get MX 10 nas.*, but in _dmarc.*'rejct' .*; correct it: `", conclusion(cli, f"me@mail.{served_zone}")
+    )
     assert "get no address, only MX" in conclusion(cli, f"mail.{served_zone}")
     assert nas in cli.fails("trace", "nas")
     assert "name first" in cli.fails("trace", "A", nas)
@@ -214,3 +216,23 @@ def test_doctor_and_trace_accept_a_child_that_its_signed_parent_has_delegated(cl
     cli.ok("record", "add", f"www.c.{domain}", "A", "192.0.2.4")
     cli.ok("trace", f"www.c.{domain}")
     assert doctor_advice() == []
+
+
+def test_silent_servers_are_one_warning_and_the_cause_is_printed_once(cli: Cli, domain: str) -> None:
+    cli.ok("zone", "create", domain)
+    silent = [f"--name-server=ns{each}.{domain}=10.255.255.{each}" for each in (2, 3)]
+    cli.ok("zone", "set", domain, "--add", *silent, "--yes")
+    cli.ok("record", "add", f"app.{domain}", "A", "192.0.2.1")
+    cli.ok("record", "add", f"www.{domain}", "CNAME", "apq")
+    assert conclusion(cli, f"www.{domain}", code=1).startswith(
+        f"Problem: the CNAME record of www.{domain} points to apq"
+    )
+    assert conclusion(cli, f"app.{domain}").startswith(f"Clients that look up app.{domain} get A 192.0.2.1")
+    for args in (("trace", f"www.{domain}"), ("trace", f"app.{domain}"), ("doctor",)):
+        output = " ".join(cli.run(*args).stdout.split())
+        assert output.count(f"does not answer queries for {domain}") == 1
+        assert output.count(f"apq.{domain}, which does not exist") == (args[-1] == f"www.{domain}")
+    for index in (0, 1):
+        run_command(cli, conclusion(cli, f"app.{domain}"))
+        cli.ok("wait", f"zone/{domain}")
+        assert ("does not answer" in conclusion(cli, f"app.{domain}")) == (index == 0)

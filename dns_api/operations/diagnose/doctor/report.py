@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from dns_api.operations.diagnose.finding import Finding, Status
+from dns_api.operations.diagnose.finding import Finding, Status, fold_servers
 from dns_api.operations.output.table import wrap
 from lib.base.text import format_list
 from lib.kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed
@@ -75,7 +75,7 @@ def dump_finding(finding: Finding) -> dict[str, str]:
 
 def format_findings(findings: Sequence[Finding], *, show_all: bool = False) -> list[str]:
     """Format the problems with their fixes, worst first, and a summary. Without `show_all`, fold the rest."""
-    shown = findings if show_all else _merge_forbidden(list(filter(_needs_attention, findings)))
+    shown = findings if show_all else _merge_forbidden(fold_servers(filter(_needs_attention, findings)))
     lines: list[str] = []
     for status in _WORST_FIRST:
         lines += _format_group(status, (each for each in shown if each.status is status))

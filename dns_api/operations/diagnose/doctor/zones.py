@@ -270,7 +270,7 @@ def evaluate_dnssec(name: str, status: ReadOnlyManifest, now: datetime) -> Findi
         return warning("dnssec", name, jump, "check that the manager's clock is right now")
     if phase in ("WaitingForDS", "Disabling"):
         return warning("dnssec", name, "waiting for the parent zone", status["nextAction"])
-    return ok("dnssec", name, f"{phase}; signatures are valid until {expiry}")
+    return ok("dnssec", name, f"signatures are valid until {expiry}")
 
 
 def _name(obj: ReadOnlyManifest) -> str:

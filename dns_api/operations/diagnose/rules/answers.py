@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Mapping
 from typing import Final
 
@@ -45,10 +46,12 @@ def resolver_replaces_servers(lookup: Lookup) -> Iterator[Finding]:
     if lookup.resolver:
         outcome = f"the resolver {lookup.resolver} answers {summarize(lookup.resolver_answers)}"
     if lookup.is_private and lookup.resolver is None:
-        fix = "to see its answer, run `dns-api trace` in one of them, with that VPC's resolver as --resolver"
+        fix = f"to see its answer, run `dns-api trace {shlex.quote(name)}` in one of them, with that VPC's resolver as --resolver"
         yield Finding(Status.UNKNOWN, f"{authority} is a private zone, which answers only in its VPCs", fix=fix)
     elif lookup.is_confined:
-        yield Finding(Status.UNKNOWN, reason, fix="to look it up, run `dns-api trace` on your own machine")
+        yield Finding(
+            Status.UNKNOWN, reason, fix=f"to look it up, run `dns-api trace {shlex.quote(name)}` on your own machine"
+        )
     elif lookup.answers:
         yield Finding(Status.OK if lookup.data else Status.NOTE, f"for {name}, {outcome}")
     elif authority is None and is_example_name(name):

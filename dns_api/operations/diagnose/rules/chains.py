@@ -17,6 +17,8 @@ from lib.zonemodel.name import ancestors
 
 ABSENT: Final = "Absent"
 """The cause for a traced name that has no records, which is expected in some views."""
+DEAD_END: Final = "DeadEnd"
+"""The cause for a chain that loops or leads to a missing name. It fails whichever name server is asked."""
 
 
 def chain_ends(seen: EndlessChain) -> Iterator[Finding]:
@@ -28,7 +30,7 @@ def chain_ends(seen: EndlessChain) -> Iterator[Finding]:
     fix = f"point it elsewhere, or {_advise_removal(link)}"
     if record is not None and zone is not None and record.type == "CNAME":
         fix = advise(record, advise_ending_chain(zone.command("set", record.fqdn, "A", "ADDRESS")))
-    yield Finding(Status.PROBLEM, message, link.owner, fix)
+    yield Finding(Status.PROBLEM, message, link.owner, fix, cause=DEAD_END)
 
 
 def last_name_exists(chain: Chain) -> Iterator[Finding]:
@@ -114,7 +116,7 @@ def _blame_link(chain: Chain) -> Finding | None:
     if similar and similar != link.source.name:
         correction = similar, _advise_retargeting(link, name, similar)
     fix = advise_missing_target(correction, _advise_creation(chain.end, chain.types), _advise_removal(link))
-    return Finding(Status.PROBLEM, f"{link} points to {name}, which {lack}", link.owner, fix)
+    return Finding(Status.PROBLEM, f"{link} points to {name}, which {lack}", link.owner, fix, cause=DEAD_END)
 
 
 def _report_absence(chain: Chain) -> Finding:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import chain
 from typing import Final
 
@@ -103,7 +104,8 @@ def delegated_servers_use_port_53(seen: ZoneObservation) -> Iterator[Finding]:
     for target in seen.delegated.targets.values():
         if target.address.port != DNS_PORT and Address(target.address.host) not in seen.own.targets:
             message = f"{target} does not listen on port 53, where the delegation sends resolvers"
-            yield _report(seen, Status.WARNING, message, seen.owner, "start it on port 53, or forward that port to it")
+            fix = "start it on port 53, or forward that port to it"
+            yield replace(_report(seen, Status.WARNING, message, seen.owner, fix), server=str(target))
 
 
 def both_sides_name_the_same_servers(seen: ZoneObservation) -> Iterator[Finding]:

@@ -27,7 +27,7 @@ def signatures_are_valid(seen: ZoneObservation) -> Iterator[Finding]:
         fix = "compare the manager's clock with this machine's, and run `dns-api dnssec status -A`"
     for target, error in seen.dnssec.signature_errors.items():
         message = f"{seen.domain} fails DNSSEC validation on {target}: {error}"
-        finding = _report(seen, _weigh(seen.dnssec), message, seen.owner, fix)
+        finding = replace(_report(seen, _weigh(seen.dnssec), message, seen.owner, fix), server=str(target))
         yield replace(finding, origin=Origin.INSTALLATION) if is_ours else finding
 
 

@@ -37,7 +37,7 @@ def zone_is_live(seen: ZoneObservation) -> Iterator[Finding]:
 
 def servers_have_addresses(seen: ZoneObservation) -> Iterator[Finding]:
     for each in seen.own.unasked:
-        report = partial(Finding, check=CHECK, subject=each.name)
+        report = partial(Finding, check=CHECK, subject=each.name, server=each.name)
         if each.is_fault:
             message = f"{each.name}, a name server of {seen.domain}, has no address"
             fix = f"add its address, or {_advise_replacement(seen, each.name)}"
@@ -61,7 +61,8 @@ def servers_have_current_zone(seen: ZoneObservation) -> Iterator[Finding]:
             finding = replace(
                 _assign_fault(seen, state, message), status=_weigh(seen, state), origin=_find_origin(seen, state)
             )
-        yield replace(finding, check=CHECK, subject=_subject(state.target), cause=state.verdict.name.capitalize())
+        cause = state.verdict.name.capitalize()
+        yield replace(finding, check=CHECK, subject=_subject(state.target), cause=cause, server=str(state.target))
 
 
 def servers_answer_over_tcp(seen: ZoneObservation) -> Iterator[Finding]:
@@ -78,6 +79,7 @@ def servers_answer_over_tcp(seen: ZoneObservation) -> Iterator[Finding]:
             subject=_subject(target),
             cause="NoTCP",
             origin=origin,
+            server=str(target),
         )
 
 
@@ -88,9 +90,21 @@ def _subject(target: Target) -> str:
 def _weigh(seen: ZoneObservation, state: ServerState) -> Status:
     """A silent server that no resolver is sent to does no harm. It is usually a pod, seen from outside."""
     is_used = state.target.is_published or state.target.address in seen.delegated.targets
-    if is_used or state.verdict is not Verdict.SILENT:
+    if state.verdict is not Verdict.SILENT:
         return Status.PROBLEM
+    if is_used:
+        return Status.WARNING if _has_working_server(seen) else Status.PROBLEM
     return Status.NOTE if seen.servers_that_are(Verdict.CURRENT) else Status.UNKNOWN
+
+
+def _has_working_server(seen: ZoneObservation) -> bool:
+    """Return whether a resolver that gets no answer from one name server has another to turn to."""
+    current = [each.target for each in seen.states if each.verdict is Verdict.CURRENT]
+    if seen.delegated.targets:
+        return any(each.address in seen.delegated.targets for each in current)
+    # A registered server is queried at its own address, and under another name than the zone publishes for it.
+    failing = {each.target.name for each in seen.states if each.verdict is not Verdict.CURRENT}
+    return any(each.is_published for each in current) or bool(current and set(seen.own.hosts) - failing)
 
 
 def _find_origin(seen: ZoneObservation, state: ServerState) -> Origin | None:

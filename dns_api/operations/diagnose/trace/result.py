@@ -6,7 +6,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any, Final
 
-from dns_api.operations.diagnose.finding import Finding, Status
+from dns_api.operations.diagnose.finding import Finding, Status, fold_servers
+from dns_api.operations.diagnose.rules.chains import ABSENT, DEAD_END
+from dns_api.operations.diagnose.rules.servers import CHECK as SERVERS
 from dns_api.operations.diagnose.trace.sources import SourceDecision
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.table import wrap
@@ -34,6 +36,22 @@ class Path:
     forwarding: str = ""
     lacks_name: bool = False
 
+    @property
+    def shown_steps(self) -> list[Finding]:
+        return fold_servers(self.steps)
+
+    def find(self, status: Status) -> list[Finding]:
+        """Return the steps with a status, with the most likely cause first.
+
+        The rules list causes before their effects. But while one name server works, the faults of the others do not
+        explain why a name or its target is missing.
+        """
+        found = [each for each in self.shown_steps if each.status is status]
+        has_working_server = any(each.check == SERVERS and each.status is Status.OK for each in self.steps)
+        if has_working_server and any(each.cause in (ABSENT, DEAD_END) for each in found):
+            found.sort(key=lambda each: each.check == SERVERS and each.cause != "Stale")
+        return found
+
 
 @dataclass(frozen=True, slots=True)
 class Use:
@@ -57,19 +75,34 @@ class Trace:
 
     @property
     def status(self) -> Status:
-        if self._first(Status.PROBLEM):
+        if self._has(Status.PROBLEM):
             return Status.PROBLEM
         if self.uses is None and not any(each.answer for each in self.paths):
             return Status.UNKNOWN
-        return Status.WARNING if self._first(Status.WARNING) else Status.OK
+        return Status.WARNING if self._has(Status.WARNING) else Status.OK
+
+    @property
+    def cause(self) -> Finding | None:
+        """The step that decides the status, unless all is well."""
+        found = [] if self.status is Status.OK else [step for path in self.paths for step in path.find(self.status)]
+        return found[-1 if self.status is Status.UNKNOWN else 0] if found else None
 
     @property
     def conclusion(self) -> str:
-        """One sentence: what clients get, or the first thing that is wrong and its fix."""
-        if problem := self._first(Status.PROBLEM):
-            return _finish(f"Problem: {problem}")
+        """One sentence: what clients get, or the most likely cause and its fix."""
+        return self._conclude(is_brief=self.status is Status.WARNING)
+
+    @property
+    def headline(self) -> str:
+        """The conclusion without an owner or a fix."""
+        return self._conclude(is_brief=True)
+
+    def _conclude(self, *, is_brief: bool) -> str:
+        cause = self._describe_cause(is_brief=is_brief)
+        if self.status is Status.PROBLEM:
+            return _finish(f"Problem: {cause}")
         if self.status is Status.UNKNOWN:
-            return _finish(f"It is unknown whether {self.name} works: {self._first(Status.UNKNOWN, last=True)}")
+            return _finish(f"It is unknown whether {self.name} works: {cause}")
         answers = [f"{each.answer}{self._in_view(each)}" for each in self.paths if each.answer]
         text = f"Clients that look up {self.name} get {' and '.join(answers)}"
         if lacking := [each.zone for each in self.paths if each.lacks_name]:
@@ -79,22 +112,23 @@ class Trace:
         if self.uses is not None:
             text = f"{self.name} is used by {pluralize(len(self.uses), 'record')} that you can read"
             text += f", and a reverse lookup gets {' and '.join(answers)}" if answers else ""
-        warning = self._first(Status.WARNING, is_brief=True)
-        return _finish(f"{text}, but {warning}" if warning else text)
+        return _finish(f"{text}, but {cause}" if cause else text)
 
-    def _first(self, status: Status, *, last: bool = False, is_brief: bool = False) -> str:
-        found = [(path, step) for path in self.paths for step in path.steps if step.status is status]
-        if not found:
+    def _has(self, status: Status) -> bool:
+        return any(step.status is status for path in self.paths for step in path.steps)
+
+    def _describe_cause(self, *, is_brief: bool) -> str:
+        if (step := self.cause) is None:
             return ""
-        path, step = found[-1 if last else 0]
         text = step.message if is_brief else step.sentence
+        path = next(each for each in self.paths if step in each.shown_steps)
         return f"in Zone {path.zone}, {text}" if len(self.paths) > 1 else text
 
     def _in_view(self, path: Path) -> str:
         return f" from Zone {path.zone}" if len(self.paths) > 1 else ""
 
     def format_lines(self) -> Iterator[str]:
-        """Yield the steps, and then the conclusion on one line."""
+        """Yield the steps, and then the conclusion on one line. The step that the conclusion repeats is left out."""
         uses = self.uses or ()
         for use in uses[:MAX_PRINTED_USES]:
             yield from wrap(f"{use.name} {use.type} in Zone {use.zone} (owner: {use.owner})", _label("used by"))
@@ -109,11 +143,13 @@ class Trace:
         for path in self.paths:
             if len(self.paths) > 1:
                 yield f"Zone {path.zone}:"
-            for step in path.steps:
-                yield from wrap(step.sentence, _label(step.status if step.status in _QUIET else step.status.upper()))
+            for step in path.shown_steps:
+                if step != self.cause:
+                    label = step.status if step.status in _QUIET else step.status.upper()
+                    yield from wrap(step.sentence, _label(label))
         if uses or self.requests or self.sources or self.paths:
             yield ""
-        yield self.conclusion
+        yield self._conclude(is_brief=False)
 
     def to_json(self) -> dict[str, Any]:
         document = asdict(self)

@@ -89,6 +89,7 @@ async def trace_name(reader: Reader, request: TraceRequest, on_progress: Progres
 
     walks = await asyncio.gather(*(_walk(known, view, name, kind) for view in views))
     walks = await _add_policy_findings(reader, walks)
+    walks = [await _add_declared_faults(reader, each, name, kind) for each in walks]
     walks = [await _note_disabled_provider(reader, each) for each in walks]
     if len(walks) == 1:
         walks = [_note_other_views(walks[0], observer.directory, name, kind)]
@@ -209,6 +210,20 @@ async def _walk(known: KnownZones, view: StoredZone | None, name: str, kind: str
 async def _note_disabled_provider(reader: Reader, walk: Walk) -> Walk:
     if walk.view and (problem := await explain_disabled_provider(reader.client, walk.view.spec.provider.name)):
         return walk.with_findings(Finding(Status.WARNING, f"changes are not published, because {problem}"))
+    return walk
+
+
+async def _add_declared_faults(reader: Reader, walk: Walk, name: str, kind: str | None) -> Walk:
+    """Report a missing target or a loop from the records alone, if no server could be asked, as for a token's user."""
+    is_explained = walk.answer or walk.absence or any(each.status is Status.PROBLEM for each in walk.findings)
+    if is_explained or walk.view is None:
+        return walk
+    with suppress(Forbidden):
+        for each in await audit_names(reader, [name]):
+            record, problem = each.record, each.problem
+            if each.zone == walk.view.key and problem.dead_end and record.type in (kind, "CNAME"):
+                message = f"in {record.name} {record.type}, {problem.message}"
+                return walk.with_findings(Finding(Status.PROBLEM, message, f"RecordSet {record.owner}", problem.fix))
     return walk
 
 
