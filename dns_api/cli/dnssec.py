@@ -28,7 +28,13 @@ from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import fetch_zones
 from dns_api.operations.read.store import dnssec_status, get_zone, short_name
 from dns_api.operations.read.views import server_group_of
-from dns_api.operations.zones.dnssec_keys import confirm_no_ds, export_keys, mark_keys, start_rollover
+from dns_api.operations.zones.dnssec_keys import (
+    export_keys,
+    mark_keys,
+    propose_no_ds,
+    propose_rollover,
+    request_at_once,
+)
 from dns_api.operations.zones.key_store import generate_first_keys, import_keys
 from lib.base.files import replace_file
 from lib.kube.client import Client
@@ -108,8 +114,8 @@ def rollover_command(
 
     async def start(client: Client, namespace: str) -> Result:
         signed = await _get_signed(client, zone, namespace, flags, destructive=True)
-        result = await start_rollover(client, zone, dnssec_status(signed.manifest), role)
-        return replace(result, notes=[f"follow it with `dns-api dnssec status {signed.key}`"])
+        result = await request_at_once(client, propose_rollover(signed, role))
+        return replace(result, notes=[*result.notes, f"follow it with `dns-api dnssec status {signed.key}`"])
 
     finish(flags.write(start), output)
 
@@ -144,7 +150,7 @@ def confirm_no_ds_command(
 
     async def confirm(client: Client, namespace: str) -> Result:
         signed = await _get_signed(client, zone, namespace, flags, destructive=True)
-        return await confirm_no_ds(client, signed.key, dnssec_status(signed.manifest))
+        return await request_at_once(client, propose_no_ds(signed))
 
     finish(flags.write(confirm), output)
 

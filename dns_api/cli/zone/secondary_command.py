@@ -18,11 +18,13 @@ from dns_api.operations.change.result import Deed, Result, done, join_results
 from dns_api.operations.change.review import Plan
 from dns_api.operations.change.waiting import with_progress
 from dns_api.operations.output.errors import CommandError
+from dns_api.operations.output.notices import warn
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import find_owner, get_zone
 from dns_api.operations.zones.connection import change_connection, uses_own_server
 from dns_api.operations.zones.secondary import (
+    describe_key_removal,
     describe_primaries,
     describe_retransfer,
     follow_transfer,
@@ -69,14 +71,18 @@ async def _follow(client: Client, zone: Manifest, deeds: Sequence[Deed], flags: 
     return await with_progress(follow_transfer(client, zone, deeds, flags.timeout_s if flags.wait else None))
 
 
-def change_source(names: Sequence[str], source: SecondaryFlags, flags: WriteFlags, *, force: bool) -> None:
-    """Carry out `zone set --primary` and `--tsig-keys`. No answer changes until a transfer succeeds, so it does not ask."""
+def change_source(
+    names: Sequence[str], source: SecondaryFlags, flags: WriteFlags, *, remove_key: bool, force: bool
+) -> None:
+    """Carry out `zone set --primary` and the TSIG flags. No answer changes until a transfer succeeds, so it does not ask."""
     key_text, changed = source.read_key(), list[Manifest]()
 
     async def set_source(client: Client, zone: StoredZone, *, dry_run: bool) -> Manifest:
-        return await set_primaries(client, zone, source.primary or (), key_text, dry_run=dry_run)
+        return await set_primaries(client, zone, source.primary or (), key_text, remove_key=remove_key, dry_run=dry_run)
 
     async def reconnect(client: Client, zone: StoredZone, *, dry_run: bool) -> list[Deed]:
+        if remove_key:
+            raise CommandError(f"the updates of {zone.domain} need a TSIG key", cli_fix="replace it with --tsig-keys")
         address = only_primary(source.primary) if source.primary else None
         key = None if key_text is None else parse_primary_key(key_text)
         return await change_connection(client, zone, address, key, dry_run=dry_run)
@@ -88,6 +94,8 @@ def change_source(names: Sequence[str], source: SecondaryFlags, flags: WriteFlag
             if owner := find_owner(zone.manifest):
                 owner.require_editable(f"zone {zone.domain}", force or flags.dry_run)
             await (reconnect if uses_own_server(zone) else set_source)(client, zone, dry_run=True)
+            if remove_key and zone.spec.secondary and zone.spec.secondary.tsig_secret_ref:
+                warn(describe_key_removal(zone))
         results = []
         for zone in filter(uses_own_server, zones):
             deeds = await reconnect(client, zone, dry_run=flags.dry_run)

@@ -309,6 +309,9 @@ def set_command(
             help="Let a namespace replace the provider's existing records for a hostname. Repeatable. Undo with --remove.",
         ),
     ] = None,
+    no_tsig_key: Annotated[
+        bool, typer.Option("--no-tsig-key", help="Remove the TSIG key of a secondary zone.")
+    ] = False,
     source: SecondaryFlags,
     flags: WriteFlags,
 ) -> None:
@@ -322,7 +325,7 @@ def set_command(
     Exit codes: 0 success; 1 the change failed or was not confirmed; 2 usage error.
     """
     changes_delegation = (delegate, delegation_ttl, reachable_from) != (None, None, None)
-    changes_source = bool(source.primary or source.tsig_keys)
+    changes_source = bool(source.primary or source.tsig_keys or no_tsig_key)
     changes_class = bool(settings.edits) or ((add or remove) and not take_over)
     # Each group has its own plan and its own wait, so one command changes one group.
     exclusive = {
@@ -338,7 +341,7 @@ def set_command(
     if add and remove:
         raise typer.BadParameter("cannot be combined with --add", param_hint="--remove")
     if changes_source:
-        change_source(names, source, flags, force=force)
+        change_source(names, source, flags, remove_key=no_tsig_key, force=force)
         return
     mode = ListMode.REPLACE if given else _list_mode(settings.edits, add=add, remove=remove)
     is_forced = force or flags.dry_run

@@ -143,7 +143,7 @@ async def _find_binding(client: Client, request: TokenRequest, notes: list[str])
         binding = Binding(request.role, request.namespace or key.namespace, key)
         if binding.namespace != key.namespace and not await _has_grant(client, zone, binding.namespace):
             problem = f"the zone {zone.domain} grants no names to namespace {binding.namespace} yet"
-            notes.append(f"{problem}; add a grant to its spec.allowedRecordSets")
+            notes.append(f"{problem}; share the zone with that namespace")
     if binding.namespace in RESERVED_NAMESPACES:
         raise InputError("namespace", f"the namespace {binding.namespace} is reserved for dns-api", "choose another")
     return binding

@@ -6,7 +6,7 @@ from base64 import b64decode, b64encode
 from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import AsyncExitStack, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from controllers.api.group import API_VERSION, SECRETS, SERVICES
@@ -20,6 +20,7 @@ from controllers.api.update_key import (
     tsig_name,
 )
 from dns_api.operations.access.key_formats import Address, Credentials, KeyFormat, ZoneKey, require_kea_reverse_zone
+from dns_api.operations.access.key_scope import parse_key_names, parse_key_types
 from dns_api.operations.input.classless import reverse_zones
 from dns_api.operations.input.values import REVERSE_SUFFIXES, InputError, parse_name
 from dns_api.operations.output.errors import CommandError
@@ -116,11 +117,10 @@ async def create_key(client: Client, request: KeyRequest) -> CreatedKey:
 async def _plan_forward_keys(client: Client, request: KeyRequest, warnings: list[str]) -> list[tuple[str, Manifest]]:
     """Return the domain and the UpdateKey for each of `request.zones`."""
     planned = []
-    for number, text in enumerate(request.zones, start=1):
-        zone, domain = await _find_zone(client, text, request.key.namespace, warnings)
-        scope = _build_scope(request, domain)
-        if absolute := [each for each in scope["names"] if f".{each}".endswith(f".{domain}")]:
-            raise CommandError(f"the names must be relative to {domain}, with @ for the apex; got {absolute[0]}")
+    zones = [await _find_zone(client, text, request.key.namespace, warnings) for text in request.zones]
+    names = parse_key_names(request.names, [domain for _, domain in zones])
+    for number, (zone, domain) in enumerate(zones, start=1):
+        scope = _build_scope(replace(request, names=names[domain]), domain)
         name = request.key.name + (f"-zone-{number}" if number > 1 else "")
         planned.append((domain, _build_manifest(request, name, zone, scope)))
     return planned
@@ -148,7 +148,7 @@ def _build_scope(request: KeyRequest, domain: str) -> dict[str, Any]:
     if request.is_for_challenges:
         return {"names": _challenge_names(request.names, domain), "types": ["TXT"]}
     client = KeyFormat.DYNDNS if request.dyndns else request.client
-    types = [each.upper() for each in request.types] or client.needed_types
+    types = parse_key_types(request.types) or client.needed_types
     return {"names": list(request.names or ["*"]), "types": types} | ({"dyndns": {}} if request.dyndns else {})
 
 

@@ -20,7 +20,7 @@ from controllers.api.meta import as_mapping
 from controllers.api.observed import Observed, read_observed
 from controllers.api.proxy import ProxyDecision, declare_proxy, is_proxied, read_proxy_decision
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
-from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
+from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, UPDATE_KEYS, parse_update_key
 from controllers.api.zone import BlockCause, describe_read_only
 from controllers.api.zone_sources import format_source
 from dns_api.operations.input.classless import classless_name
@@ -467,6 +467,33 @@ class Record(StoredRecordSet):
         return tuple(format_health(self.manifest))
 
 
+async def _find_without_key(client: Client, record_sets: Iterable[Mapping[str, Any]]) -> set[ObjectKey]:
+    """Return the RecordSets that a dynamic update wrote, but that no key can change any more.
+
+    After `key delete`, they are ordinary records. They keep their label, so that a replacement key takes them up again.
+    """
+    by_namespace: dict[str, list[Mapping[str, Any]]] = {}
+    for each in record_sets:
+        if DYNAMIC_LABEL in (each["metadata"].get("labels") or ()) and not _has_source(each):
+            by_namespace.setdefault(each["metadata"]["namespace"], []).append(each)
+    found = set()
+    for namespace, dynamic in by_namespace.items():
+        try:
+            keys = parse_each(parse_update_key, (await client.list(UPDATE_KEYS, namespace=namespace)).items)
+        except (Forbidden, ResourceNotServed):
+            continue
+        for record in map(StoredRecordSet, dynamic):
+            own = (each.spec for each in keys if each.spec.zone_ref.resolve_key(namespace) == record.zone_key)
+            if not any(each.allows(record.name, record.manifest["spec"]["type"]) for each in own):
+                found.add(record.key)
+    return found
+
+
+def _has_source(obj: Mapping[str, Any]) -> bool:
+    owner = find_owner(obj)
+    return owner is not None and owner.is_source
+
+
 async def list_records(
     client: Client, zones: Sequence[StoredZone], namespace: str, listed: Sequence[Manifest] | None = None
 ) -> list[Record]:
@@ -480,6 +507,8 @@ async def list_records(
         Record(each, domains[ObjectKey(*zone_ref_key(each))], find_owner(each, sources), ObjectKey.parse(each) in live)
         for each in members
     ]
+    if revoked := await _find_without_key(client, members):
+        records = [replace(each, owner=None) if each.key in revoked else each for each in records]
     return sorted(records, key=lambda each: (name_order(each.fqdn), each.type))
 
 

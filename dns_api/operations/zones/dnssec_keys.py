@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -10,42 +10,101 @@ from controllers.api.group import DNSSEC_LABEL, SECRETS
 from controllers.providers.hosted.dnssec.bind import format_key_files
 from controllers.providers.hosted.dnssec.keys import Role, load_private_key
 from controllers.providers.hosted.dnssec.secret import NO_DS_ANNOTATION, RETIRE_ANNOTATION, KeySecret
+from dns_api.operations.change.proposal import Effect, Proposal, Step, WriteContext
+from dns_api.operations.change.records import Change
 from dns_api.operations.change.result import Deed, Result, Verb, done
 from dns_api.operations.output.errors import CommandError
+from dns_api.operations.output.notices import warn
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.store import dnssec_status
+from dns_api.operations.zones.parent import has_automatic_delegation
 from lib.base import system
 from lib.kube.client import Client
 from lib.kube.errors import NotFound
 from lib.kube.objects import ObjectKey
 
 
-async def start_rollover(client: Client, zone: str, status: Mapping[str, Any], role: Role) -> Result:
-    """Request a rollover. Raises CommandError during another one."""
+@dataclass(frozen=True, slots=True)
+class MarkKeys(Step):
+    """A request to the manager about some keys of a zone, which is stored in an annotation of their Secret."""
+
+    zone: StoredZone
+    annotation: str
+    keys: list[dict[str, Any]]
+    deed: Deed
+
+    @property
+    def follows_later(self) -> bool:
+        return True
+
+    def deeds(self) -> Sequence[Deed]:
+        return [self.deed]
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone)]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        return ()
+
+    async def write(self, context: WriteContext) -> None:
+        await self.mark(context.client)
+
+    async def mark(self, client: Client) -> bool:
+        return await mark_keys(client, dnssec_status(self.zone.manifest)["secret"], self.annotation, self.keys)
+
+
+async def request_at_once(client: Client, proposal: Proposal) -> Result:
+    """Carry out one of this module's proposals without a question, and report its warnings. Raises KubeError."""
+    (step,) = proposal.steps_of(MarkKeys)
+    for text in proposal.warnings:
+        warn(text)
+    return done(step.deeds() if await step.mark(client) else [], follows_later=True, notes=proposal.notes)
+
+
+def can_roll_over(status: Mapping[str, Any], role: Role) -> bool:
+    states = [key["state"] for key in status.get("keys", ()) if key["role"] == role]
+    return bool(states) and status["phase"] not in ("Disabling", "Error") and not {"Published", "Retired"} & {*states}
+
+
+def propose_rollover(zone: StoredZone, role: Role) -> Proposal:
+    """Propose to replace a key. Raises CommandError during another rollover."""
+    status = dnssec_status(zone.manifest)
+    if not can_roll_over(status, role):
+        raise CommandError(f"Zone {zone.key} cannot start a {role} rollover now: {status['nextAction']}")
     keys = [key for key in status["keys"] if key["role"] == role]
-    is_rolling_over = any(key["state"] in ("Published", "Retired") for key in keys)
-    if status["phase"] in ("Disabling", "Error") or is_rolling_over or not keys:
-        raise CommandError(
-            f"Zone {zone} cannot start a {role} rollover in phase {status['phase']}: {status['nextAction']}"
-        )
-    is_new = await mark_keys(client, status["secret"], RETIRE_ANNOTATION, keys)
-    return done([Deed(Verb.REQUEST, f"a rollover of {role} {keys[-1]['tag']}")] if is_new else [], follows_later=True)
+    step = MarkKeys(zone, RETIRE_ANNOTATION, keys, Deed(Verb.REQUEST, f"a rollover of {role} {keys[-1]['tag']}"))
+    notes = [f"{zone.domain} gets a new {role}, and stays valid throughout. A rollover cannot be taken back."]
+    if role is Role.ZSK:
+        return Proposal([step], notes=[*notes, "It finishes by itself, and nothing changes at your registrar."])
+    if has_automatic_delegation(zone):
+        return Proposal([step], notes=[*notes, "The DS record in the parent zone follows automatically."])
+    warning = (
+        "a new KSK needs a new DS record: when that is offered, replace the DS record at your registrar; "
+        f"KSK {keys[-1]['tag']} stays in use until you do"
+    )
+    return Proposal([step], notes=notes, warnings=[warning])
 
 
 def awaits_ds_removal(status: Mapping[str, Any]) -> bool:
     return bool(status["phase"] == "Disabling" or "confirm-no-ds" in status["nextAction"])
 
 
-async def confirm_no_ds(client: Client, key: ObjectKey, status: Mapping[str, Any]) -> Result:
-    """Record that nothing refers to the zone's keys. Raises CommandError unless the manager waits for that."""
+def propose_no_ds(zone: StoredZone) -> Proposal:
+    """Propose to record that nothing refers to the zone's keys. Raises CommandError unless the manager waits for that."""
+    status = dnssec_status(zone.manifest)
     if not awaits_ds_removal(status):
         raise CommandError(
-            f"Zone {key} is in phase {status['phase']}",
+            f"Zone {zone.key} is still being signed",
             "stop signing first",
-            cli_fix=f"run `dns-api dnssec disable {key}` first",
+            cli_fix=f"run `dns-api dnssec disable {zone.key}` first",
         )
-    is_new = await mark_keys(client, status["secret"], NO_DS_ANNOTATION, status["keys"])
-    deeds = [Deed(Verb.CONFIRM, f"that no DS record refers to the keys of Zone {key}")] if is_new else []
-    note = "the zone becomes unsigned after cached keys expire, unless the parent returns a DS record"
-    return done(deeds, follows_later=True, notes=[note])
+    deed = Deed(Verb.CONFIRM, f"that no DS record refers to the keys of Zone {zone.key}")
+    warning = (
+        f"if your registrar, a cache or a resolver's trust anchor still has a DS record for {zone.domain}, "
+        "the zone stops resolving for everyone who validates it"
+    )
+    note = "The zone becomes unsigned after cached keys expire, unless the parent returns a DS record."
+    return Proposal([MarkKeys(zone, NO_DS_ANNOTATION, status["keys"], deed)], notes=[note], warnings=[warning])
 
 
 async def mark_keys(client: Client, secret: str, annotation: str, keys: list[dict[str, Any]]) -> bool:
@@ -98,5 +157,5 @@ def _format_keys(domain: str, secret: KeySecret) -> ExportedKeys:
             )
         files |= format_key_files(domain, key, private, int(system.time()))
     if any(key.is_in_transition for key in ring.keys):
-        return ExportedKeys(files, "keys are being introduced or removed; export them again in the phase Secure")
+        return ExportedKeys(files, "keys are being introduced or removed; export them again when that has finished")
     return ExportedKeys(files)

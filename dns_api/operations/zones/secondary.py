@@ -131,7 +131,13 @@ async def create_with_key(
 
 
 async def set_primaries(
-    client: Client, zone: StoredZone, primaries: Sequence[str], key_text: str | None = None, *, dry_run: bool = False
+    client: Client,
+    zone: StoredZone,
+    primaries: Sequence[str],
+    key_text: str | None = None,
+    *,
+    remove_key: bool = False,
+    dry_run: bool = False,
 ) -> Manifest:
     """Replace the primaries of a secondary zone, its TSIG key, or both. Return the Zone.
 
@@ -143,13 +149,26 @@ async def set_primaries(
             f"{domain} is a primary zone; to make it a secondary, delete it and create it with --primary"
         )
     changes: Manifest = {"primaries": parse_primaries(primaries or current["primaries"])}
+    if remove_key and key_text is not None:
+        raise CommandError("the TSIG key cannot be both replaced and removed", "choose one")
     secret = None if key_text is None else _build_secret(zone, key_text)
     await _allow_primaries(client, zone, changes["primaries"], dry_run=dry_run)
     if secret is not None:
         stored = (await store_generated(client, SECRETS, secret, dry_run=dry_run))["metadata"]
         changes["tsigSecretRef"] = {"name": stored["name"], "revision": stored.get("resourceVersion")}
-    patch = {"spec": {"secondary": changes}}
-    return await client.patch_merge(ZONES, patch, **zone.key._asdict(), dry_run=dry_run)
+    if remove_key:
+        changes["tsigSecretRef"] = None
+    changed = await client.patch_merge(ZONES, {"spec": {"secondary": changes}}, **zone.key._asdict(), dry_run=dry_run)
+    if remove_key and not dry_run:
+        await delete_generated_secret(client, zone)
+    return changed
+
+
+def describe_key_removal(zone: StoredZone) -> str:
+    return (
+        f"without a TSIG key, the transfers of {zone.domain} are not authenticated, "
+        "and they fail unless the primary allows them by address"
+    )
 
 
 async def request_retransfer(client: Client, zone: StoredZone, *, dry_run: bool = False) -> Manifest:

@@ -53,6 +53,7 @@ from dns_api.operations.zones.setting import (
     normalize,
     validate_hosted,
 )
+from dns_api.operations.zones.setting_warnings import find_setting_notes, find_setting_warnings
 from lib.kube.client import Client
 from lib.kube.errors import Conflict, Forbidden, NotFound
 from lib.kube.objects import Manifest, ObjectKey
@@ -151,13 +152,25 @@ class EditClass(Step):
     def requested(self) -> str:
         return ", ".join(each.domain for each in self.zones if each.is_requested)
 
+    @property
+    def hosted_zones(self) -> list[StoredZone]:
+        return [each.zone for each in self.zones if NAME_SERVERS.applies_to(each.zone)]
+
+    def notes(self) -> Iterator[str]:
+        if self.is_empty:
+            yield f"The settings of {self.requested} are unchanged."
+        for zone in self.hosted_zones:
+            yield from find_setting_notes(zone, self.zone_class["spec"], self.spec)
+
     def warnings(self) -> Iterator[str]:
         yield from (note for each in self.zones for note in each.notes)
+        for zone in self.hosted_zones:
+            yield from find_setting_warnings(zone, self.zone_class["spec"], self.spec)
         for each in (each for each in self.zones if each.is_left_private):
             reset = f"dns-api zone set {each.zone.key} --reachable-from default"
             yield f"{each.domain} stays private; if the Internet can reach its new name servers, run `{reset}`"
         if self.others:
-            yield f"this also changes {self.others}, because ZoneClass {self.key} holds the settings of all of them"
+            yield f"this also changes {self.others}, because they share these settings"
         if self.owner:
             yield describe_override(f"ZoneClass {self.key}", self.owner)
 
@@ -214,7 +227,7 @@ def propose_settings(steps: Sequence[EditClass], system_namespace: str = SYSTEM_
     """Propose the result of `edit_classes`. `system_namespace` has the name servers to wait for."""
     return Proposal(
         [replace(each, system_namespace=system_namespace) for each in steps],
-        notes=[f"The settings of {each.requested} are unchanged." for each in steps if each.is_empty],
+        notes=[text for each in steps for text in each.notes()],
         warnings=[text for each in steps for text in each.warnings()],
     )
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
 from typing import Final
 
 from controllers.api.grants import grant_limits, matches_name
@@ -14,7 +16,7 @@ from dns_api.operations.change.steps import PatchZone
 from dns_api.operations.input.values import InputError
 from dns_api.operations.read.apex import is_hosted
 from dns_api.operations.read.objects import StoredZone
-from dns_api.operations.read.store import list_units, relative_name, require_writable
+from dns_api.operations.read.store import Record, list_records, list_units, relative_name, require_writable
 from lib.base.text import format_list
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, NotFound
@@ -36,7 +38,7 @@ def describe_sharing(zone: StoredZone) -> str:
     """Return which other namespaces may publish in a Zone, or an empty string if none may."""
     if allows_all_namespaces(zone):
         return "all namespaces"
-    return "the namespaces in spec.allowedRecordSets" if _grants_of(zone) else ""
+    return "the namespaces that its manifest lists" if _grants_of(zone) else ""
 
 
 async def propose_sharing(client: Client, zone: StoredZone, *, allowed: bool, force: bool) -> Proposal:
@@ -51,7 +53,29 @@ async def propose_sharing(client: Client, zone: StoredZone, *, allowed: bool, fo
             "The apex, wildcards and names with an underscore need a grant of their own.",
         ]
     patch = {} if allows_all_namespaces(zone) == allowed else {"allowedRecordSets": grants or None}
-    return (await PatchZone.build(client, zone, patch, force=force)).propose(notes)
+    step = await PatchZone.build(client, zone, patch, force=force)
+    proposal = step.showing("Open to", lambda each: describe_sharing(each) or "no other namespace").propose(notes)
+    if allowed or step.is_empty:
+        return proposal
+    return replace(proposal, warnings=[each async for each in _describe_frozen(client, step.result)])
+
+
+async def _describe_frozen(client: Client, zone: StoredZone) -> AsyncIterator[str]:
+    """Name the published records of other namespaces that the grants of `zone` do not cover."""
+    by_namespace: dict[str, list[Record]] = {}
+    with suppress(Forbidden):
+        for record in await list_records(client, [zone], zone.key.namespace):
+            if record.key.namespace != zone.key.namespace and not record.is_unpublished:
+                by_namespace.setdefault(record.key.namespace, []).append(record)
+    for namespace, records in sorted(by_namespace.items()):
+        labels = {"kubernetes.io/metadata.name": namespace}
+        with suppress(Forbidden, NotFound):
+            labels |= ObjectMeta.parse(await client.get(NAMESPACES, name=namespace)).labels
+        if frozen := [each for each in records if not grant_limits(zone, labels, each.name, each.type)]:
+            yield (
+                f"this freezes {format_list(frozen, _MAX_LISTED)} of namespace {namespace}: "
+                "that team can no longer change what is served there"
+            )
 
 
 def describe_takeovers(zone: StoredZone) -> list[str]:
@@ -111,7 +135,7 @@ async def _find_obstacle(client: Client, zone: StoredZone, entry: Takeover, unit
     is_granted = any(grant_limits(zone, labels, entry.name, each) for each in HOSTNAMES.types)
     if is_granted or entry.namespace == zone.meta.namespace:
         return None
-    return f"no grant in spec.allowedRecordSets gives that name to {entry.namespace}"
+    return f"the zone does not share that name with {entry.namespace}"
 
 
 def _parse_takeover(zone: StoredZone, text: str) -> Takeover:

@@ -37,7 +37,7 @@ _TERMS: Final = (*_LIST_TERMS, *_SELECTOR_TERMS)
 _SELECTOR_START: Final = re.compile(rf"(?:^|\s)({'|'.join(_SELECTOR_TERMS)})=")
 _SYNTAX: Final = f"one of {', '.join(f'{each}=' for each in _TERMS)} with a value, or {ALL}"
 _HOSTNAME_LISTS: Final = {"includeHostnames": "include", "excludeHostnames": "exclude"}
-_DEFAULTS: Final = {
+DEFAULTS: Final = {
     "proxied": "proxied",
     "targets": "targets",
     "override-addresses": "overrideAddresses",
@@ -45,7 +45,7 @@ _DEFAULTS: Final = {
     "address-families": "addressFamilies",
     "alias": "alias",
 }
-_OPTIONS: Final = {
+OPTIONS: Final = {
     "ignore-ingress-tls": "ignoreIngressTLS",
     "ignore-target-annotations": "ignoreTargetAnnotations",
     "cover-child-zones": "coverChildZones",
@@ -108,9 +108,9 @@ def format_source_selector(selector: Mapping[str, Any]) -> str:
 
 def _parse_default(text: str) -> tuple[str, Any]:
     name, _, value = text.partition("=")
-    if name not in _DEFAULTS:
-        raise ValueError(f"{text!r} must be NAME=VALUE with one of the names {', '.join(_DEFAULTS)}")
-    field = _DEFAULTS[name]
+    if name not in DEFAULTS:
+        raise ValueError(f"{text!r} must be NAME=VALUE with one of the names {', '.join(DEFAULTS)}")
+    field = DEFAULTS[name]
     if field in ("targets", "addressFamilies"):
         return field, _parse_list(field, value)
     if field == "ttl":
@@ -132,8 +132,8 @@ def format_sources(zone: StoredZone) -> dict[str, list[str]]:
         **{name: list(map(format_source_selector, sources.get(name, ()))) for name in ("select", "fallback")},
         "excludeNetworks": [NONE] if sources.get("excludeNetworks") == [] else list(sources.get("excludeNetworks", ())),
         **{name: list(hostnames.get(field, ())) for name, field in _HOSTNAME_LISTS.items()},
-        "defaults": [f"{name}={_format_default(defaults[key])}" for name, key in _DEFAULTS.items() if key in defaults],
-        "options": [name for name, field in _OPTIONS.items() if sources.get(field)],
+        "defaults": [f"{name}={_format_default(defaults[key])}" for name, key in DEFAULTS.items() if key in defaults],
+        "options": [name for name, field in OPTIONS.items() if sources.get(field)],
     }
 
 
@@ -161,9 +161,9 @@ def _replace_field(sources: Mapping[str, Any], name: str, entries: list[str]) ->
     if name in _HOSTNAME_LISTS:
         return {"hostnames": {**sources.get("hostnames", {}), _HOSTNAME_LISTS[name]: entries or None}}
     if name == "options":
-        if unknown := sorted(set(entries) - _OPTIONS.keys()):
-            raise ValueError(f"{unknown[0]!r} must be one of {', '.join(_OPTIONS)}")
-        return {field: option in entries or None for option, field in _OPTIONS.items()}
+        if unknown := sorted(set(entries) - OPTIONS.keys()):
+            raise ValueError(f"{unknown[0]!r} must be one of {', '.join(OPTIONS)}")
+        return {field: option in entries or None for option, field in OPTIONS.items()}
     if not entries:
         return {name: None}
     if name == "defaults":

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
+from controllers.api.update_key import DYNAMIC_LABEL
 from tests.dns_api.cli.command import Cli
-from tests.support.objects import to_yaml, zone, zone_class
+from tests.support.objects import record_set, to_yaml, zone, zone_class
 
 pytestmark = pytest.mark.slow
 
@@ -27,3 +30,26 @@ def test_tenant_is_warned_about_a_type_that_the_zone_does_not_grant(
     assert not is_warned(tenant, "router", "--type=A")
     assert not is_warned(tenant, "any")
     assert not is_warned(cli, "acme", "--acme")
+
+
+def test_record_is_ordinary_while_no_key_covers_it(cli: Cli, served_zone: str) -> None:
+    written = record_set("home", labels={DYNAMIC_LABEL: "true"})
+    cli.ok("key", "create", "router", "--zone=zone", f"--name=Home.{served_zone}.")
+    cli.ok("key", "create", "other", "--zone=zone", "--name=nas")
+    cli.ok("apply", "-f", "-", stdin=to_yaml(written))
+    edit = ("record", "set", f"home.{served_zone}", "A")
+    assert "send a dynamic update" in cli.run(*edit, "192.0.2.7").stderr
+    cli.ok("key", "delete", "router")
+    assert "UpdateKey" not in cli.ok("record", "list")
+    cli.ok(*edit, "192.0.2.7")
+    cli.ok("key", "create", "router", "--zone=zone", "--name=home")
+    assert "send a dynamic update" in cli.run(*edit, "192.0.2.8").stderr
+
+
+def test_tsig_key_of_a_secondary_can_be_removed(cli: Cli, domain: str, tmp_path: Path) -> None:
+    (file := tmp_path / "key").write_text(f"hmac-sha256:transfer:{'a' * 43}=")
+    cli.ok("zone", "create", domain, "--primary=127.0.0.1:1", f"--tsig-keys={file}", "--no-wait")
+    assert f"{domain}-tsig" in cli.ok("get", "secrets")
+    assert "are not authenticated" in cli.run("zone", "set", domain, "--no-tsig-key", "--no-wait").stderr
+    assert "tsigSecretRef" not in cli.ok("get", "zone", domain, "-o", "json")
+    assert f"{domain}-tsig" not in cli.ok("get", "secrets")

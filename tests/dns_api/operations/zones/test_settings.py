@@ -15,11 +15,11 @@ from dns_api.operations.change.proposal import WriteContext
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.views import _check_included_records
-from dns_api.operations.zones.dnssec_keys import _format_keys, confirm_no_ds, start_rollover
+from dns_api.operations.zones.dnssec_keys import _format_keys, propose_no_ds, propose_rollover, request_at_once
 from dns_api.operations.zones.setting import ListMode
 from dns_api.operations.zones.settings import EditClass, HeaderChange, edit_classes, is_signed
 from lib.kube.client import Client
-from lib.kube.objects import Manifest, ObjectKey
+from lib.kube.objects import Manifest
 from tests.dns_api.operations.objects import (
     DELETING,
     DOMAIN,
@@ -108,7 +108,7 @@ async def test_class_of_a_tool_or_of_unknown_zones_needs_consent(api: FakeApi, r
     assert "are unchanged" in await run("zone set z --notify none")
     assert "managed by Flux" in await run("zone set z --soa-ttl 61", 1)
     assert "zones that you cannot list" in await run("zone set z --soa-ttl 61 --force", 1)
-    assert "because ZoneClass own/c holds" in await run("zone set z --soa-ttl 61 --whole-class --dry-run")
+    assert "because they share these settings" in await run("zone set z --soa-ttl 61 --whole-class --dry-run")
     assert "Nothing was changed" in await run("zone set z --soa-ttl 61 --whole-class --force", 1, "n\n")
     assert requests(api) == []
 
@@ -249,6 +249,10 @@ def test_zone_is_signed_once_it_is_served_with_signatures() -> None:
     assert not is_signed(zone(state=status("Programmed", dnssec={"phase": "Secure"}))).reached
 
 
+def signed_zone(state: Manifest) -> StoredZone:
+    return StoredZone.parse(zone(state=status(dnssec=state)))
+
+
 def key_status(phase: str = "Secure", *states: str) -> dict[str, Any]:
     keys = [{"role": "KSK", "tag": tag, "state": state} for tag, state in enumerate(states, 1)]
     keys.append({"role": "ZSK", "tag": 9, "state": "Active"})
@@ -258,18 +262,18 @@ def key_status(phase: str = "Secure", *states: str) -> dict[str, Any]:
 @pytest.mark.parametrize(
     "state", [key_status("Disabling", "Active"), key_status("Secure", "Active", "Published"), key_status("Secure")]
 )
-async def test_rollover_needs_one_settled_key(client: Client, state: Manifest) -> None:
+def test_rollover_needs_one_settled_key(state: Manifest) -> None:
     with pytest.raises(CommandError, match="cannot start a KSK rollover"):
-        await start_rollover(client, "z", state, Role.KSK)
+        propose_rollover(signed_zone(state), Role.KSK)
 
 
 async def test_keys_are_marked_in_their_secret(api: FakeApi, client: Client) -> None:
     store(api, secret("keys", {"annotations": {RETIRE_ANNOTATION: "KSK-5 ZSK-9"}}))
-    started = await start_rollover(client, "z", key_status("Secure", "Active"), Role.KSK)
+    started = await request_at_once(client, propose_rollover(signed_zone(key_status("Secure", "Active")), Role.KSK))
     assert started.summary == "requested a rollover of KSK 1"
     with pytest.raises(CommandError, match="dnssec disable"):
-        await confirm_no_ds(client, ObjectKey("team", "z"), key_status("Secure", "Active"))
-    await confirm_no_ds(client, ObjectKey("team", "z"), key_status("Disabling", "Active"))
+        propose_no_ds(signed_zone(key_status("Secure", "Active")))
+    await request_at_once(client, propose_no_ds(signed_zone(key_status("Disabling", "Active"))))
     annotations = stored(api, "Secret")["keys"]["metadata"]["annotations"]
     assert annotations == {RETIRE_ANNOTATION: "KSK-1 ZSK-9", NO_DS_ANNOTATION: "KSK-1 ZSK-9"}
 
