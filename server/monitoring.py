@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 import socket
-from collections.abc import Awaitable, Callable, Iterator, Sequence, Set
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence, Set
 from typing import Final, Protocol
 
 import dns.rcode
@@ -88,6 +88,11 @@ MAX_ZONE_SERIES: Final = 100
 _RCODES: Final = tuple(dns.rcode.to_text(dns.rcode.Rcode.make(number)) for number in range(RCODE_COUNT))
 _TYPES: Final = ("other", *map(format_type, rdtype.COUNTED_TYPES))
 _OTHER_ZONES: Final = "other"
+_TRAFFIC_LABELS: Final = {
+    "dns_api_server_queries_total": "rcode",
+    "dns_api_server_questions_by_type_total": "type",
+    "dns_api_server_questions_by_zone_total": "zone",
+}
 
 
 class ServerCollector(Collector):
@@ -122,6 +127,9 @@ class ServerCollector(Collector):
                 "Seconds since the last contact with the API server.",
                 value=age_s,
             )
+
+    def count_traffic(self) -> dict[str, float]:
+        return count_traffic([*self._response_metrics(), *self._question_metrics()])
 
     def _response_metrics(self) -> Iterator[Metric]:
         counters = self._server.counters
@@ -342,7 +350,11 @@ def _round_age(age_s: float | None) -> int | None:
     return None if age_s is None or age_s == math.inf else round(age_s)
 
 
-def count_responses(counters: Counters) -> dict[str, int]:
-    """Return the number of responses by RCODE, across transports."""
-    columns = zip(_RCODES, *map(counters.replies, Transport), strict=True)
-    return {rcode: sum(numbers) for rcode, *numbers in columns if any(numbers)}
+def count_traffic(families: Iterable[Metric]) -> dict[str, float]:
+    """Return the query counts among a server's metrics, under keys such as `rcode:NOERROR`, `type:A` and `zone:a.test.`."""
+    counts: dict[str, float] = {}
+    for sample in (sample for family in families for sample in family.samples):
+        if label := _TRAFFIC_LABELS.get(sample.name):
+            key = f"{label}:{sample.labels[label]}"
+            counts[key] = counts.get(key, 0) + sample.value
+    return counts

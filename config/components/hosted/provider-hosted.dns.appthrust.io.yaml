@@ -317,6 +317,9 @@ spec:
                         created:
                           type: string
                           description: When the key was generated or imported (RFC 3339).
+                        dnskey:
+                          type: string
+                          description: DNSKEY record of a KSK whose DS record is offered.
                   nextAction:
                     type: string
                     description: What the operator or the controller does next.

@@ -10,6 +10,7 @@ from controllers.api.group import RECORD_SETS
 from controllers.api.switches import AUDIT_RESOLVER
 from controllers.audit.findings import AuditFinding
 from dns_api.cli.console.changes import FIELD_MANAGER
+from dns_api.cli.console.fixes import locate_fix
 from dns_api.cli.console.pages import paginate
 from dns_api.cli.console.review import report
 from dns_api.cli.console.server import Page, Redirect, Request
@@ -27,7 +28,7 @@ from dns_api.operations.diagnose.audit import (
 from dns_api.operations.diagnose.doctor.audit import check_hidden
 from dns_api.operations.diagnose.doctor.checks import build_checks, run_check
 from dns_api.operations.diagnose.doctor.report import RESULTS
-from dns_api.operations.diagnose.finding import Finding
+from dns_api.operations.diagnose.finding import Finding, fold_servers
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.notices import Notice, listen
 from dns_api.operations.read.switches import read_switches
@@ -38,6 +39,8 @@ async def diagnostics(request: Request) -> Page | Redirect:
     cluster = request.cluster
     if request.is_post:
         return await _set_dismissed(request)
+    if "fix" in request.form:
+        return Redirect(await locate_fix(cluster, request.field("fix")))
     if "dismissed" in request.form:
         dismissed = [each for each in await list_findings(cluster) if each.is_dismissed]
         return Page("doctor", page=paginate(request, dismissed), shows_dismissed=True, dismissible=DISMISSIBLE)
@@ -46,13 +49,16 @@ async def diagnostics(request: Request) -> Page | Redirect:
     notices: list[Notice] = []
     with listen(notices.append):
         findings, audited = await _run_checks(request)
+    findings = fold_servers(findings)
     by_result = {result: [each for each in findings if each.status is status] for status, result in RESULTS.items()}
     open_findings = [each for each in audited if not each.is_dismissed]
-    warnings = [*by_result["warning"], *open_findings]
+    warnings = [*open_findings, *by_result["warning"]]  # A broken record affects every client, unlike most warnings.
+    problems = [*by_result["failed"], *warnings]
     switches = await read_switches(cluster.client, cluster.system_namespace)
     return Page(
         "doctor",
-        page=paginate(request, [*by_result["failed"], *warnings]),
+        page=paginate(request, problems),
+        first=next(iter(problems), None),
         labels=RESULTS,
         results=by_result | {"warning": warnings},
         dismissible=DISMISSIBLE,

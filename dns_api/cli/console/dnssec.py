@@ -12,18 +12,19 @@ from aiohttp import web
 from controllers.providers.hosted.dnssec.keys import Role
 from dns_api.cli.console.changes import collect_errors
 from dns_api.cli.console.cluster import dnssec_status, zone_path
-from dns_api.cli.console.review import report
+from dns_api.cli.console.review import Dialog, review_change
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.cli.console.settings import read_own_zone, review_settings
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.zones.dnssec_keys import (
     ExportedKeys,
-    awaits_ds_removal,
-    confirm_no_ds,
+    can_roll_over,
     export_keys,
-    start_rollover,
+    propose_no_ds,
+    propose_rollover,
 )
+from dns_api.operations.zones.parent import has_automatic_delegation
 from dns_api.operations.zones.setting import DNSSEC
 from lib.kube.objects import ObjectKey
 
@@ -31,30 +32,41 @@ from lib.kube.objects import ObjectKey
 async def dnssec(request: Request) -> Page | Redirect | web.Response:
     zone, errors = await read_own_zone(request), dict[str, str]()
     status = dnssec_status(zone)
-    if request.is_post and "back" not in request.form:
+    if request.form.keys() & {DNSSEC.name, "export", "no-ds", "rollover"} and "back" not in request.form:
         with collect_errors(errors):
             return await _act(request, zone, status)
-    shown = {"signing": status, "awaits_ds_removal": bool(status) and awaits_ds_removal(status)}
+    shown = {
+        "signing": status,
+        "replaceable": [each for each in (Role.ZSK, Role.KSK) if can_roll_over(status, each)],
+        "is_automatic": has_automatic_delegation(zone),
+    }
     return Page("dnssec", zone=zone, errors=errors, **shown)
 
 
 async def _act(request: Request, zone: StoredZone, status: Mapping[str, Any]) -> Page | Redirect | web.Response:
-    client, domain, path = request.cluster.client, zone.domain, f"{zone_path(zone)}/dnssec"
+    path = f"{zone_path(zone)}/dnssec"
     if DNSSEC.name in request.form:
         return await review_settings(request, zone, {DNSSEC.name: [request.field(DNSSEC.name)]}, path)
+    await request.require(zone, "manage_signing_keys", "use this zone's signing keys")
     if not status.get("keys"):
-        raise CommandError(f"{domain} has no keys. Sign it first.")
+        raise CommandError(f"{zone.domain} has no keys. Sign it first.")
     if "export" in request.form:
-        namespace, _, name = status["secret"].rpartition("/")
-        archive = _archive(await export_keys(client, domain, ObjectKey(namespace, name)))
-        disposition = f"attachment; filename={request.path['zone']}-keys.zip"
-        return web.Response(body=archive, content_type="application/zip", headers={"Content-Disposition": disposition})
+        return await _export(request, zone, status["secret"]) if request.is_post else Page("key_export", zone=zone)
     if "no-ds" in request.form:
-        return report(await confirm_no_ds(client, zone.key, status), path)
-    role = Role.KSK if request.field("rollover") == Role.KSK else Role.ZSK
-    if request.field("rollover") != role:
-        raise CommandError("Select an action.")
-    return report(await start_rollover(client, domain, status, role), path)
+        dialog = Dialog(path, zone, "Confirm that there is no DS record", "Confirm", cancel=path)
+        return await review_change(request, propose_no_ds(zone), dialog)
+    role = next((each for each in Role if each == request.field("rollover")), None)
+    if role is None:
+        raise CommandError("Select the key to replace.")
+    dialog = Dialog(path, zone, f"Replace the {role}", "Start the rollover", cancel=path)
+    return await review_change(request, propose_rollover(zone, role), dialog)
+
+
+async def _export(request: Request, zone: StoredZone, secret: str) -> web.Response:
+    namespace, _, name = secret.rpartition("/")
+    archive = _archive(await export_keys(request.cluster.client, zone.domain, ObjectKey(namespace, name)))
+    disposition = f"attachment; filename={request.path['zone']}-keys.zip"
+    return web.Response(body=archive, content_type="application/zip", headers={"Content-Disposition": disposition})
 
 
 def _archive(exported: ExportedKeys) -> bytes:

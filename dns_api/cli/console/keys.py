@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
+from typing import Final
 
 from controllers.api.update_key import UPDATE_KEYS, uses_http
 from controllers.core.providercontract.field import is_subdomain
@@ -26,6 +27,20 @@ from dns_api.operations.read.switches import find_key_warnings
 from lib.kube.errors import AlreadyExists
 from lib.kube.objects import Manifest, ObjectKey
 
+_CLIENTS: Final = {
+    KeyFormat.NSUPDATE: ("nsupdate, or any client of dynamic updates", "key"),
+    KeyFormat.DYNDNS: ("A router (dyndns2)", "txt"),
+    KeyFormat.CERTBOT: ("certbot", "ini"),
+    KeyFormat.ACME_SH: ("acme.sh", "sh"),
+    KeyFormat.LEGO: ("lego", "env"),
+    KeyFormat.CERT_MANAGER: ("cert-manager", "yaml"),
+    KeyFormat.KEA: ("Kea DHCP", "json"),
+    KeyFormat.TERRAFORM: ("Terraform", "tf"),
+    KeyFormat.POWERDNS: ("A client of the PowerDNS API", "txt"),
+    KeyFormat.EXTERNAL_DNS: ("external-dns", "txt"),
+}
+"""The label of each client, and the extension of its configuration file."""
+
 
 async def keys(request: Request) -> Page | Redirect:
     zone, errors = await request.cluster.zone(request.path), dict[str, str]()
@@ -44,7 +59,7 @@ async def keys(request: Request) -> Page | Redirect:
         "other_zones": _find_other_zones(listed),
         "off": off,
         "revoked": revoked,
-        "formats": list(KeyFormat),
+        "formats": {each: label for each, (label, _) in _CLIENTS.items()},
     }
     return Page("keys", zone=zone, errors=errors, **shown)
 
@@ -84,7 +99,7 @@ def _find_other_zones(listed: Sequence[Manifest]) -> dict[str, list[str]]:
 
 
 async def _create(request: Request, zone: StoredZone) -> Page:
-    client, name = request.cluster.client, request.field("name")
+    client, name = request.cluster.client, request.field("name").lower()
     if not is_subdomain(name):
         raise InputError("name", "use lowercase letters, digits and hyphens, such as router")
     try:
@@ -120,7 +135,7 @@ async def _create(request: Request, zone: StoredZone) -> Page:
     configuration = format_key(output, created.credentials, server if output.needs_server else None)
     scopes = [each.scope for each in (created.credentials.main, *created.credentials.parts)]
     shown = {"configuration": configuration, "scopes": scopes, "warnings": created.warnings, "address": server}
-    return Page("key_created", zone=zone, **shown)
+    return Page("key_created", zone=zone, name=name, file=f"{name}.{_CLIENTS[output][1]}", **shown)
 
 
 def _split(text: str) -> list[str]:

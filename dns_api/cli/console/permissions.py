@@ -9,7 +9,7 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.group import RECORD_SETS, SECRETS, ZONE_CLASSES, ZONES
+from controllers.api.group import DNSSEC_NAMESPACE, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.runtime.rbac import Permission
@@ -40,7 +40,7 @@ _NOUNS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Permissions:
-    """The actions of the pages. Those from `share_zone` on need a zone, and are false on a page without one."""
+    """The actions of the pages. On a page without a zone, they are about the zones of the user's namespaces."""
 
     edit_records: bool
     create_zone: bool
@@ -85,19 +85,21 @@ class PermissionCache:
             "manage_installation": await allows("list", SECRETS, cluster.system_namespace),
             "withdraw": zone is not None and await allows("create", RECORD_WITHDRAWALS, *for_records),
         }
-        if zone is None or not zone.is_readable:
+        if zone is not None and not zone.is_readable:
             return Permissions(**general)
-        may_patch = await allows("patch", ZONES, zone.key.namespace, name=zone.key.name)
-        may_delete = await allows("delete", ZONES, zone.key.namespace, name=zone.key.name)
-        key_namespace, _, key_name = dnssec_status(zone).get("secret", "").rpartition("/")
+        homes, name = (own, "") if zone is None else ((zone.key.namespace,), zone.key.name)
+        class_homes, class_name = (own, "") if zone is None else ((zone.class_key.namespace,), zone.class_key.name)
+        key_home, _, key_name = (dnssec_status(zone) if zone else {}).get("secret", "").rpartition("/")
+        may_patch = await allows("patch", ZONES, *homes, name=name)
+        may_delete = await allows("delete", ZONES, *homes, name=name)
         return Permissions(
             **general,
             share_zone=may_patch,
             # The admin of a single zone may patch only some fields, which a review cannot express, and may not delete.
             configure_zone=may_patch and (may_delete or await cluster.highest_role() is None),
             delete_zone=may_delete,
-            change_settings=await allows("patch", ZONE_CLASSES, zone.class_key.namespace, name=zone.class_key.name),
-            manage_signing_keys=bool(key_name) and await allows("patch", SECRETS, key_namespace, name=key_name),
+            change_settings=await allows("patch", ZONE_CLASSES, *class_homes, name=class_name),
+            manage_signing_keys=await allows("patch", SECRETS, key_home or DNSSEC_NAMESPACE, name=key_name),
         )
 
     async def _ask(self, cluster: Cluster, permission: Permission) -> bool:

@@ -14,6 +14,7 @@ from dns_api.operations.input.values import InputError
 from dns_api.operations.read.name_servers import list_name_servers
 from dns_api.operations.read.store import find_owner
 from dns_api.operations.zones.secondary import (
+    describe_key_removal,
     describe_primaries,
     describe_retransfer,
     follow_transfer,
@@ -29,16 +30,19 @@ async def primaries(request: Request) -> Page | Redirect:
     key = zone.manifest["spec"]["secondary"].get("tsigSecretRef", {})
     version = f"{key.get('name', '')}/{key.get('revision', '')}"
     form = EditForm(request, {"primaries": "\n".join(zone.primaries)}, secrets={"tsig": version})
+    removes_key = bool(key) and "remove-key" in request.form
     if form.can_save:
         with collect_errors(errors):
             if not form.values["primaries"]:
                 raise InputError("primaries", "enter the address of at least one primary server")
             if owner := find_owner(zone.manifest):
                 owner.require_editable(f"Zone {zone.key}", False)
-            changed = await set_primaries(client, zone, form.edits.get("primaries", "").split(), form.edits.get("tsig"))
+            changed = await set_primaries(
+                client, zone, form.edits.get("primaries", "").split(), form.edits.get("tsig"), remove_key=removes_key
+            )
             result = await follow_transfer(client, changed, describe_primaries(zone, changed), WAIT_S)
             return report(result, zone_path(zone))
-    return form.page("primaries", errors=errors, zone=zone)
+    return form.page("primaries", errors=errors, zone=zone, removal=removes_key and describe_key_removal(zone))
 
 
 async def retransfer(request: Request) -> Redirect:

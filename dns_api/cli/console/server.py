@@ -18,13 +18,13 @@ from typing import Any, Final
 import jinja2
 from aiohttp import web
 from aiohttp.typedefs import Handler
-from markupsafe import Markup
 from yarl import URL
 
 from dns_api.cli.console.cluster import IN_PROGRESS, Cluster, dnssec_status, zone_path
 from dns_api.cli.console.permissions import PermissionCache, Permissions, describe_refusal
 from dns_api.cli.console.proxy import Proxy, has_user_headers
 from dns_api.cli.console.sessions import COOKIE, PROXY_ROOT, Session, Sessions, matches
+from dns_api.cli.console.wording import in_words, person, prose, subject_name, without_reason
 from dns_api.operations.diagnose.doctor.storage import find_storage_problem
 from dns_api.operations.diagnose.health import PROVIDER_OFF
 from dns_api.operations.output.errors import CommandError, format_api_error
@@ -53,6 +53,8 @@ LIMITS: Final = HttpLimits(connections=128, buffered_bytes=4 * MAX_FORM_BYTES, s
 """A sign-on proxy forwards its own session, in several cookies of 4 KB, and can list hundreds of groups in one header."""
 _SESSION: Final = web.RequestKey("session", Session)
 _ROOT: Final = f"/{{root:[0-9a-f]{{16}}|{PROXY_ROOT}}}"
+_PAGE: Final = re.compile(r"/[a-z][a-z0-9./-]*(\?[!-~]*)?")
+_PASTED_TOKEN: Final = re.compile(r"""(?:token["']?\s*[:=]|bearer\s)\s*["']?([^\s"'&]+)""", re.IGNORECASE)
 SAVED_SESSION_S: Final = 30 * 86400
 HEADERS: Final = {
     "Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
@@ -80,6 +82,12 @@ class Request:
     async def may(self, zone: StoredZone | None = None) -> Permissions:
         """Return what the user may do, in a zone or in general. Templates have the same as `may`."""
         return await self.permissions.read(self.cluster, zone)
+
+    async def require(self, zone: StoredZone, permission: str, action: str) -> None:
+        """Raise HTTPForbidden before a plan is shown that the API server would refuse to carry out."""
+        if not getattr(await self.may(zone), permission):
+            text = f"Your role does not let you {action}. Ask the owner to do it, or for another role."
+            raise web.HTTPForbidden(reason="Access denied", text=text)
 
     def field(self, name: str) -> str:
         return self.form.get(name, "").strip()
@@ -125,7 +133,8 @@ def _load_templates() -> jinja2.Environment:
     templates = jinja2.Environment(
         loader=jinja2.PackageLoader("dns_api.cli.console"), autoescape=True, trim_blocks=True, lstrip_blocks=True
     )
-    templates.filters |= {"plural": pluralize, "prose": _format_code_spans}
+    templates.filters |= {"plural": pluralize}
+    templates.filters |= {each.__name__: each for each in (prose, in_words, person, subject_name, without_reason)}
     functions = (
         dnssec_status,
         is_secondary_or_catalog,
@@ -171,7 +180,7 @@ class Console:
                 return await handler(request)
             session = await self._sessions.find(request)
             if session is None:
-                return self._render(request, Page("login", 401))
+                return self._render(request, Page("login", 401, wanted=_page_asked_for(request)))
             request[_SESSION] = session
             async with self._sessions.use(session):
                 return await handler(request)
@@ -203,18 +212,20 @@ class Console:
     async def _login(self, request: web.Request) -> web.Response:
         # Anyone can send this form, and parsing a large one would block the console.
         form = await _read_form(request.clone(client_max_size=MAX_LOGIN_BYTES))
-        token = form.get("token", "").strip().rpartition("token=")[2]
+        token = _find_token(form.get("token", ""))
+        wanted = form.get("next", "") if _PAGE.fullmatch(form.get("next", "")) else "/"
         if self._sessions.is_from_proxy(request):
             return web.Response(status=303, headers={"Location": f"/{PROXY_ROOT}/"})
         session, is_saved = await self._sessions.sign_in(token), self._sessions.logins.is_persistent
         if session is None:
-            fix = "Get the current one with `dns-api console --url`." if is_saved else "It changes at every start."
+            own = "get the current one with `dns-api console --url`" if is_saved else "it changes at every start"
+            fix = f"Check that you pasted all of it, or ask the owner for a new one. If you are the owner, {own}."
             if name_of_token(token) is not None:
                 fix = "It may have expired or been revoked. Ask the owner for a new one."
             errors = {"token": f"This token is not valid. {fix}"} if token else {}
-            return self._render(request, Page("login", 401, errors=errors))
+            return self._render(request, Page("login", 401, errors=errors, wanted=wanted))
         login = session.login
-        response = web.Response(status=303, headers={"Location": f"/{login.root}/"})
+        response = web.Response(status=303, headers={"Location": f"/{login.root}{wanted}"})
         response.set_cookie(
             COOKIE,
             login.session,
@@ -288,10 +299,22 @@ class Console:
                 "has_tokens": self._sessions.logins.is_persistent or self._cluster.connection.is_standalone,
                 "server": self._cluster.connection.server,
             }
-        context = {"form": {}, "errors": {}, "request": request, **shared, **page.context}
+        context = {"form": {}, "errors": {}, "may": None, "request": request, **shared, **page.context}
         context["ui"] = self._templates.get_template("ui.html").make_module(context)
         text = self._templates.get_template(f"{page.template}.html").render(context)
         return web.Response(status=page.status, text=text, content_type="text/html")
+
+
+def _page_asked_for(request: web.Request) -> str:
+    """Return where to go after signing in. A link from a colleague starts with the path of another session."""
+    path = re.sub(rf"^/([0-9a-f]{{16}}|{PROXY_ROOT})(?=/|$)", "", request.raw_path)
+    return path if request.method == "GET" and len(path) < MAX_LOGIN_BYTES // 4 else ""
+
+
+def _find_token(text: str) -> str:
+    """Accept a token alone, in a sign-in URL, or in a kubeconfig or its line."""
+    found = _PASTED_TOKEN.search(text)
+    return found[1] if found else text.strip().strip("\"'")
 
 
 async def _find_storage_problem(cluster: Cluster) -> str | None:
@@ -327,9 +350,3 @@ async def _read_form(request: web.Request) -> dict[str, str]:
 
 async def _add_headers(_: web.Request, response: web.StreamResponse) -> None:
     response.headers.update(HEADERS)
-
-
-def _format_code_spans(text: str) -> Markup:
-    """Escape text, and show the parts between backticks as code."""
-    parts = enumerate(text.split("`"))
-    return Markup().join(Markup("<code>{}</code>").format(part) if index % 2 else part for index, part in parts)

@@ -24,7 +24,7 @@ from dns_api.operations.read.store import describe_delegation
 from dns_api.operations.zones import sharing
 from dns_api.operations.zones.deletion import Deletion, Erasure, kept_credentials, propose_deletion
 from dns_api.operations.zones.parent import TTL_FIELD, propose_delegation
-from dns_api.operations.zones.setting import DNSSEC, Edits, normalize, settings_of
+from dns_api.operations.zones.setting import DNSSEC, NAME_SERVERS, Edits, ListMode, normalize, settings_of
 from dns_api.operations.zones.settings import (
     edit_classes,
     propose_settings,
@@ -52,7 +52,11 @@ async def settings(request: Request) -> Page | Redirect:
     spec, shown = normalize(zone_class["spec"]), settings_of(zone)
     stored = {name: "\n".join(each.shown(spec) if each.choices else each.texts(spec)) for name, each in shown.items()}
     form = EditForm(request, stored)
-    if form.can_save:
+    if request.field("without") and "back" not in request.form:  # The button for a name server that does not work.
+        with collect_errors(errors):
+            removal = {NAME_SERVERS.name: [request.field("without")]}
+            return await review_settings(request, zone, removal, f"{zone_path(zone)}/settings", ListMode.REMOVE)
+    elif form.can_save:
         with collect_errors(errors):
             edits = {name: text.split() if shown[name].is_list else [text] for name, text in form.edits.items()}
             return await review_settings(request, zone, edits, f"{zone_path(zone)}/settings")
@@ -61,16 +65,20 @@ async def settings(request: Request) -> Page | Redirect:
     return form.page("settings", errors=errors, zone=zone, settings=shown, others=others, inherited=inherited)
 
 
-async def review_settings(request: Request, zone: StoredZone, edits: Edits, destination: str) -> Page | Redirect:
+async def review_settings(
+    request: Request, zone: StoredZone, edits: Edits, destination: str, mode: ListMode = ListMode.REPLACE
+) -> Page | Redirect:
     """Show the plan for `edits`, or apply it if the request confirms that plan."""
-    (step,) = await edit_classes(request.cluster.client, [zone], edits)
+    await request.require(zone, "change_settings", "change this zone's settings")
+    (step,) = await edit_classes(request.cluster.client, [zone], edits, mode)
     proposal = propose_settings([step], request.cluster.system_namespace)
     if step.is_empty and not proposal.warnings:
         return report(done([]), destination)
     verb = "Apply to all these zones" if step.others else "Apply"
-    dialog = Dialog(destination, zone, verb=verb, has_form=True)
+    dialog = Dialog(destination, zone, verb=verb, has_form=DNSSEC.name not in edits, cancel=destination)
     if DNSSEC.name in edits:  # Signing and unsigning take several steps.
-        dialog = replace(dialog, notes=["Follow the progress below."], wait_s=0)
+        heading = "Stop signing" if edits[DNSSEC.name] == ["off"] else "Sign the zone"
+        dialog = replace(dialog, heading=heading, notes=["Follow the progress below."], wait_s=0)
     return await review_change(request, proposal, dialog)
 
 
@@ -85,15 +93,18 @@ async def delegation(request: Request) -> Page | Redirect:
     form = EditForm(request, stored)
     if form.can_save:
         with collect_errors(errors):
-            edits = form.edits
+            edits, path = form.edits, f"{zone_path(zone)}/delegation"
             enabled = edits["delegation"] == "on" if "delegation" in edits else None
             ttl = None if enabled is False else edits.get(TTL_FIELD)
             # Turning the delegation on would otherwise reset a reach that the form shows.
             new_reach = form.values[reach.FIELD] if enabled else edits.get(reach.FIELD)
             proposal = await propose_delegation(client, zone, enabled=enabled, ttl=ttl, reach=new_reach, force=False)
-            dialog = Dialog(f"{zone_path(zone)}/delegation", zone, always_asks=reach.FIELD in edits, wait_s=0)
+            dialog = Dialog(path, zone, always_asks=bool(edits.keys() - {TTL_FIELD}), wait_s=0, cancel=path)
             return await review_change(request, proposal, dialog)
-    return form.page("delegation", errors=errors, zone=zone, state=describe_delegation(zone))
+    proposed = {name: request.field(name) for name in stored if name in request.form and not request.is_post}
+    return form.page(
+        "delegation", errors=errors, form=form.values | proposed, zone=zone, state=describe_delegation(zone)
+    )
 
 
 async def share(request: Request) -> Page | Redirect:
@@ -103,12 +114,15 @@ async def share(request: Request) -> Page | Redirect:
         with collect_errors(errors):
             path = f"{zone_path(zone)}/sharing"
             if sharing.TAKEOVER_FIELD in request.form:
-                values, remove = [request.field(sharing.TAKEOVER_FIELD)], "remove" in request.form
+                parts = request.field("namespace"), request.field(sharing.TAKEOVER_FIELD)
+                values, remove = ["/".join(filter(None, parts))], "remove" in request.form
                 proposal = await sharing.propose_takeovers(client, zone, values, remove=remove, force=False)
-                return await review_change(request, proposal, Dialog(path, zone, always_asks=not remove))
+                return await review_change(request, proposal, Dialog(path, zone, cancel=path))
             is_allowed = form.values[sharing.FIELD] == "on"
             proposal = await sharing.propose_sharing(client, zone, allowed=is_allowed, force=False)
-            return await review_change(request, proposal, Dialog(path, zone, always_asks=False))
+            return await review_change(
+                request, proposal, Dialog(path, zone, always_asks=not proposal.steps[0].is_empty, cancel=path)
+            )
     shown = {"state": sharing.describe_sharing(zone), "takeovers": sharing.describe_takeovers(zone)}
     return form.page("sharing", errors=errors, zone=zone, **shown)
 
@@ -119,6 +133,7 @@ async def release(request: Request) -> Page | Redirect:
 
 async def delete(request: Request, *, keep_records: bool = False) -> Page | Redirect:
     client, zone = request.cluster.client, await read_own_zone(request)
+    await request.require(zone, "delete_zone", "delete this zone")
     records = await request.cluster.records(zone)
     proposal = await propose_deletion(client, zone, records, keep_records=keep_records, force=True)
     (deletion,) = proposal.steps_of(Deletion)
@@ -135,6 +150,8 @@ async def delete(request: Request, *, keep_records: bool = False) -> Page | Redi
         zone,
         f"Delete {deletion.subject}",
         "Delete zone",
+        typed_name=zone.domain,
+        cancel=f"{zone_path(zone)}/settings",
         wait_s=0 if is_slow else LIFE_CYCLE_WAIT_S,
         backup=Download(backup_name(zone), path, await describe_secrets(client, zone)),
         choices={"revoke": f"Also revoke {', '.join(map(str, deletion.revocable))}"} if deletion.revocable else {},

@@ -21,14 +21,16 @@ from lib.zonemodel.name import APEX
 async def evictions(request: Request) -> Page | Redirect:
     zone, errors = await request.cluster.zone(request.path), dict[str, str]()
     if not zone.is_readable:
-        raise CommandError("Only the owner of a Zone can evict records.")
+        raise CommandError("Only the owner of a zone can evict records.")
     if request.is_post:
         with collect_errors(errors):
             entry = parse_eviction(zone, request.field("namespace"), request.field("name"), request.field("type"))
             lift = "lift" in request.form
             proposal = await propose_eviction(request.cluster.client, zone, entry, lift=lift)
             path = f"{zone_path(zone)}/evictions"
-            return await review_change(request, proposal, Dialog(path, zone, verb="Evict", always_asks=not lift))
+            return await review_change(
+                request, proposal, Dialog(path, zone, verb="Lift" if lift else "Evict", cancel=path)
+            )
     shown = {"entries": evictions_of(zone), "describe": describe_eviction}
     return Page("evictions", zone=zone, errors=errors, **shown)
 

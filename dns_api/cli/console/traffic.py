@@ -1,13 +1,13 @@
-"""Query counts from the name servers, and their charts."""
+"""Query counts from the name servers."""
 
 from __future__ import annotations
 
 import asyncio
-import math
 from collections import defaultdict, deque
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from itertools import pairwise
-from typing import Any, Final
+from typing import Final
 
 import aiohttp
 from prometheus_client.parser import text_string_to_metric_families
@@ -20,7 +20,16 @@ from lib.base import system
 from lib.kube.client import Client
 from lib.kube.errors import KubeError
 
-METRIC: Final = "dns_api_server_queries_total"
+OUTSIDE: Final = "Outside your zones"
+
+
+@dataclass(frozen=True, slots=True)
+class Interval:
+    """The queries between two samples. `counts` has their numbers by `rcode`, by `type` and by `zone`."""
+
+    end_s: float
+    duration_s: float
+    counts: Mapping[str, Mapping[str, float]]
 
 
 class Traffic:
@@ -46,37 +55,23 @@ class Traffic:
                     self.error = f"Cannot read the metrics: {detail}."
                 await asyncio.sleep(SAMPLE_INTERVAL_S * (6 if self.error else 1))
 
-    def summarize(self) -> dict[str, Any] | None:
-        """Return rates per second, totals, and SVG points in a 100 by 100 box, or None without enough samples."""
-        steps = [(old, new) for old, new in pairwise(self.samples) if new.time_s > old.time_s]
-        if not steps:
-            return None
-        rates: dict[str, list[float]] = defaultdict(lambda: [0.0] * len(steps))
-        totals: dict[str, float] = defaultdict(float)
-        for index, (old, new) in enumerate(steps):
-            for server in old.counts.keys() & new.counts.keys():
-                for rcode, count in new.counts[server].items():
-                    before = old.counts[server].get(rcode, 0)
-                    added = count - before if count >= before else count  # A restart resets the counter.
-                    totals[rcode] += added
-                    rates[rcode][index] += added / (new.time_s - old.time_s)
-        overall = [sum(each[index] for each in rates.values()) for index in range(len(steps))]
-        start_s = min(old.time_s for old, _ in steps)
-        span_s, top = max(new.time_s for _, new in steps) - start_s, math.ceil(max(overall) * 1.1) or 1
-        xs = [0, *(100 * (new.time_s - start_s) / span_s for _, new in steps)]
+    def intervals(self) -> list[Interval]:
+        pairs = (pair for pair in pairwise(self.samples) if pair[1].time_s > pair[0].time_s)
+        return [_subtract(old, new) for old, new in pairs]
 
-        def points(values: list[float]) -> str:
-            return " ".join(f"{x:.2f},{100 - 100 * y / top:.1f}" for x, y in zip(xs, values[:1] + values, strict=True))
 
-        lines = {rcode: points(rates[rcode]) for rcode in sorted(rates)}
-        return {
-            "rates": overall,
-            "totals": totals,
-            "top": top,
-            "span_s": span_s,
-            "all": points(overall),
-            "lines": lines,
-        }
+def _subtract(old: Sample, new: Sample) -> Interval:
+    counts: dict[str, dict[str, float]] = {kind: defaultdict(float) for kind in ("rcode", "type", "zone")}
+    for server in old.counts.keys() & new.counts.keys():
+        for key, count in new.counts[server].items():
+            before = old.counts[server].get(key, 0)
+            kind, _, name = key.partition(":")
+            if added := count - before if count >= before else count:  # A restart resets the counter.
+                counts[kind][name.removesuffix(".") or name] += added
+    # The server's own count of these also takes over the total of each zone that is removed.
+    if (outside := sum(counts["type"].values()) - sum(counts["zone"].values())) > 0:
+        counts["zone"][OUTSIDE] = outside
+    return Interval(new.time_s, new.time_s - old.time_s, counts)
 
 
 async def _read_pod_metrics(client: Client, namespace: str) -> dict[str, str]:
@@ -92,9 +87,6 @@ async def _read_pod_metrics(client: Client, namespace: str) -> dict[str, str]:
 
 
 def _count(metrics: str) -> dict[str, float]:
-    counts: dict[str, float] = defaultdict(float)
-    for family in text_string_to_metric_families(metrics):
-        for sample in family.samples:
-            if sample.name == METRIC:
-                counts[sample.labels["rcode"]] += sample.value
-    return counts
+    from server.monitoring import count_traffic  # Loads the name server.
+
+    return count_traffic(text_string_to_metric_families(metrics))

@@ -122,11 +122,11 @@ class NameServers:
             with suppress(*CALL_ERRORS):  # The process has logged the error, or its successor reads the files.
                 await self._call("reload")
 
-    async def count_responses(self) -> dict[str, int] | None:
-        """Return the default group's responses by RCODE since its process started, or None if it does not answer."""
+    async def count_traffic(self) -> dict[str, dict[str, float]] | None:
+        """Return each group's query counts since the process started, or None if that does not answer."""
         with suppress(*CALL_ERRORS, ValueError, TypeError):
-            counts = await asyncio.wait_for(self._call("count_responses"), _COUNT_TIMEOUT_S)
-            return {str(rcode): int(number) for rcode, number in dict(counts).items()}
+            counts = await asyncio.wait_for(self._call("count_traffic"), _COUNT_TIMEOUT_S)
+            return {str(group): dict(each) for group, each in dict(counts).items()}
         return None
 
     async def stop(self) -> None:

@@ -268,6 +268,6 @@ async def _start_web_console(stack: AsyncExitStack, config: UpConfig, servers: N
         listener = stack.enter_context(bind(*config.web_console))
     except OSError as error:
         return f"off: {error.strerror}; check --console"
-    launcher = ConsoleLauncher(listener, config, servers.count_responses)
+    launcher = ConsoleLauncher(listener, config, servers.count_traffic)
     await stack.enter_async_context(run_in_background(launcher.run()))
     return launcher.url

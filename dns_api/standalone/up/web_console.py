@@ -35,7 +35,7 @@ _log = structlog.get_logger(__name__)
 
 
 class Sample(NamedTuple):
-    """Cumulative response counts by server and RCODE, at a Unix time."""
+    """The result of `server.monitoring.count_traffic` for each server, at a Unix time."""
 
     time_s: float
     counts: Mapping[str, Mapping[str, float]]
@@ -69,7 +69,10 @@ class ConsoleLauncher:
     """Starts the console on demand, and again if it exits."""
 
     def __init__(
-        self, listener: socket.socket, config: UpConfig, count: Callable[[], Awaitable[Mapping[str, float] | None]]
+        self,
+        listener: socket.socket,
+        config: UpConfig,
+        count: Callable[[], Awaitable[Mapping[str, Mapping[str, float]] | None]],
     ) -> None:
         self._listener = listener
         self._config = config
@@ -111,7 +114,7 @@ class ConsoleLauncher:
 
     async def _sample(self) -> None:
         if (counts := await self._count()) is not None:
-            self._unsent.append(orjson.dumps([system.time(), {"up": counts}]) + b"\n")
+            self._unsent.append(orjson.dumps([system.time(), counts]) + b"\n")
 
     async def _run_child(self) -> None:
         fd = self._listener.fileno()

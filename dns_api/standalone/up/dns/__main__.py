@@ -30,7 +30,7 @@ async def serve(settings: DnsSettings, connection: socket.socket) -> None:
                 "start_degraded": servers.start_degraded,
                 "connect": servers.connect,
                 "reload": servers.reload,
-                "count_responses": servers.count_responses,
+                "count_traffic": servers.count_traffic,
                 "ping": _answer_ping,
                 "stop": servers.stop,
             }

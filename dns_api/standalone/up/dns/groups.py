@@ -29,7 +29,7 @@ from server.answer.gateway_client import RESPONSE_TIMEOUT_S
 from server.app import NameServer
 from server.config import Address, ServerConfig
 from server.credential import JoinCode
-from server.monitoring import count_responses
+from server.monitoring import ServerCollector
 from server.process import STARTUP_ERRORS
 from server.storage import CacheError
 from server.transfer.config import TransferConfig
@@ -81,6 +81,7 @@ class GroupServers:
         self._settings = settings
         self._parent = parent
         self._running: dict[str, NameServer] = {}
+        self._collectors: dict[NameServer, ServerCollector] = {}
         self._codes: Mapping[str, JoinCode] = {}
         self._clients = {group: Client(partial(self._client_config, group)) for group in settings.configs}
         self._stack = AsyncExitStack()
@@ -124,9 +125,11 @@ class GroupServers:
         for server in list(self._running.values()):
             await server.reload()
 
-    async def count_responses(self) -> dict[str, int]:
-        server = self._running.get(DEFAULT_SERVER_GROUP)
-        return {} if server is None else count_responses(server.counters)
+    async def count_traffic(self) -> dict[str, dict[str, float]]:
+        """Return the query counts of each group. A collector remembers which zones have a count of their own."""
+        servers = self._running
+        self._collectors = {each: self._collectors.get(each) or ServerCollector(each) for each in servers.values()}
+        return {group: self._collectors[server].count_traffic() for group, server in servers.items()}
 
     async def stop(self) -> None:
         """Close the servers, and record what they served."""

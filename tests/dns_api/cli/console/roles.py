@@ -70,8 +70,8 @@ TABLE: Final = {
     **{f"ZONE/{each}": Row() for each in ("approve", "orphans", "primaries", "retransfer", "undelete")},
     "ZONE/move": Row(changes="namespace"),
     "ZONE/convert": Row(None),
-    "ZONE/release": Row("namespace", "namespace"),
-    "ZONE/delete": Row("namespace", "namespace"),
+    "ZONE/release": Row("namespace", "namespace", {"typed-name": "{domain}"}),
+    "ZONE/delete": Row("namespace", "namespace", {"typed-name": "{domain}"}),
 }
 
 

@@ -73,9 +73,9 @@ async def test_zone_is_opened_to_all_namespaces_and_closed(url: str, up: Up, cli
         return (await asyncio.to_thread(cli.object, "zone/zone"))["spec"].get("allowedRecordSets")
 
     async with sign_in(url) as session:
-        assert "open to all namespaces" in (await session.send(path, {"allow-all-namespaces": "on"}))[1]
+        assert "open to all namespaces" in await confirm(session, path, {"allow-all-namespaces": "on"})
         assert await grants() == [{"namespaces": {"from": "All"}}]
-        await session.send(path, {"allow-all-namespaces": "off"})
+        await confirm(session, path, {"allow-all-namespaces": "off"})
         assert await grants() is None
         assert "has no effect now, because a hosted zone" in (await session.send(path, {"take-over": "shop/www"}))[1]
 
@@ -122,7 +122,7 @@ async def test_sign_export_and_update_keys(url: str, up: Up, cli: Cli, served_zo
         assert sum(each.endswith(".private") for each in names) == 2
 
         form = {"name": "router", "client": "nsupdate", "names": "home, *.lan"}
-        (secret,) = re.findall(r"[\w+/]{43}=", (await session.send(f"{path}/keys", form))[1])
+        (secret,) = set(re.findall(r"[\w+/]{43}=", (await session.send(f"{path}/keys", form))[1]))
         assert "choose another name" in (await session.send(f"{path}/keys", form))[1]
         assert secret not in (await session.send(f"{path}/keys"))[1]
         await asyncio.to_thread(cli.ok, "wait", "updatekey/router", "--for=condition=Accepted")
@@ -174,7 +174,7 @@ async def test_undelete_and_delete(
         assert (await session.send(f"{path}/delete", {"confirm": token}))[0] == 409
         (link,) = re.findall(f'({path}/backup[^"]*)" download', (await session.send(f"{path}/delete"))[1])
         (tmp_path / "backup.json").write_text((await session.send(link))[1])
-        assert "Deleted zone" in await confirm(session, f"{path}/delete", {})
+        assert "Deleted zone" in await confirm(session, f"{path}/delete", {"typed-name": served_zone})
         await asyncio.to_thread(poll_until, lambda: not resolve(up, served_zone, "SOA"), "the zone to disappear")
 
         await asyncio.to_thread(cluster_cli.ok, "restore", str(tmp_path / "backup.json"))

@@ -171,7 +171,7 @@ async def test_only_the_proxy_can_name_a_user(site: Site, namespace: str, domain
 
     erin, public = await site.with_groups("ops"), {"Host": "dns.example.com", "Origin": "https://dns.example.com"}
     status, page = await erin.send("/", None, **public)
-    assert (status, domain in page, "sso:erin@example.com" in page) == (200, True, True)
+    assert (status, domain in page, ">erin@example.com" in page) == (200, True, True)
     assert (await erin.send("/", {}, **public | {"Origin": "https://attacker.test"}))[0] == 403
     assert (await erin.send("/", {"csrf": ""}))[0] == 403
     await submit(erin, f"/zones/{namespace}/zone/record", {"name": "www", "values": "192.0.2.1"})

@@ -16,16 +16,17 @@ from aiohttp.test_utils import TestServer as AppServer
 from yarl import URL
 
 from dns_api.cli.connection import Connection
+from dns_api.cli.console.charts import build_chart
 from dns_api.cli.console.cluster import Cluster
 from dns_api.cli.console.command import VIEWS
 from dns_api.cli.console.server import Console
 from dns_api.cli.console.sessions import COOKIE
-from dns_api.cli.console.traffic import METRIC, Traffic
+from dns_api.cli.console.traffic import OUTSIDE, Traffic
 from dns_api.standalone.up.web_console import Sample
 from lib.kube.config import connect
 from lib.kube.errors import Forbidden
 from tests.dns_api.cli.command import Cli, spawn
-from tests.dns_api.cli.console.session import form_value, sign_in
+from tests.dns_api.cli.console.session import confirm, form_value, sign_in
 from tests.product.product import Up
 from tools.polling import poll_until
 
@@ -184,13 +185,25 @@ async def test_up_avoids_a_taken_port_and_its_console_ends_with_it(tmp_path: Pat
 def test_rates_survive_restarted_and_new_servers() -> None:
     traffic = Traffic()
     traffic.samples += [
-        Sample(0, {"a": {"NOERROR": 100}}),
-        Sample(5, {"a": {"NOERROR": 150, "NXDOMAIN": 5}, "b": {"NOERROR": 9000}}),
-        Sample(10, {"a": {"NOERROR": 10}, "b": {"NOERROR": 9005}}),
+        Sample(0, {"a": {"rcode:NOERROR": 100}}),
+        Sample(5, {"a": {"rcode:NOERROR": 150, "rcode:NXDOMAIN": 5}, "b": {"rcode:NOERROR": 9000}}),
+        Sample(10, {"a": {"rcode:NOERROR": 10, "type:A": 10, "zone:a.test.": 7}, "b": {"rcode:NOERROR": 9005}}),
     ]
-    summary = traffic.summarize()
-    assert summary is not None
-    assert (summary["rates"], summary["totals"]) == ([11, 3], {"NOERROR": 65, "NXDOMAIN": 5})
+    responses, zones = (build_chart(each, traffic.intervals()) for each in ("rcode", "zone"))
+    assert [sum(each.rates) for each in responses.columns] == [11, 3]
+    assert {each.name: each.total for each in responses.rows} == {"NOERROR": 65, "NXDOMAIN": 5}
+    assert {each.name: each.total for each in zones.rows} == {"a.test": 7, OUTSIDE: 3}
+
+
+def test_chart_of_many_zones_loses_no_query() -> None:
+    traffic = Traffic()
+    traffic.samples += (
+        Sample(5 * step, {"a": {f"zone:{each}.": each * step for each in range(20)}}) for step in range(361)
+    )
+    chart = build_chart("zone", traffic.intervals())
+    assert (len(chart.columns), len(chart.series), len(chart.rows)) == (60, 7, 19)
+    assert sum(each.total for each in chart.series) == 190 * 360
+    assert [sum(each.rates) for each in chart.columns] == pytest.approx([38] * 60)
 
 
 async def test_pod_metrics_are_read_through_the_api_server() -> None:
@@ -199,13 +212,13 @@ async def test_pod_metrics_are_read_through_the_api_server() -> None:
         {"metadata": {}, "ports": [{"port": 8080}], "endpoints": [{"targetRef": {"name": "a"}}]}
     ]
     client.get_text.return_value = "".join(
-        f'{METRIC}{{rcode="NOERROR",transport="{each}"}} 2\n' for each in ("udp", "tcp")
+        f'dns_api_server_queries_total{{rcode="NOERROR",transport="{each}"}} 2\n' for each in ("udp", "tcp")
     )
     task = asyncio.create_task(traffic.scrape(client, "dns", ()))
     await asyncio.to_thread(poll_until, lambda: bool(traffic.samples), "a sample")
     task.cancel()
     await asyncio.wait([task])
-    assert traffic.samples[0].counts == {"/api/v1/namespaces/dns/pods/a:8080/proxy/metrics": {"NOERROR": 4}}
+    assert traffic.samples[0].counts == {"/api/v1/namespaces/dns/pods/a:8080/proxy/metrics": {"rcode:NOERROR": 4}}
 
 
 @pytest.mark.slow
@@ -213,10 +226,10 @@ async def test_owner_can_evict_and_lift(url: str, cli: Cli, namespace: str, serv
     path, form = f"/zones/{namespace}/zone/evictions", {"namespace": "shop", "name": f"www.{served_zone}", "type": ""}
     async with sign_in(url) as session:
         assert (await session.send(path, form | {"namespace": namespace}))[0] == 422
-        confirm = form_value((await session.send(path, form))[1], "confirm")
+        token = form_value((await session.send(path, form))[1], "confirm")
         assert "evictions" not in await asyncio.to_thread(cli.ok, "get", "zone", "zone", "-o", "json")
-        assert "Lift the eviction of the records at www" in (await session.send(path, form | {"confirm": confirm}))[1]
-        text = (await session.send(path, form | {"lift": ""}))[1]
+        assert "Lift the eviction of the records at www" in (await session.send(path, form | {"confirm": token}))[1]
+        text = await confirm(session, path, form | {"lift": ""})
         assert "Lifted" in text
         assert "Lift the eviction" not in text
 
