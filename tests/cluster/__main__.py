@@ -72,6 +72,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         "tests/cluster/test_user_roles.py",
         "tests/cluster/test_zone_edits.py",
         "tests/cluster/test_console_proxy.py",
+        "tests/dns_api/cli/console/test_browser_providers.py",
     ),
     "external zones and endpoints": (
         *PARALLEL,

@@ -187,7 +187,7 @@ async def test_console(lab: Lab, page: Page) -> None:
     await page.get_by_label("Port").fill("5060")
     await page.get_by_label("Target").fill("www")
     await look("10-srv", "Weight")
-    await user.click("Preview", "Apply")
+    await user.click("Save")
     await lab.expect(f"_sip._tcp.{COPY} SRV", f"SRV 0 0 5060 www.{COPY}.")
     await page.get_by_label("Select www A").check()
     await look("11-records", "1 selected")

@@ -171,13 +171,12 @@ def test_sign_in_through_oauth2_proxy_and_dex(site: Site, tmp_path: Path) -> Non
         alice.get_by_role("link", name="example.com", exact=True).click()
         zone_url = alice.url
         alice.get_by_role("link", name="Add record").click()
-        alice.get_by_label("Name", exact=True).fill("sso")
+        alice.locator("#name").fill("sso")
         alice.locator("#values").fill("192.0.2.77")
-        alice.get_by_role("button", name="Preview").click()
-        alice.get_by_role("button", name="Apply").click()
+        alice.get_by_role("button", name="Save", exact=True).click()
         expect(alice.get_by_role("status")).to_contain_text("Saved sso")
         alice.get_by_role("link", name="History").click()
-        expect(alice.get_by_role("cell", name="sso:alice@example.com")).to_be_visible()
+        expect(alice.get_by_role("cell", name="alice@example.com")).to_be_visible()
         alice.screenshot(path=tmp_path / "history.png")
 
         # Neither the proxy nor the console takes these headers from a browser.

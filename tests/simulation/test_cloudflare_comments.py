@@ -76,8 +76,10 @@ class User:
         page = open_page({"key": "{namespace}/{name}".format_map(old["metadata"])}, is_post=False)
         assert "Cloudflare's dashboard" in page
         form = dict(re.findall(r'<input[^>]* name="(\w+)"[^>]* value="([^"]*)"', page)) | fields
-        (token,) = re.findall(r'name="confirm" value="(\w+)"', open_page(form, is_post=True))
-        assert open_page(form | {"confirm": token}, is_post=True).startswith("Saved")
+        page = open_page(form, is_post=True)
+        for token in re.findall(r'name="confirm" value="(\w+)"', page):
+            page = open_page(form | {"confirm": token}, is_post=True)
+        assert page.startswith("Saved")
 
 
 @pytest.fixture(params=[False, True], ids=["untracked", "tracked"])

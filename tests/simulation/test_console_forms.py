@@ -195,7 +195,7 @@ def test_change_to_the_same_field_is_a_conflict_that_keeps_the_input(cluster: Cl
 @pytest.mark.parametrize("form", [Form("record", {}, query=WWW)])
 def test_record_that_changes_after_the_preview_is_not_overwritten(cluster: Cluster, form: Form) -> None:
     tab = Tab(cluster, form)
-    plan = tab.submit({"comment": "mine"})
+    plan = tab.submit({"comment": "mine", "disable": ""})
     Tab(cluster, form).save({"comment": "theirs"})
     assert "comment: theirs" in tab.confirm(plan)
 

@@ -110,10 +110,11 @@ class Console:
         return self.view.cluster.user.run(request(self.view, route, form, is_post=is_post))
 
     def confirm(self, page: str, form: dict[str, str]) -> None:
-        plan = self.open(page, form, is_post=True)
-        token = re.search(r'name="confirm" value="(\w+)"', plan)
-        assert token, plan
-        message = self.open(page, form | {"confirm": token[1]}, is_post=True)
+        message = self.open(page, form, is_post=True)
+        token = re.search(r'name="confirm" value="(\w+)"', message)
+        assert token or page == "/record", message
+        if token:
+            message = self.open(page, form | {"confirm": token[1]}, is_post=True)
         assert re.match(r"(Saved|Rollback of .*: saved)", message), message
         assert "Left undone" not in message
 
@@ -124,7 +125,7 @@ class Console:
         return "Nothing to change." in self.open("/import", {"text": text}, is_post=True)
 
     def rows(self) -> list[str]:
-        return self.open("", {}).split("<tr>")
+        return self.open("", {}).split("<tr ")[1:]
 
     def add(self, label: str, address: str, *, proxied: bool) -> None:
         self.confirm("/record", {"name": label, "type": "A", "values": address, "proxied": "on" if proxied else ""})

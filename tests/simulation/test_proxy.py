@@ -292,9 +292,8 @@ def test_console_can_refuse_the_proxy(cloudflare: Cloudflare) -> None:
     for label, switches in {"web": {}, "mail": {"dns_only": "on"}}.items():
         form = {"name": label, "type": "A", "values": ORIGIN, **switches}
         plan = view.cluster.user.run(request(view, RECORD_PAGE, form, is_post=True))
-        token = re.search(r'name="confirm" value="(\w+)"', plan)
-        assert token, plan
-        view.cluster.user.run(request(view, RECORD_PAGE, form | {"confirm": token[1]}, is_post=True))
+        for token in re.findall(r'name="confirm" value="(\w+)"', plan):
+            view.cluster.user.run(request(view, RECORD_PAGE, form | {"confirm": token}, is_post=True))
     cloudflare.settle()
     assert (cloudflare.at("web"), cloudflare.exposed) == ({(ORIGIN, True)}, {"mail"})
 

@@ -16,7 +16,7 @@ from aiohttp.test_utils import make_mocked_request
 from dns_api.cli.connection import Connection
 from dns_api.cli.console.cluster import Cluster as ConsoleReader
 from dns_api.cli.console.command import VIEWS
-from dns_api.cli.console.server import Console, Page, Request
+from dns_api.cli.console.server import Console, Page, Redirect, Request
 from tests.simulator.backends import BACKENDS
 from tests.simulator.cluster import Cluster, Features, run_cluster
 from tests.simulator.site import HOSTED, PLATFORM, View, create_namespaces, manifest, wait_until_programmed
@@ -92,6 +92,8 @@ def open_page(cluster: Cluster, zone: str, page: str, form: Mapping[str, str] | 
         reader = ConsoleReader(Connection(cluster.client, PLATFORM, "test"), None, "dns-api-system")
         try:
             shown = await VIEWS[route](Request(reader, path, fields, is_post=bool(form)))
+            if page == "/record" and isinstance(shown, Redirect):  # An edit without warnings has no plan.
+                return shown.message
             assert isinstance(shown, Page)
             response = Console(reader, "token", {})._render(make_mocked_request("POST", "/"), shown, form=fields)
             content = html.unescape(response.text or "")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from bisect import insort
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -16,10 +17,13 @@ from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_UNITS
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.zone import BlockCause
 from dns_api.cli.connection import Connection
+from dns_api.cli.console.rows import RowCache
 from dns_api.cli.console.traffic import Traffic
+from dns_api.operations.diagnose.checker import Checker
 from dns_api.operations.diagnose.finding import Finding, Status
 from dns_api.operations.diagnose.health import PROVIDER_OFF, Health, read_health
 from dns_api.operations.diagnose.runbook import explain_reason, load_runbook
+from dns_api.operations.output.ordering import name_order
 from dns_api.operations.read.apex import ApexRecord, read_apex_records
 from dns_api.operations.read.hostnames import RequestedHostname, list_endpoints, requested_hostnames
 from dns_api.operations.read.identity import Identity, read_identity
@@ -54,6 +58,8 @@ _WITHOUT_FAILURE: Final = IN_PROGRESS | {
 }
 MAX_WATCHES_PER_KIND: Final = 4
 """Each watch holds a connection. Someone who visits more zones gets one watch for all of them."""
+_SORT_FRACTION: Final = 16
+"""Inserting a record into a sorted list computes about that many sort keys."""
 _SYSTEM_NAMESPACES: Final = RESERVED_NAMESPACES | {"kube-public"}
 _WATCHED: Final = (RECORD_SETS, ZONE_UNITS, ENDPOINT_RECORD_SETS)
 
@@ -73,7 +79,9 @@ class Cluster(Reader):
         """The latest report of each change that this user is applying. See `progress.py`."""
         self._identity: Identity | None = None
         self._zone_namespaces: set[str] | None = None
-        self._decoded: dict[ObjectKey, Record] = {}
+        self.rows = RowCache()
+        self._records: tuple[object, list[Record]] = (None, [])
+        self._checkers: list[Checker] = []
         self._changes = 0
         self._health: tuple[object, Health] | None = None
         self._copy: dict[tuple[str, int, int], list[ApexRecord]] = {}
@@ -85,18 +93,20 @@ class Cluster(Reader):
     def _prefers_full_list(self, full: ListRequest, requests: Sequence[ListRequest]) -> bool:
         running = {request for request, (_, task) in self._watches.items() if not task.done()}
         needed = {each for each in (*running, *requests) if each.ref == full.ref}
+        if any(_is_for_name(each) or (each.search and self._can_search) for each in requests):
+            return False
         return full.ref in _WATCHED and (full in running or len(needed) > MAX_WATCHES_PER_KIND)
 
     async def _send(self, request: ListRequest) -> list[Manifest]:
         ref, namespace, selector, search = request
-        if ref not in _WATCHED or (search and self._can_search):
+        if ref not in _WATCHED or _is_for_name(request) or (search and self._can_search):
             return await super()._send(request)
         request = request._replace(search=())
         if request not in self._watches or self._watches[request][1].done():
             informer = Informer[Manifest](
                 self.client, ref, dict, namespace=namespace, field_selector=selector, on_status=_raise_error
             )
-            informer.subscribe(lambda change: self._forget(change.key))
+            informer.subscribe(self._count_change)
             self._watches[request] = informer, asyncio.create_task(_run_until_error(informer))
         informer, task = self._watches[request]
         await informer.attempted.wait()
@@ -104,14 +114,14 @@ class Cluster(Reader):
             raise error
         return [obj for _, obj in informer.items()]
 
-    def _forget(self, key: ObjectKey) -> None:
-        self._decoded.pop(key, None)
+    def _count_change(self, _: object) -> None:
         self._changes += 1
 
     async def close(self) -> None:
         """Stop the watches and drop the caches. A later request starts them again."""
         tasks = [task for _, task in self._watches.values()]
-        self._watches, self._decoded, self._health = {}, {}, None
+        self._watches, self._health, self._checkers = {}, None, []
+        self._records, self.rows = (None, []), RowCache()
         for task in tasks:
             task.cancel()
         if tasks:
@@ -179,22 +189,25 @@ class Cluster(Reader):
         return self._copy[version]
 
     async def health(self, zones: Sequence[StoredZone]) -> Health:
+        return (await self.records_and_health(zones))[1]
+
+    async def records_and_health(self, zones: Sequence[StoredZone]) -> tuple[list[Record], Health]:
         """Check the records of Zones again only after a change, because pages refresh every few seconds."""
-        keys = [each.key for each in zones]
-        if self._health is not None and self._health[0] == await self._read_version(keys, self._health[1]):
+        keys, changes = [each.key for each in zones], self._changes
+        records, known = await self.records(*zones), self._health
+        if known is not None and known[0] == await self._read_version(keys, len(records), known[1]):
             # A restore can pause the controllers, and a reload can turn a provider off, without changing any Zone.
             disabled = await find_disabled_providers(self.client, zones)
             pause = await read_pause(self.client, self.system_namespace)
-            return replace(self._health[1], disabled_providers=disabled, pause=pause)
-        await self.list_record_sets(keys)  # A new watch counts its objects as changes.
-        changes = self._changes
-        health = await read_health(self, zones, await self.records(*zones))
+            return records, replace(known[1], disabled_providers=disabled, pause=pause)
+        health = await read_health(self, zones, records, self._checkers)
         self._health = (keys, health.inputs.versions, health.inputs.record_count, changes), health
-        return health
+        return records, health
 
-    async def _read_version(self, keys: list[ObjectKey], health: Health) -> object:
-        members = await self.list_record_sets(health.inputs.read)  # This restarts a watch that has failed.
-        return keys, await health.inputs.read_versions(self), len(members), self._changes
+    async def _read_version(self, keys: list[ObjectKey], count: int, health: Health) -> object:
+        if others := sorted(set(health.inputs.read).difference(keys)):
+            count += len(await self.list_record_sets(others))  # This restarts a watch that has failed.
+        return keys, await health.inputs.read_versions(self), count, self._changes
 
     async def has_withdrawals(self, zone: StoredZone) -> bool:
         with suppress(KubeError):
@@ -215,11 +228,37 @@ class Cluster(Reader):
         return [_explain_hostname(each) for each in found if domain is None or is_at_or_below(each.hostname, domain)]
 
     async def records(self, *zones: StoredZone) -> list[Record]:
-        listed = await self.list_record_sets([each.key for each in zones])
-        records = await list_records(self.client, zones, self.namespace, listed)
-        # Records cache their formatted values, which every search reads.
-        self._decoded |= {each.key: each for each in records if self._decoded.get(each.key) != each}
-        return [self._decoded[each.key] for each in records]
+        """Return the records in DNS order. An unchanged one stays the same object, with all that it has cached."""
+        listed, subject = (
+            await self.list_record_sets([each.key for each in zones]),
+            [(each.key, each.domain) for each in zones],
+        )
+        previous = self._records[1] if self._records[0] == subject else []
+        # A watch replaces the manifest of a RecordSet that changes. What manages a record can change without that.
+        present = set(map(id, listed))
+        records = [each for each in previous if id(each.manifest) in present and each.owner is None]
+        kept = {id(each.manifest) for each in records}
+        fresh = await list_records(
+            self.client, zones, self.namespace, [each for each in listed if id(each) not in kept]
+        )
+        earlier = {each.key: each for each in previous if id(each.manifest) not in kept}
+        fresh = [earlier[each.key] if earlier.get(each.key) == each else each for each in fresh]
+        if len(fresh) * _SORT_FRACTION > len(records):
+            records = sorted([*records, *fresh], key=_dns_order) if records else fresh
+        else:
+            for each in fresh:
+                insort(records, each, key=_dns_order)
+        self._records = subject, records
+        return records
+
+
+def _dns_order(record: Record) -> tuple[list[tuple[str, str]], str]:
+    return name_order(record.fqdn), record.type
+
+
+def _is_for_name(request: ListRequest) -> bool:
+    """The API server answers such a request from an index, whereas each name would need a watch of its own."""
+    return "spec.name=" in (request.field_selector or "")
 
 
 def _raise_error(error: KubeError | None) -> None:

@@ -67,8 +67,8 @@ async def zones(request: Request) -> Page | Redirect:
     except Forbidden:
         found, is_limited = await cluster.list_zones(), True
     cluster.note_zones(found)
-    members = group_by_zone(await cluster.records(*found))
-    health = await cluster.health(found)
+    records, health = await cluster.records_and_health(found)
+    members = group_by_zone(records)
     rows = [(zone, len(members[zone.key]), find_problems(zone, members[zone.key], health)) for zone in found]
     rows.sort(key=lambda row: (not row[2], zone_order(row[0].domain)))
     page, problems = paginate(request, rows), [each for row in rows for each in row[2]]

@@ -5,10 +5,10 @@ The form is a page of its own, which records.js shows inside the table. A link c
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, Final
 from urllib.parse import urlencode
 
 from controllers.api.group import RECORD_SETS
@@ -38,14 +38,19 @@ from dns_api.operations.change.steps import propose_edit
 from dns_api.operations.input.values import ALIAS, EXAMPLES, InputError
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.glue import Glue, glue_of, read_zone_class
+from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.objects import StoredZone
-from dns_api.operations.read.store import ObjectStatus, Record
+from dns_api.operations.read.reader import get_optional
+from dns_api.operations.read.store import Record, list_records
 from dns_api.operations.records.aliases import with_other_half
 from dns_api.operations.records.editor import ZoneEditor
+from dns_api.operations.records.lookup import propose_at_names
 from dns_api.operations.records.rename import propose_rename
 from dns_api.operations.records.targets import AmbiguousTargetError, require_clear_targets
-from lib.kube.errors import NotFound
+from lib.kube.objects import ObjectKey
 from lib.zonemodel.records import CORE_TYPES, RecordType
+
+_KEY: Final = re.compile(r"[a-z0-9-]+/[a-z0-9][a-z0-9.-]*")
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +63,6 @@ class _Subject:
     """
 
     zone: StoredZone
-    records: Sequence[Record]
     stored: Sequence[Record]
     overridden: Record | None
     namespace: str
@@ -72,9 +76,6 @@ class _Subject:
     @property
     def shown(self) -> Record | None:
         return self.old or self.overridden
-
-    def at(self, name: str) -> list[Record]:
-        return [each for each in self.records if each.name == name]
 
     def editor(self, records: Sequence[Record], *, force: bool = True) -> ZoneEditor:
         ttl_s = self.default_ttl_s
@@ -114,29 +115,26 @@ async def edit_record(request: Request) -> Page | Redirect:
 
 async def _read_subject(request: Request) -> _Subject:
     cluster, zone = request.cluster, await request.cluster.zone(request.path)
-    records, zone_class = await cluster.records(zone), await read_zone_class(cluster.client, zone)
-    stored: list[Record] = []
-    if (cached := _find(records, request.field("key"))) and (old := await _read_again(request, cached)):
-        halves = [await _read_again(request, each) for each in with_other_half(cached, records) if each is not cached]
-        stored = with_other_half(old, filter(None, halves))
-    derived = _find(records, request.field("override"))
-    overridden = derived if derived and derived.is_overridable and not stored else None
+    old, neighbors = await _read_record(request, zone, request.field("key") or request.field("override"))
+    stored = with_other_half(old, neighbors) if old and request.field("key") else []
+    overridden = old if old and old.is_overridable and not stored else None
     namespace = stored[0].key.namespace if stored else namespace_for_records(cluster, zone)
-    glue = glue_of(zone_class, zone.domain)
-    return _Subject(zone, records, stored, overridden, namespace, glue, default_ttl_s(zone_class))
+    zone_class = await read_zone_class(cluster.client, zone)
+    return _Subject(zone, stored, overridden, namespace, glue_of(zone_class, zone.domain), default_ttl_s(zone_class))
 
 
-def _find(records: Sequence[Record], key: str) -> Record | None:
-    return next((each for each in records if str(each.key) == key), None) if key else None
-
-
-async def _read_again(request: Request, cached: Record) -> Record | None:
-    """The cache can lag behind a concurrent edit."""
-    with suppress(NotFound):
-        live = replace(cached, manifest=await request.cluster.client.get(RECORD_SETS, **cached.key._asdict()))
-        if live.status is not ObjectStatus.DELETING and live.zone_key == cached.zone_key:
-            return live
-    return None
+async def _read_record(request: Request, zone: StoredZone, key: str) -> tuple[Record | None, list[Record]]:
+    """Return a record and all records at its name. They do not come from the cache, which can lag behind an edit."""
+    cluster = request.cluster
+    manifest = (
+        await get_optional(cluster.client, RECORD_SETS, ObjectKey(*key.split("/"))) if _KEY.fullmatch(key) else None
+    )
+    if manifest is None or zone_ref_key(manifest) != zone.key or manifest["metadata"].get("deletionTimestamp"):
+        return None, []
+    listed = await cluster.list_record_sets([zone.key], names=[manifest["spec"]["name"]])
+    others = [each for each in listed if str(ObjectKey.parse(each)) != key]
+    records = await list_records(cluster.client, [zone], cluster.namespace, [manifest, *others])
+    return next(each for each in records if each.manifest is manifest), records
 
 
 def _with_fixed_fields(values: dict[str, str], subject: _Subject) -> dict[str, str]:
@@ -178,41 +176,49 @@ async def _delete(request: Request, subject: _Subject) -> Page | Redirect:
 
 async def _save(request: Request, subject: _Subject, fields: RecordFields) -> Page | Redirect:
     zone, table = subject.zone, table_path(request, subject.zone)
-    existing = [each for each in subject.at(fields.name) if each.alias or each.type is fields.kind]
-    await require_clear_targets(request.cluster, zone, fields.kind or ALIAS, fields.values, existing)
-    dialog = Dialog(table, zone, has_form=True, cancel=table)
     disabled = "disable" in request.form if request.form.keys() & {"disable", "enable"} else None
-    run = request.cluster.worker.run_in_thread
-    if subject.old and fields.name != subject.old.name:
-        proposal = await run(lambda: _propose_rename(subject, fields, disabled))
-        return await review_change(request, proposal, replace(dialog, verb="Rename"))
+    is_rename = subject.old is not None and fields.name != subject.old.name
+
+    async def propose(records: Sequence[Record]) -> Proposal:
+        existing = subject.stored or [each for each in records if each.name == fields.name]
+        await require_clear_targets(request.cluster, zone, fields.kind or ALIAS, fields.values, existing)
+        build = _propose_rename if is_rename else _propose_edit
+        return await request.cluster.worker.run_in_thread(lambda: build(subject, records, fields, disabled))
+
+    proposal = await propose_at_names(request.cluster, zone, [fields.name], propose)
+    dialog = Dialog(table, zone, has_form=True, cancel=table, skips_routine=True)
+    if is_rename:
+        dialog = replace(dialog, verb="Rename")
     if "another" in request.form:
         kept = {name: request.field(name) for name in ("type", "ttl", "view") if request.field(name)}
         dialog = replace(dialog, path=f"{zone_path(zone)}/record?{urlencode(kept)}")
-    proposal = await run(lambda: _propose_edit(subject, fields, disabled))
-    return await review_change(request, proposal, replace(dialog, skips_routine=True))
+    return await review_change(request, proposal, dialog)
 
 
-def _propose_edit(subject: _Subject, fields: RecordFields, disabled: bool | None) -> Proposal:
-    records = subject.stored or subject.records
+def _propose_edit(
+    subject: _Subject, at_name: Sequence[Record], fields: RecordFields, disabled: bool | None
+) -> Proposal:
+    records = subject.stored or at_name
     if subject.old and fields.kind in replacing_types(subject.old):  # A CNAME replaces both A and AAAA records.
-        records = [subject.old if each.key == subject.old.key else each for each in subject.records]
+        records = [subject.old if each.key == subject.old.key else each for each in at_name]
     changes = build_changes(subject.editor(records), fields, subject.stored, subject.overridden)
     if disabled is not None:
         for each in subject.stored:
-            subject.editor(subject.at(each.name)).switch(each, disabled)  # Another record may have taken its place.
+            subject.editor(at_name).switch(each, disabled)  # Another record may have taken its place.
         changes = with_switch(changes, disabled=disabled)
     return propose_edit(subject.zone, [each for each in changes if each.old != each.new], FIELD_MANAGER)
 
 
-def _propose_rename(subject: _Subject, fields: RecordFields, disabled: bool | None) -> Proposal:
+def _propose_rename(
+    subject: _Subject, at_name: Sequence[Record], fields: RecordFields, disabled: bool | None
+) -> Proposal:
     old = subject.stored[0]
     if fields.kind not in (None, old.type):
         raise InputError("type", "the name and the type cannot change together", "save one change first")
     edits = build_changes(subject.editor(subject.stored), fields._replace(name=old.name), subject.stored, None)
     if disabled is not None:
         edits = with_switch(edits, disabled=disabled)
-    editor = subject.editor(subject.records, force=False)
+    editor = subject.editor(at_name, force=False)
     renames = [
         propose_rename(subject.zone, each, editor.copy_to(fields.name, edit.record), FIELD_MANAGER)
         for each, edit in zip(subject.stored, edits, strict=False)

@@ -15,51 +15,59 @@ from dns_api.operations.output.ordering import name_order, natural_order
 from dns_api.operations.read.apex import ApexRecord
 from dns_api.operations.read.search import Query
 from dns_api.operations.read.store import ObjectStatus, Record
+from dns_api.operations.read.switches import describe_denied_checks
 from dns_api.operations.records.aliases import with_other_half
 from lib.zonemodel.records.txt import TEXT_TYPES
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class Row:
     """A record set. `stored` has its RecordSets: none if the provider makes it, and two for most aliases."""
 
     record: Record | ApexRecord
     stored: Sequence[Record] = ()
 
-    @property
+    @cached_property
     def key(self) -> str:
         return str(self.stored[0].key) if self.stored else f"{self.record.name}/{self.record.type}"
 
-    @property
+    @cached_property
     def type(self) -> str:
         return ALIAS if self.stored and self.stored[0].alias else self.record.type
 
-    @property
+    @cached_property
     def values(self) -> list[str]:
         if self.type == ALIAS:
             return [self.stored[0].alias]
         lines = self.stored[0].answer_lines if self.stored else self.record.values
         return [format_as_typed(self.type, each) for each in lines]
 
-    @property
+    @cached_property
     def owner(self) -> str:
         """What manages the record. It is empty for a record that is edited by hand."""
         if isinstance(self.record, ApexRecord):
             return self.record.manager
         return self.record.owner.name if self.record.owner else ""
 
-    @property
+    @cached_property
     def is_editable(self) -> bool:
         if isinstance(self.record, ApexRecord):
             return False
         owner = self.record.owner
         return self.record.status is not ObjectStatus.DELETING and not (owner and owner.is_source)
 
-    @property
+    @cached_property
     def action(self) -> str:
         """The ID of the command or click that has last written the record."""
         stamp = read_stamp(self.stored[0].manifest["metadata"].get("annotations") or {}) if self.stored else None
         return stamp.action if stamp else ""
+
+    @cached_property
+    def needs_attention(self) -> bool:
+        """Whether its conditions may report a problem. The faults in a Health come on top."""
+        return any(
+            each.status is not ObjectStatus.LIVE or describe_denied_checks(each.conditions) for each in self.stored
+        )
 
     def least_healthy(self, health: Health) -> Record:
         return min(self.stored, key=lambda each: health.record_status(each) == ObjectStatus.LIVE)
@@ -71,13 +79,12 @@ class Row:
         return query.matches(self.record, (self.type, self.status(health), self.owner or "manual"))
 
     @cached_property
-    def position(self) -> tuple[int, list[tuple[str, str]], str]:
-        """The default order: the records that people edit, then those of tools and sources, and then the provider's."""
-        return 2 if not self.stored else int(bool(self.owner)), name_order(self.record.fqdn), self.type
+    def position(self) -> tuple[list[tuple[str, str]], str]:
+        return name_order(self.record.fqdn), self.type
 
 
 ORDERS: Final[dict[str, Callable[[Row, Health], Any]]] = {
-    "name": lambda row, _: row.position[1:],
+    "name": lambda row, _: row.position,
     "type": lambda row, _: row.type,
     "value": lambda row, _: natural_order(" ".join(row.values)[:100].casefold()),
     "ttl": lambda row, _: row.record.ttl or 0,
@@ -87,21 +94,38 @@ ORDERS: Final[dict[str, Callable[[Row, Health], Any]]] = {
 }
 
 
-def build_rows(records: Sequence[Record], apex: Iterable[ApexRecord] = ()) -> list[Row]:
-    """Return the rows of one zone in the default order."""
+class RowCache:
+    """Keeps the Row of each unchanged record, so that a large zone's rows need not compute their cells again."""
+
+    def __init__(self) -> None:
+        self._rows: dict[int, Row] = {}
+
+    def build(self, records: Sequence[Record]) -> list[Row]:
+        """Return the rows for a zone's records, which are in DNS order. Those that people edit come first."""
+        known = self._rows
+        self._rows = {id(each): known.get(id(each)) or Row(each, [each]) for each in records}
+        rows = _join_aliases(list(self._rows.values()))
+        return [each for each in rows if not each.owner] + [each for each in rows if each.owner]
+
+
+def _join_aliases(rows: list[Row]) -> list[Row]:
     aliases: dict[str, list[Record]] = {}
-    rows = [Row(each) for each in apex]
-    for record in records:
-        if record.alias:
-            aliases.setdefault(record.name, []).append(record)
-        else:
-            rows.append(Row(record, [record]))
-    for named in aliases.values():
-        while named:
-            halves = with_other_half(named[0], named)
-            rows.append(Row(halves[0], halves))
-            named[:] = [each for each in named if each not in halves]
-    return sorted(rows, key=lambda each: each.position)
+    for row in (each for each in rows if each.type == ALIAS):
+        aliases.setdefault(row.record.name, []).extend(row.stored)
+    joined, seen = [], set[int]()
+    for row in rows:
+        if row.type != ALIAS:
+            joined.append(row)
+        elif id(row.record) not in seen:
+            free = (each for each in aliases[row.record.name] if id(each) not in seen)
+            halves = with_other_half(row.stored[0], free)
+            seen.update(map(id, halves))
+            joined.append(Row(halves[0], halves))
+    return joined
+
+
+def build_apex_rows(apex: Iterable[ApexRecord]) -> list[Row]:
+    return sorted(map(Row, apex), key=lambda each: each.position)
 
 
 def select_rows(rows: list[Row], query: Query, kind: str, health: Health) -> list[Row]:

@@ -6,7 +6,7 @@ from dns_api.cli.console.changes import collect_errors
 from dns_api.cli.console.cluster import record_path
 from dns_api.cli.console.pages import paginate
 from dns_api.cli.console.review import Dialog, review_change
-from dns_api.cli.console.rows import Row, build_rows, select_rows
+from dns_api.cli.console.rows import Row, RowCache, build_apex_rows, select_rows
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.diagnose.health import Health
 from dns_api.operations.input.networks import parse_network
@@ -23,12 +23,12 @@ async def search(request: Request) -> Page | Redirect:
         with collect_errors(errors):
             return await _replace(request)
     zones = await cluster.list_zones() if query else []
-    members = group_by_zone(await cluster.records(*zones) if zones else [])
-    health = await cluster.health(zones) if zones else Health()
+    records, health = await cluster.records_and_health(zones) if zones else ([], Health())
+    members = group_by_zone(records)
     rows: list[tuple[StoredZone, Row]] = []
     words = Query(query, has_full_names=True)
     for zone in sorted(zones, key=lambda each: zone_order(each.domain)):
-        own = build_rows(members[zone.key], await cluster.apex_records(zone, members[zone.key]))
+        own = RowCache().build(members[zone.key]) + build_apex_rows(await cluster.apex_records(zone, members[zone.key]))
         rows += ((zone, each) for each in select_rows(own, words, "", health))
     page = paginate(request, rows)
     listed = {zone.key: zone for zone, _ in page["rows"]}

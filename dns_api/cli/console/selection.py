@@ -8,7 +8,7 @@ from controllers.api.ttl import default_ttl_s
 from dns_api.cli.console.changes import FIELD_MANAGER, collect_errors
 from dns_api.cli.console.pages import read_view, table_path
 from dns_api.cli.console.review import Dialog, review_change
-from dns_api.cli.console.rows import Row, build_rows
+from dns_api.cli.console.rows import Row
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.cli.console.table import read_matches, show_table
 from dns_api.operations.change.records import Change
@@ -39,7 +39,7 @@ async def _read_selected(request: Request, zone: StoredZone) -> list[Row]:
         return await read_matches(request, zone)
     keys = {name.removeprefix("select:") for name in request.form if name.startswith("select:")}
     keys.update(request.field("selected").split(), request.field("enable").split())
-    rows = build_rows(await request.cluster.records(zone))
+    rows = request.cluster.rows.build(await request.cluster.records(zone))
     return [row for row in rows if any(str(each.key) in keys for each in row.stored)]
 
 

@@ -10,12 +10,14 @@ from aiohttp import web
 
 from dns_api.cli.console.cluster import find_problems
 from dns_api.cli.console.pages import VIEW_FIELDS, by_urgency, paginate
-from dns_api.cli.console.rows import Row, build_rows, select_rows, sort_rows
+from dns_api.cli.console.rows import Row, build_apex_rows, select_rows, sort_rows
 from dns_api.cli.console.server import Page, Request
+from dns_api.operations.input.values import ALIAS
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.published import is_secondary_or_catalog
 from dns_api.operations.read.registrar import build_delegation
 from dns_api.operations.read.search import Query
+from lib.zonemodel.name import Fqdn, relative_to
 
 _MAX_PINNED: Final = 3
 
@@ -29,15 +31,17 @@ async def records(request: Request) -> Page | web.Response:
 
 async def read_matches(request: Request, zone: StoredZone) -> list[Row]:
     """Return the rows with RecordSets that match the search in a request."""
-    rows, health = build_rows(await request.cluster.records(zone)), await request.cluster.health([zone])
-    return select_rows(rows, Query(request.field("q")), request.field("type"), health)
+    found, health = await request.cluster.records_and_health([zone])
+    return select_rows(request.cluster.rows.build(found), Query(request.field("q")), request.field("type"), health)
 
 
 async def show_table(request: Request, zone: StoredZone, errors: Mapping[str, str]) -> Page:
     cluster = request.cluster
-    found, health = await cluster.records(zone), await cluster.health([zone])
-    apex = await cluster.apex_records(zone, found)
-    rows = build_rows(found, apex)
+    found, health = await cluster.records_and_health([zone])
+    servers = {relative_to(Fqdn(each.removesuffix(".")), zone.domain) for each in zone.status.name_servers}
+    at_servers = [each for each in found if each.name in servers]
+    apex = await cluster.apex_records(zone, at_servers)
+    rows = cluster.rows.build(found) + build_apex_rows(apex)
     matches = select_rows(rows, Query(request.field("q")), request.field("type"), health)
     page = paginate(request, sort_rows(matches, request.field("sort"), health))
 
@@ -47,7 +51,9 @@ async def show_table(request: Request, zone: StoredZone, errors: Mapping[str, st
     elsewhere = [each for each in changed if each not in page["rows"]] if len(changed) <= _MAX_PINNED else []
 
     view = {name: request.field(name) for name in VIEW_FIELDS if request.field(name)}
-    problems = find_problems(zone, found, health)
+    faulty = set(map(str, health.faults.get(zone.key, ())))
+    suspects = (row for row in rows if row.needs_attention or row.key in faulty or row.type == ALIAS)
+    problems = find_problems(zone, [each for row in suspects for each in row.stored], health)
     problems += await cluster.hostname_problems(problems, zone.domain)
     shown: dict[str, Any] = {
         # All records of a secondary or catalog zone are of the kind that other zones have only a few of.
@@ -57,7 +63,7 @@ async def show_table(request: Request, zone: StoredZone, errors: Mapping[str, st
         "rows": [*elsewhere, *page["rows"]],
         "view": view,
         "view_text": urlencode(view),
-        "delegation": build_delegation(zone, apex, found),
+        "delegation": build_delegation(zone, apex, at_servers),
         "problems": by_urgency(problems),
     }
     return Page("records", zone=zone, page=page, health=health, errors=errors, **shown)

@@ -13,13 +13,13 @@ from typing import Final
 from controllers.api.condition import AdvisoryType, Reason
 from controllers.api.pause import LastingPause
 from controllers.api.traits import traits_of
-from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding, format_command
-from controllers.audit.findings import Directory as AuditIndex
+from controllers.audit.findings import AuditedZone, AuditFinding, format_command
 from controllers.audit.records import read_manifest
-from dns_api.operations.diagnose.audit import read_audited_record, read_empty_zones
+from dns_api.operations.diagnose.audit import read_empty_zones
+from dns_api.operations.diagnose.checker import Checker, Faults
 from dns_api.operations.diagnose.directory import Directory
 from dns_api.operations.diagnose.finding import Finding, Status
-from dns_api.operations.diagnose.hidden import HIDDEN, Barrier, explain_barrier, find_barriers
+from dns_api.operations.diagnose.hidden import HIDDEN, explain_barrier
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.pause import read_pause
 from dns_api.operations.read.reader import Reader
@@ -100,12 +100,15 @@ class Health:
         return DEGRADED if status == ObjectStatus.LIVE and has_problem else status
 
 
-async def read_health(reader: Reader, listed: Sequence[StoredZone], records: Sequence[Record]) -> Health:
+async def read_health(
+    reader: Reader, listed: Sequence[StoredZone], records: Sequence[Record], checkers: list[Checker] | None = None
+) -> Health:
     """Check `records`, which are all that the user can read in the `listed` Zones. Raises KubeError.
 
-    The records of another Zone are read only if one of these leads there.
+    The records of another Zone are read only if one of these leads there. A caller that asks about the same Zones
+    repeatedly passes the same list as `checkers` each time. Only what a change can affect is then checked again.
     """
-    survey = _Survey(reader, listed, records)
+    survey = _Survey(reader, listed, records, [] if checkers is None else checkers)
     await survey.add_relatives()
     result = await survey.check()
     for _ in range(MAX_ZONE_HOPS):
@@ -113,17 +116,20 @@ async def read_health(reader: Reader, listed: Sequence[StoredZone], records: Seq
             break
         result = await survey.check()
     disabled = await find_disabled_providers(reader.client, listed)
-    faults = _explain(records, result, survey.zones, survey.known)
+    faults = _explain(result, survey.zones, survey.known)
     return Health(faults, survey.inputs, disabled, await read_pause(reader.client))
 
 
 class _Survey:
     """The Zones and records that the check of `records` has met so far."""
 
-    def __init__(self, reader: Reader, listed: Sequence[StoredZone], records: Sequence[Record]) -> None:
+    def __init__(
+        self, reader: Reader, listed: Sequence[StoredZone], records: Sequence[Record], checkers: list[Checker]
+    ) -> None:
         self.zones = {each.key: each for each in listed}
         self.known = list(records)
-        self._reader, self._records = reader, records
+        self._reader, self._listed = reader, frozenset(self.zones)
+        self._checkers, self._round = checkers, 0
         self._read = set(self.zones)
         self._listed_domains: set[str] = {each.domain for each in listed}
         self._searched: set[str] = set()
@@ -141,12 +147,23 @@ class _Survey:
         self.zones = {each.key: each for each in found} | self.zones
         self._empty = await read_empty_zones(self._reader, list(self.zones.values()))
 
-    async def check(self) -> _Result:
+    async def check(self) -> Faults:
         """Check the records, and again if the names that they lead to have further Zones."""
         while True:
-            result = _check(self._records, _fill(self._empty, self._read, self.known))
+            result = self._next_checker().check(self.known)
             if not await self._add_zones_above(result.names):
                 return result
+
+    def _next_checker(self) -> Checker:
+        """Each round knows more Zones than the one before, so each has its own checker."""
+        zones = {
+            key: each if key in self._read else replace(each, is_complete=False) for key, each in self._empty.items()
+        }
+        checkers, index = self._checkers, self._round
+        self._round += 1
+        if index >= len(checkers) or (checkers[index].zones, checkers[index].listed) != (zones, self._listed):
+            checkers[index:] = [Checker(zones, self._listed)]
+        return checkers[index]
 
     async def _add_zones_above(self, names: Iterable[str]) -> bool:
         outside = (each for each in names if self._listed_domains.isdisjoint(ancestors(each)))
@@ -168,46 +185,12 @@ class _Survey:
         return bool(reached)
 
 
-@dataclass(frozen=True, slots=True)
-class _Result:
-    """The faults by RecordSet, and the domains of the zones that can change or explain them."""
-
-    broken: Mapping[ObjectKey, AuditFinding]
-    hidden: Mapping[ObjectKey, Barrier]
-    domains: frozenset[str]
-    names: frozenset[str]
-    """The names that the checks have looked up."""
-
-
-def _fill(empty: Mapping[ObjectKey, AuditedZone], read: set[ObjectKey], records: Iterable[Record]) -> list[AuditedZone]:
-    members: dict[ObjectKey, list[AuditedRecord]] = {key: [] for key in read}
-    for record in records:
-        if audited := read_audited_record(record, empty):
-            members[record.zone_key].append(audited)
-    return [
-        replace(zone, records=members[key]) if key in read else replace(zone, is_complete=False)
-        for key, zone in empty.items()
-    ]
-
-
-def _check(records: Sequence[Record], zones: Sequence[AuditedZone]) -> _Result:
-    index, hidden = AuditIndex(zones), find_barriers(zones)
-    broken, names = {}, {each.name for each in hidden.values()}
-    for record in records:
-        checked = index.check(record.key)
-        names |= checked.names
-        if found := next((each for each in checked.findings if not each.is_dismissed), None):
-            broken[record.key] = found
-    closest = (next(filter(index.zones_at, (name, *ancestors(name))), "") for name in names)
-    return _Result(broken, hidden, frozenset(closest), frozenset(names))
-
-
 def _explain(
-    records: Sequence[Record], result: _Result, zones: Mapping[ObjectKey, StoredZone], known: Sequence[Record]
+    result: Faults, zones: Mapping[ObjectKey, StoredZone], known: Sequence[Record]
 ) -> dict[ObjectKey, dict[ObjectKey, Finding]]:
     directory = Directory(list(zones.values()), known if result.hidden else ())
     faults: dict[ObjectKey, dict[ObjectKey, Finding]] = {}
-    for record in records:
+    for record in result.suspects:
         if barrier := result.hidden.get(record.key):
             fault = explain_barrier(record, barrier, zones[record.zone_key], directory)
         elif hidden := _report_hidden_by_status(record):

@@ -469,7 +469,7 @@ async def _plan_header(
 
     def keep_class(reason: str) -> _HeaderPlan:
         problem = f"the serial is not raised above the source's {serial}, because {reason}"
-        fix = "if the zone has secondaries, they may ignore changes until its serial is higher"
+        fix = "if the zone has secondaries, they may ignore changes until the minimum serial in its settings is higher"
         return _HeaderPlan({}, [], [], None, [f"{problem}; {fix}"] if is_source_ahead else [])
 
     old = header_of(zone_class, request.domain)

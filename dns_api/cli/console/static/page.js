@@ -41,7 +41,7 @@ function replace(old, fresh) {
   if (sent.get(old) === fresh.outerHTML) return old;
   sent.set(fresh, fresh.outerHTML);
   for (const each of $$("details[id]", old)) $(`#${CSS.escape(each.id)}`, fresh)?.toggleAttribute("open", each.open);
-  const controls = (part) => $$("a, button, input, summary", part);
+  const controls = (part) => $$("a, button, input, select, summary", part);
   const nameOf = (control) => control.ariaLabel ?? control.href ?? control.tagName;
   const focused = controls(old).find((each) => each === document.activeElement);
   old.replaceWith(fresh);

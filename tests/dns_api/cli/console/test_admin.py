@@ -211,7 +211,8 @@ async def test_derived_records_show_their_origin(url: str, up: Up, cli: Cli, ser
     await asyncio.to_thread(cli.ok, "zone", "create", "10.80.0.0/24")
     path, form = f"/zones/{cli.namespace}/zone/record", {"name": "nas", "type": "A", "ttl": "", "values": "10.80.0.5"}
     async with sign_in(url) as session:
-        assert f"PTR nas.{served_zone}., from {origin}" in (await session.send(path, form))[1]
+        plan = (await session.send(f"{path.removesuffix('record')}import", {"text": "nas 60 A 10.80.0.5"}))[1]
+        assert f"PTR nas.{served_zone}., from {origin}" in plan
         await confirm(session, path, form)
         while origin not in (await session.send(f"/zones/{cli.namespace}/{reverse}"))[1]:
             pass  # The console's cache follows a watch.

@@ -175,7 +175,7 @@ async def test_only_the_proxy_can_name_a_user(site: Site, namespace: str, domain
     assert (await erin.send("/", {}, **public | {"Origin": "https://attacker.test"}))[0] == 403
     assert (await erin.send("/", {"csrf": ""}))[0] == 403
     await submit(erin, f"/zones/{namespace}/zone/record", {"name": "www", "values": "192.0.2.1"})
-    assert '<td data-label="By">sso:erin@example.com' in (await erin.send(f"/zones/{namespace}/zone/history"))[1]
+    assert '<td data-label="By">erin@example.com' in (await erin.send(f"/zones/{namespace}/zone/history"))[1]
     assert (await site.browse("?token=t"))[0] == 200
 
 
@@ -194,7 +194,7 @@ async def test_import_of_a_user_is_bounded_and_reads_no_files(site: Site, namesp
 
 
 @pytest.mark.parametrize(
-    ("page", "parser"), [("import", "imports.read_pasted_text"), ("record", "changes.parse_value")]
+    ("page", "parser"), [("import", "imports.read_pasted_text"), ("record", "record_fields.parse_value")]
 )
 async def test_records_of_a_viewer_are_not_parsed(
     site: Site, namespace: str, domain: str, monkeypatch: pytest.MonkeyPatch, page: str, parser: str

@@ -7,6 +7,7 @@ import os
 import re
 import signal
 import socket
+from functools import partial
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock
@@ -131,7 +132,7 @@ async def test_import_refuses_a_broken_transfer_and_leaves_out_exported_sources(
     async with sign_in(url) as session:
         _, broken = await session.send(path, {"text": f"{lines};; communications error: end of file\r\n"})
         _, marked = await session.send(path, {"text": f"{lines}www 60 A 192.0.2.1 ; derived by dns-api from a source"})
-    assert "the transfer is incomplete" in broken
+    assert "The transfer is incomplete" in broken
     assert ("1 record set will change" in marked, f"_sip._tls.{served_zone}" in marked) == (True, True)
     assert "left alone: a source of the exported zone" in marked.lower()
 
@@ -239,11 +240,7 @@ async def test_alias_comment_and_warnings(url: str, cli: Cli, namespace: str, se
     await asyncio.to_thread(cli.ok, "record", "add", f"www.{served_zone}", "A", "192.0.2.1")
     path = f"/zones/{namespace}/zone/record"
     async with sign_in(url) as session:
-
-        async def save(form: dict[str, str]) -> str:
-            _, plan = await session.send(path, form)
-            return (await session.send(path, form | {"confirm": form_value(plan, "confirm")}))[1]
-
+        save = partial(confirm, session, path)
         assert "home &lt;page&gt;" in await save({"type": "ALIAS", "values": "www", "comment": "home <page>"})
         key = f"{namespace}/apex-a.zone"
         _, page = await session.send(f"{path}?key={key}")
@@ -252,4 +249,4 @@ async def test_alias_comment_and_warnings(url: str, cli: Cli, namespace: str, se
         _, plan = await session.send(path, {"type": "TXT", "values": "v=spf1 a\nv=spf1 mx"})
         assert "several SPF policies" in plan
     listed = await asyncio.to_thread(cli.ok, "record", "list", served_zone, "ALIAS")
-    assert (listed.count(f"alias www.{served_zone}."), listed.count("; home <page>")) == (2, 1)
+    assert (listed.count(f"alias www.{served_zone}."), listed.count("; home <page>")) == (2, 0)

@@ -220,8 +220,8 @@ async def test_serial_is_raised_only_in_the_zones_own_class(
     [
         ("PATCH", DEDICATED, "you may not change the settings own/c"),
         ("GET", DEDICATED, "you cannot read the zone's settings"),
-        ("", DEDICATED | GITOPS, "is managed by Flux"),
-        ("", None, "was not created for this zone"),
+        ("", DEDICATED | GITOPS, "are managed by Flux"),
+        ("", None, "were not created for this zone"),
     ],
 )
 async def test_records_are_imported_with_a_warning_if_the_serial_cannot_be_raised(
@@ -230,7 +230,7 @@ async def test_records_are_imported_with_a_warning_if_the_serial_cannot_be_raise
     store(api, zone(), zone_class(meta=class_meta))
     refuse(api, method, "/zoneclasses")
     imported = await plan(client, SOA + NS + WWW)
-    (warning,) = (each for each in imported.result.warnings if "soa.minSerial" in each)
+    (warning,) = (each for each in imported.result.warnings if "minimum serial" in each)
     assert reason in warning
     assert imported.proposal.steps_of(PatchHeader)[0].is_empty
     assert [each.record.name for each in imported.proposal.changes] == ["www"]

@@ -109,6 +109,7 @@ READERS: dict[str, Reader] = {
 }
 WITHOUT_SETTINGS = {
     "dns_api.operations.imports.formats.cloudflare": "It is a part of the master file reader.",
+    "dns_api.operations.imports.formats.mistakes": "It is a part of the master file reader.",
     "dns_api.operations.imports.formats.recovery": "It is a part of the master file reader.",
     "dns_api.operations.imports.formats.sources": "It only chooses a reader.",
     "dns_api.operations.imports.formats.scope": "It says which files may be read.",
