@@ -19,7 +19,7 @@ from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding,
 from controllers.audit.records import check_alone, describe_failure, read_manifest, read_zone
 from dns_api.operations.change.audit_selection import select_related
 from dns_api.operations.change.records import Change
-from dns_api.operations.change.surroundings import read_surroundings
+from dns_api.operations.change.surroundings import read_audited_surroundings
 from dns_api.operations.diagnose.audit import (
     RecordsByZone,
     read_audited_record,
@@ -212,7 +212,7 @@ async def _read_related(
     written_zones: Sequence[AuditedZone],
 ) -> tuple[dict[ObjectKey, AuditedZone], list[Manifest]]:
     with suppress(Forbidden):
-        if not deleted_zones and not written_zones and (around := await read_surroundings(reader, changes)):
+        if not deleted_zones and not written_zones and (around := await read_audited_surroundings(reader, changes)):
             namesakes = await reader.list_objects(ZONES, where=named([around.zone.name]))
             own = (each for each in parse_each(StoredZone.parse, namesakes) if each.key == around.zone)
             return read_audited_zones(own), list(around.record_sets)

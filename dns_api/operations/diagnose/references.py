@@ -204,9 +204,9 @@ class Neighborhood:
         for _ in range(MAX_ROUNDS):
             seen |= pending
             listed = await self.reader.list_objects(RECORD_SETS, where=mentioning(pending))
-            direct = [each for each in listed if not pending.isdisjoint(with_ancestors(_find_targets(each)))]
+            direct = [each for each in listed if not pending.isdisjoint(with_ancestors(find_targets(each)))]
             above = with_ancestors(pending)
-            direct += [each for each in dnames if not above.isdisjoint(_find_targets(each))]
+            direct += [each for each in dnames if not above.isdisjoint(find_targets(each))]
             await self.add_zones_of(direct)
             found += (entries := self.read_entries(direct))
             owners = {each.name.removeprefix("*.") for each in entries}
@@ -217,7 +217,7 @@ class Neighborhood:
         return []
 
 
-def _find_targets(manifest: Manifest) -> Sequence[str]:
+def find_targets(manifest: Manifest) -> Sequence[str]:
     with suppress(KeyError, ValueError):  # It has bypassed admission.
         return _read_targets(manifest, "")
     return ()

@@ -119,6 +119,12 @@ export function enhanceRecordForm(form) {
   type.addEventListener("change", render);
   form.addEventListener("restored", () => (render(), describe()));
   form.addEventListener("input", ({ target }) => target.closest("#name, #type, #values, #value-fields") && describe());
+  form.addEventListener("input", ({ target }) => {
+    const field = target.closest(".field");
+    if (!field || !$(".error", field)) return;
+    $("[aria-invalid]", field)?.removeAttribute("aria-invalid");
+    $(".error", field).style.visibility = "hidden"; // It keeps its space, so that no button moves under the pointer.
+  });
   form.addEventListener("click", ({ target }) => {
     const choice = target.closest("[data-values]");
     if (!choice) return;
