@@ -7,7 +7,7 @@ import math
 import ssl
 from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, contextmanager, nullcontext
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import partial
 from types import TracebackType
@@ -64,6 +64,8 @@ class WatchEvent:
 
     type: WatchEventType
     object: dict[str, Any]
+    has_more: bool = field(default=False, compare=False)
+    """Whether the next event has already arrived."""
 
     @property
     def resource_version(self) -> str:
@@ -104,7 +106,7 @@ class LineSplitter:
 _EVENT_TYPES: Final[Mapping[str, WatchEventType]] = {kind.value: kind for kind in WatchEventType}
 
 
-def parse_watch_event(line: bytes, repair: Callable[[Any], Any] = salvage) -> WatchEvent:
+def parse_watch_event(line: bytes, repair: Callable[[Any], Any] = salvage, *, has_more: bool = False) -> WatchEvent:
     """Parse one line of a watch. `repair` is applied to an object that may be unreadable.
 
     Raises the KubeError in an ERROR event, or Unavailable for a malformed line.
@@ -116,7 +118,7 @@ def parse_watch_event(line: bytes, repair: Callable[[Any], Any] = salvage) -> Wa
             obj = repair(obj)
         if (kind := _EVENT_TYPES.get(name)) is not None:
             obj["metadata"]["resourceVersion"]  # Raises KeyError if this required field is missing.
-            return WatchEvent(kind, obj)
+            return WatchEvent(kind, obj, has_more)
     except (ValueError, LookupError, TypeError) as error:
         raise Unavailable(f"watch: malformed event {line[:120]!r}") from error
     if name == "ERROR" and isinstance(obj, dict):
@@ -557,8 +559,9 @@ class Client:
             if on_open is not None:
                 on_open()
             async for chunk in chunks:
-                for line in splitter.feed(chunk):
-                    yield parse_watch_event(line, repair)
+                lines = splitter.feed(chunk)
+                for number, line in enumerate(lines, 1):
+                    yield parse_watch_event(line, repair, has_more=number < len(lines))
 
     async def _write(
         self,

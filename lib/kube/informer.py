@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
@@ -154,6 +154,7 @@ class Indexer(Generic[T]):
 EventHandler = Callable[[Change[T]], None]
 
 _BACKOFF: Final = Backoff(first_s=0.1, base_s=0.2, cap_s=10.0)
+_MAX_BATCH: Final = 32
 _MAX_PROBLEM_CHARS: Final = 500
 _MIN_STABLE_WATCH_S: Final = 1.0
 PERSISTENT_AFTER_S: Final = 10.0
@@ -560,10 +561,30 @@ class Informer(ObjectCache[T]):
             **self._list_options,
         )
         time_slice = TimeSlice()
+        batch: list[WatchEvent] = []
         async with aclosing(events):
-            async for event in events:
-                self._handle_event(event)
-                await time_slice.yield_if_spent()
+            try:
+                async for event in events:
+                    batch.append(event)
+                    if not event.has_more or len(batch) == _MAX_BATCH:
+                        arrived, batch = batch, []
+                        self._handle_events(arrived)
+                        await time_slice.yield_if_spent()
+            except KubeError:
+                self._handle_events(batch)  # These came before the error.
+                raise
+
+    def _handle_events(self, events: Sequence[WatchEvent]) -> None:
+        """Decode all events, and then store and deliver each. That is cheaper than alternating (see `next_stage`)."""
+        entries = [self._decode_event(event) for event in events]
+        for event, entry in zip(events, entries, strict=True):
+            self._handle_event(event, entry)
+
+    def _decode_event(self, event: WatchEvent) -> CacheEntry[T] | str | None:
+        if event.type in (WatchEventType.DELETED, WatchEventType.BOOKMARK):
+            return None
+        key, version = self._identify(event.object)
+        return None if self._store.version(key) == version else self._decode_entry(key, version, event.object)
 
     def _on_watch_open(self) -> None:
         self._record_contact()
@@ -571,10 +592,10 @@ class Informer(ObjectCache[T]):
         if self._is_refresh_due or not self.listed.is_set():
             self._interrupt_wait()
 
-    def _handle_event(self, event: WatchEvent) -> None:
+    def _handle_event(self, event: WatchEvent, decoded: CacheEntry[T] | str | None) -> None:
         self._check_version_order(event.resource_version)
         self._record_contact()
-        key = None if event.type is WatchEventType.BOOKMARK else self._store_event(event)
+        key = None if event.type is WatchEventType.BOOKMARK else self._store_event(event, decoded)
         self._resume_from = self._latest_version = event.resource_version
         if key is not None:
             self._unseen.check(key)
@@ -585,14 +606,14 @@ class Informer(ObjectCache[T]):
         if is_older(version, resumed):
             raise Gone(f"{self.resource}: resourceVersion went backwards from {resumed} to {version}")
 
-    def _store_event(self, event: WatchEvent) -> ObjectKey:
+    def _store_event(self, event: WatchEvent, decoded: CacheEntry[T] | str | None = None) -> ObjectKey:
         key, object_version = self._identify(event.object)
         previous_error = self._undecodable.pop(key, None)
         change: Change[T] | None = None
         if event.type is WatchEventType.DELETED:
             change = self._store.remove(key)
         elif self._store.version(key) != object_version:
-            decoded = self._decode_entry(key, object_version, event.object)
+            decoded = decoded or self._decode_entry(key, object_version, event.object)
             if isinstance(decoded, CacheEntry):
                 change = self._store.put(key, decoded)
             else:

@@ -210,3 +210,39 @@ def test_plan_rejects_a_malformed_body_instead_of_following_it(tmp_path: Path) -
             manifest["spec"] |= {"type": name.upper(), name: body}
             path.write_text(json.dumps(manifest))
             assert f"rejected: spec.{name}." in site.run(f"plan -f {path}").stdout
+
+
+def test_simple_edits_say_what_they_would_say_after_reading_the_zone(tmp_path: Path) -> None:
+    expected = {
+        "add new.a.example A 192.0.2.9": "+ new.a.example",
+        "set host.a.example A 192.0.2.9": "- host.a.example",
+        "add x.lab.a.example A 192.0.2.9": "below the delegation of lab.a.example",
+        "add x.old.a.example A 192.0.2.9": "DNAME",
+        "add x.any.wild.a.example A 192.0.2.9": "breaks via.a.example",
+        "add host.a.example.a.example A 192.0.2.9": "host.a.example.a.example",
+        "add _dmarc.a.example TXT v=DMARC1;p=never": "DMARC",
+        "add www.a.example TXT hello": "CNAME",
+    }
+    with run_installation(tmp_path) as site:
+        site.run("zone delete 10.0.0.0/16 --yes")
+        records = ["host A 192.0.2.1", "www CNAME host", "lab NS ns.example.net.", "old DNAME example.net."]
+        site.add_zone("a", *records, "*.wild A 192.0.2.2", "via CNAME any.wild")
+        for command, text in expected.items():
+            result = site.cli.run("record", *command.split(), "--dry-run")
+            assert text in result.stdout + result.stderr, (command, result)
+            with patch("dns_api.operations.change.surroundings._writes_plain_data", return_value=False):
+                assert site.cli.run("record", *command.split(), "--dry-run") == result, command
+
+
+def test_new_record_set_avoids_an_object_name_that_another_dns_name_has(tmp_path: Path) -> None:
+    with run_installation(tmp_path) as site:
+        site.add_zone("a", "host A 192.0.2.1")
+        site.write_record("a.example", "other", "192.0.2.2")
+        file = tmp_path / "record.json"
+        file.write_text(file.read_text().replace('"planned"', '"new-a.a.example"'))
+        site.run("apply -f {folder}/record.json")
+
+        site.run("record add new.a.example A 192.0.2.3")
+
+        assert "192.0.2.3" in site.run("get recordset new-a.a.example-2 -o yaml").stdout
+        assert "192.0.2.2" in site.run("get recordset new-a.a.example -o yaml").stdout

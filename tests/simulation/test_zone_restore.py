@@ -12,6 +12,7 @@ from controllers.api.group import LEASES, RECORD_SETS, RESTORE_HOLDER, ZONE_UNIT
 from controllers.api.pause import LASTING_PAUSE_S, LEASE_NAME
 from dns_api.cli import restore as cli_restore
 from dns_api.operations.backup import restore as backup_restore
+from dns_api.operations.change.records import apply_changes
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.zones import deletion, undelete
 from lib.kube.client import Client
@@ -343,8 +344,8 @@ def test_tenant_cannot_keep_the_zone_from_being_restored(obstacle: str) -> None:
 def interrupt_after(patch: pytest.MonkeyPatch, module: object, name: str) -> None:
     original = getattr(module, name)
 
-    async def interrupt(*arguments: object) -> None:
-        await original(*arguments)
+    async def interrupt(*arguments: object, **options: object) -> None:
+        await original(*arguments, **options)
         raise CommandError("interrupted")
 
     patch.setattr(module, name, interrupt)
@@ -361,6 +362,7 @@ def test_interrupted_deletion_is_restored_completely(is_repeated: bool) -> None:
         records = [publish(site, "recordset", site.change(SHOP, label)) for label in ("a", "b")]
         history = cluster.cli.ok("zone", "history", ZONE).splitlines()
         with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(deletion, "apply_changes", lambda client, changes, **_: apply_changes(client, changes[:1]))
             interrupt_after(patch, deletion, "apply_changes")
             file = announced_file(cluster.cli.run("zone", "delete", ZONE, "--yes").stdout)
         site.public.wait_for("a")

@@ -489,6 +489,7 @@ class CoreReconciler:
         if inputs.zone is None and not cache.namespaces:
             self._caches.pop(inputs.key, None)
             self.conversions.forget(inputs.key)
+            self._floods.forget(inputs.key)
 
     async def _write_statuses(self, inputs: ZoneInputs, composition: Composition, cache: CompositionCache) -> float:
         """Write the statuses of the Zone, its RecordSets and its withdrawals that are out of date.

@@ -10,6 +10,7 @@ are collected by `bursts`.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final
@@ -24,13 +25,16 @@ LONE_CHANGES: Final = 64
 GAP_S: Final = 0.25
 """A flood has ended if no further change arrives for this long."""
 MAX_WAIT_S: Final = 3.0
+INTERRUPTION_S: Final = 1.0
+"""After any other change of a RecordSet, no reconcile waits for this long. That change then gets its status too."""
 
 
 @dataclass(slots=True)
 class _Flood:
-    changes: int
     latest: float
-    due: float
+    reconciled: float
+    changes: int = 0
+    interrupted_until: float = -math.inf
 
 
 class Floods:
@@ -45,22 +49,28 @@ class Floods:
         old, new, now = change.old, change.new, self._clock()
         if new is None or (old is not None and old.meta.generation == new.meta.generation):
             return
+        flood = self._floods.setdefault(zone, _Flood(latest=now, reconciled=now))
         is_created = old is None and not new.status.conditions
         if not (is_created or new.deleting) or not _is_from_owner(zone, new):
-            self._floods.pop(zone, None)  # Someone is waiting for this change.
+            flood.interrupted_until = now + INTERRUPTION_S
             return
-        flood = self._floods.setdefault(zone, _Flood(0, now, now))
+        if now >= flood.latest + GAP_S:
+            flood.changes, flood.reconciled = 0, now
         flood.changes, flood.latest = flood.changes + 1, now
-        if flood.changes == LONE_CHANGES + 1:
-            flood.due = now + MAX_WAIT_S
 
     def delay_s(self, zone: ObjectKey) -> float:
-        """Return how long a reconcile must wait. If it can start, count the following changes from zero."""
+        """Return how long a reconcile must wait. If that is 0, the reconcile counts as started."""
         flood, now = self._floods.get(zone), self._clock()
-        if flood is not None and (wait_s := min(flood.due, flood.latest + GAP_S) - now) > 0:
-            return wait_s
-        self._floods.pop(zone, None)
+        if flood is None:
+            return 0.0
+        due = min(flood.reconciled + MAX_WAIT_S, flood.latest + GAP_S)
+        if flood.changes > LONE_CHANGES and flood.interrupted_until <= now < due:
+            return due - now
+        flood.reconciled = now
         return 0.0
+
+    def forget(self, zone: ObjectKey) -> None:
+        self._floods.pop(zone, None)
 
 
 def is_bulk_write(zone: ObjectKey, pending: Iterable[RecordSet]) -> bool:

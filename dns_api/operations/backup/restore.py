@@ -378,6 +378,12 @@ def _applied_fields(obj: Manifest) -> list[Manifest]:
     return [each for each in obj["metadata"].get("managedFields", ()) if each["operation"] == "Apply"]
 
 
+def _find_only_applier(obj: Manifest) -> str | None:
+    """Return the field manager that has written all of an object but its status with server-side apply, as imports do."""
+    entries = [each for each in obj["metadata"].get("managedFields", ()) if not each.get("subresource")]
+    return entries[0]["manager"] if len(entries) == 1 and entries[0]["operation"] == "Apply" else None
+
+
 def _warn_about_keys_and_additions(backup: Objects, live: Objects) -> None:
     for key in sorted(backup[UPDATE_KEYS].keys() - live[UPDATE_KEYS].keys()):
         warn(f"UpdateKey {key} is valid again; delete it if it was revoked")
@@ -412,7 +418,11 @@ async def _write(
         # The source was saved from an older CRD. This cluster can have that CRD too, or a newer one.
         ref = await Discovery(client).find_served_version(ref)
     desired = _build_manifest(ref, saved, uids)
-    if is_missing:
+    applier = _find_only_applier(saved) if is_missing else None
+    if applier:  # The manager then owns its fields again without a second write.
+        applied = desired | {"metadata": without(desired["metadata"], "managedFields")}
+        obj, was_reset = await client.apply(ref, _as_part_of_restore(ref, applied, None), manager=applier), True
+    elif is_missing:
         obj, was_reset = await client.create(ref, _as_part_of_restore(ref, desired, None)), True
     else:
         obj, was_reset = await _create_or_reset(client, ref, saved, desired)
@@ -425,7 +435,7 @@ async def _write(
     elif status:
         patch = {"status": _with_generation(status, obj["metadata"].get("generation", 0))}
         await client.patch_merge(ref, patch, **key, subresource="status")
-    if _applied_fields(saved):
+    if _applied_fields(saved) and not applier:
         # The writes above took over the changed fields, so server-side apply could no longer change or remove them.
         await client.patch_merge(ref, {"metadata": {"managedFields": saved["metadata"]["managedFields"]}}, **key)
     if _is_terminating(saved):

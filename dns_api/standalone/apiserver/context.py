@@ -13,7 +13,7 @@ from dns_api.standalone.apiserver.kinds import core, crd
 from dns_api.standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, NAMESPACE
 from dns_api.standalone.apiserver.kinds.strategy import DEFAULT_STRATEGY, Strategy, WriteRequest
 from dns_api.standalone.apiserver.request import RequestTarget
-from dns_api.standalone.apiserver.scheduling import SerialExecutor
+from dns_api.standalone.apiserver.scheduling import MAX_TRUSTED_INLINE_BYTES, SerialExecutor
 from dns_api.standalone.registry import Registry
 from dns_api.standalone.resource import JsonObject, Resource
 from dns_api.standalone.status import ApiError, forbidden, not_found
@@ -47,7 +47,7 @@ class ApiContext:
     now: Callable[[], str] = format_now
     frames: FIFOCache[Hashable, bytes] = field(default_factory=lambda: FIFOCache(MAX_FRAME_CACHE_BYTES, getsizeof=len))
     """Encoded watch events, so that each is encoded once for all watchers."""
-    executor: SerialExecutor = field(default_factory=SerialExecutor)
+    executor: SerialExecutor = field(default_factory=lambda: SerialExecutor(MAX_TRUSTED_INLINE_BYTES))
     slow_executor: SerialExecutor = field(default_factory=SerialExecutor)
     """Runs validation that can take seconds, so that it does not delay writes of other kinds."""
 

@@ -12,6 +12,8 @@ MAX_BATCH_ITEMS: Final = 50
 MAX_BATCH_BYTES: Final = 128 * 1024
 MAX_INLINE_BYTES: Final = 8 * 1024
 """Objects up to this size take at most a few milliseconds, so they are processed on the event loop."""
+MAX_TRUSTED_INLINE_BYTES: Final = 32 * 1024
+"""The limit for the owner and the controllers. It includes a usual ZoneUnit, which costs more in a thread."""
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
@@ -20,13 +22,14 @@ Result = TypeVar("Result")
 class SerialExecutor:
     """An executor that runs one job at a time, because more threads would starve the event loop of the GIL."""
 
-    def __init__(self) -> None:
+    def __init__(self, max_inline_bytes: int = MAX_INLINE_BYTES) -> None:
+        self._max_inline_bytes = max_inline_bytes
         self._lock = asyncio.Lock()
 
     async def run(self, size_bytes: int, work: Callable[[], Result]) -> Result:
         """Run `work` inline if `size_bytes` is small, otherwise in a thread. `work` must be thread-safe."""
         await next_stage()
-        return work() if size_bytes <= MAX_INLINE_BYTES else await self.run_in_thread(work)
+        return work() if size_bytes <= self._max_inline_bytes else await self.run_in_thread(work)
 
     async def run_in_thread(self, work: Callable[[], Result]) -> Result:
         """Run `work` in a thread once earlier jobs have finished."""

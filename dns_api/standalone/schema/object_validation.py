@@ -49,6 +49,8 @@ def check_value(node: SchemaNode, value: Any, old: Any, path: FieldPath | None, 
     """
     if old is not ABSENT and json_equal(value, old):
         return
+    if old is ABSENT and type(value) is dict and is_plainly_valid(node, value):
+        return
     if value is None:
         _check_null(node, path, errors)
         return

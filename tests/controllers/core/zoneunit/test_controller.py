@@ -122,7 +122,7 @@ class Harness:
     def stall_informers(self) -> None:
         """Drop all further events, so that the caches become stale."""
         for each in self.informers:
-            vars(each)["_handle_event"] = lambda _: None
+            vars(each)["_handle_events"] = lambda _: None
 
     def stop_informers(self) -> None:
         for task in self._tasks:

@@ -1,0 +1,38 @@
+"""A restore creates possible rivals one after another, and other RecordSets together."""
+
+from __future__ import annotations
+
+import pytest
+
+from controllers.api.group import RECORD_SETS, ZONES
+from dns_api.operations.backup.order import in_creation_order
+from lib.kube.objects import Manifest
+
+
+def saved(text: str) -> Manifest:
+    """Build an object from text such as `shop/www@2`, where 2 is the second of its creation."""
+    key, second = text.split("@")
+    namespace, name = key.split("/")
+    metadata = {"namespace": namespace, "name": text, "creationTimestamp": f"2026-01-01T00:00:0{second}Z"}
+    return {"metadata": metadata, "spec": {"name": name}}
+
+
+@pytest.mark.parametrize(
+    "groups",
+    [
+        pytest.param(["a/x@1 a/y@2 a/z@3"], id="one namespace and different names"),
+        pytest.param(["a/x@1 a/y@2", "a/x@3"], id="one name"),
+        pytest.param(["a/x@1", "b/y@2", "a/z@3"], id="several namespaces"),
+        pytest.param(["a/x@1 b/x@1", "a/y@2"], id="the same age"),
+        pytest.param([], id="nothing"),
+    ],
+)
+def test_record_sets_are_grouped_unless_their_age_can_matter(groups: list[str]) -> None:
+    objects = [saved(each) for group in reversed(groups) for each in group.split()]
+    found = in_creation_order(RECORD_SETS, objects)
+    assert [" ".join(each["metadata"]["name"] for each in group) for group in found] == groups
+
+
+def test_other_kinds_are_written_one_at_a_time() -> None:
+    older, newer = saved("a/x@1"), saved("a/y@2")
+    assert list(in_creation_order(ZONES, [newer, older])) == [[older], [newer]]
