@@ -40,8 +40,8 @@ class Restore(WriteRecords):
 
     released: frozenset[ObjectKey] = frozenset()
 
-    async def _wait(self, client: Client, written: Sequence[Change], timeout_s: float) -> None:
-        await super()._wait(client, [each for each in written if each.record.key not in self.released], timeout_s)
+    async def _wait(self, context: WriteContext, written: Sequence[Change], timeout_s: float) -> None:
+        await super()._wait(context, [each for each in written if each.record.key not in self.released], timeout_s)
 
 
 @dataclass(frozen=True)
