@@ -43,6 +43,10 @@ UNDO_ANNOTATION: Final = f"{GROUP}/update-undo"
 While the annotation exists, the core controller publishes no changes to the RecordSets that the update gateway manages
 for that namespace and zone. That does not delay a revoked grant, or the deletion of the Zone or the namespace.
 """
+DYNAMIC_METADATA: Final = frozenset(
+    {DYNAMIC_LABEL, ADOPTED_ANNOTATION, KEY_ANNOTATION, VALUES_ANNOTATION, NOTES_ANNOTATION}
+)
+"""The label and annotations without which a RecordSet is a hand-written one."""
 
 
 class KeySecretRef(Model):

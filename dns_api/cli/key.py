@@ -74,7 +74,7 @@ def create_command(
         typer.Option(
             "--name",
             metavar="PATTERN",
-            help="Allowed relative name, such as @ or *.lan. Repeatable. Default: all, or all challenges.",
+            help="Allowed name, such as @, home or *.lan. Repeatable. Default: all, or all challenges.",
         ),
     ] = None,
     types: Annotated[

@@ -35,7 +35,7 @@ _INSTANCE = re.compile(INSTANCE_PATTERN)
 _ESCAPE: Final = re.compile(rb"\\([0-9]{3}|.)", re.DOTALL)
 _LABEL_ESCAPES: Final = {code: f"\\{code:03}" for code in range(256) if not re.fullmatch("[a-z0-9_*/-]", chr(code))}
 _LABEL = re.compile(rf"{LABEL_PATTERN}\Z")
-_LABEL_SYNTAX: Final = "[a-z0-9_-] or the RFC 2317 form 0/25"
+_LABEL_SYNTAX: Final = "lowercase letters, digits, hyphens and underscores, or the RFC 2317 form 0/25"
 
 
 def owner_fqdn(owner: OwnerName, domain: Fqdn) -> Fqdn:
@@ -142,7 +142,7 @@ def is_within(name: WireName, apex: WireName) -> bool:
 
 def validate_host_name(text: str) -> str | None:
     """Return an error message if `text` is not a canonical host name (RFC 1123 section 2.1)."""
-    return _validate_spelling(text) or _validate_labels(text, _LDH, "[a-z0-9-]")
+    return _validate_spelling(text) or _validate_labels(text, _LDH, "lowercase letters, digits and hyphens")
 
 
 def validate_domain_name(text: str) -> str | None:

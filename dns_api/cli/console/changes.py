@@ -122,6 +122,8 @@ def _zone_request(request: Request, domain: Fqdn, namespace: str) -> lifecycle.Z
     group = request.field("group")
     if group and request.field("class"):
         raise InputError("group", "the shared settings determine the server group; leave one of them empty")
+    if request.field("servers") and request.field("class"):
+        raise InputError("servers", "the shared settings determine the name servers; leave one of them empty")
     if group and (error := validate_server_group(group)):
         raise InputError("group", f"the server group {error}")
     primaries = request.field("primaries").split()

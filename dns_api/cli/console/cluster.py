@@ -236,7 +236,9 @@ class Cluster(Reader):
         previous = self._records[1] if self._records[0] == subject else []
         # A watch replaces the manifest of a RecordSet that changes. What manages a record can change without that.
         present = set(map(id, listed))
-        records = [each for each in previous if id(each.manifest) in present and each.owner is None]
+        records = [
+            each for each in previous if id(each.manifest) in present and not (each.owner or each.has_revoked_key)
+        ]
         kept = {id(each.manifest) for each in records}
         fresh = await list_records(
             self.client, zones, self.namespace, [each for each in listed if id(each) not in kept]

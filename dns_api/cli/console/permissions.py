@@ -15,8 +15,10 @@ from controllers.api.update_key import UPDATE_KEYS
 from controllers.runtime.rbac import Permission
 from dns_api.cli.console.cluster import Cluster, dnssec_status
 from dns_api.operations.diagnose.doctor.rbac import is_permitted
+from dns_api.operations.read.identity import Identity, read_identity
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import record_namespace
+from dns_api.standalone.tokens import Role
 from lib.base import system
 from lib.kube.errors import KubeError
 from lib.kube.objects import ResourceRef
@@ -24,7 +26,7 @@ from lib.kube.objects import ResourceRef
 MAX_AGE_S: Final = 300
 """A token's role never changes, but an administrator of a cluster can bind another role at any time."""
 _DENIAL: Final = re.compile(r'cannot (?P<verb>\w+) resource "(?P<resource>[\w/]+)"(.*? namespace "(?P<place>.+?)")?')
-_ROLE: Final = re.compile(r"the role (?P<role>(view|edit|admin) in .+)$")
+_ROLE: Final = re.compile(r"the role (?P<role>(view|edit|admin) in [^;]+)")
 _VERBS: Final = {"get": "see", "list": "see", "watch": "see", "patch": "change", "update": "change"}
 _NOUNS: Final = {
     "recordsets": "these records",
@@ -65,6 +67,7 @@ class PermissionCache:
     def __init__(self) -> None:
         self._answers: dict[Permission, bool] = {}
         self._since = system.monotonic()
+        self._identity: Identity | None = None
 
     async def read(self, cluster: Cluster, zone: StoredZone | None) -> Permissions:
         if system.monotonic() - self._since > MAX_AGE_S:
@@ -76,14 +79,19 @@ class PermissionCache:
 
         own = (cluster.namespace, *cluster.other_namespaces)
         for_records = own if zone is None else (namespace_for_records(cluster, zone),)
+        may_write = await allows("create", RECORD_SETS, *for_records) or await allows(
+            "patch", RECORD_SETS, *for_records
+        )
+        role = await self._role_in(cluster, zone)
         general = {
-            "edit_records": await allows("create", RECORD_SETS, *for_records)
-            or await allows("patch", RECORD_SETS, *for_records),
+            "edit_records": may_write and role.includes(Role.EDIT),
             "create_zone": await allows("create", ZONES, *own),
             "create_key": await allows("create", UPDATE_KEYS, *for_records),
-            "revoke_key": await allows("delete", UPDATE_KEYS, *for_records),
+            "revoke_key": role is Role.ADMIN and await allows("delete", UPDATE_KEYS, *for_records),
             "manage_installation": await allows("list", SECRETS, cluster.system_namespace),
-            "withdraw": zone is not None and await allows("create", RECORD_WITHDRAWALS, *for_records),
+            "withdraw": zone is not None
+            and role is Role.ADMIN
+            and await allows("create", RECORD_WITHDRAWALS, *for_records),
         }
         if zone is not None and not zone.is_readable:
             return Permissions(**general)
@@ -102,6 +110,17 @@ class PermissionCache:
             manage_signing_keys=await allows("patch", SECRETS, key_home or DNSSEC_NAMESPACE, name=key_name),
         )
 
+    async def _role_in(self, cluster: Cluster, zone: StoredZone | None) -> Role:
+        """Return the highest role that a user of `dns-api up` has for a zone. Other users have no such limit.
+
+        A review cannot name the zone of a new record, so it allows what the user may do in any zone of the namespace.
+        """
+        if zone is None or await cluster.highest_role() is None:
+            return Role.ADMIN
+        self._identity = self._identity or await read_identity(cluster.client)
+        roles = {role for scope, role in self._identity.roles if scope in (None, zone.key)}
+        return next((each for each in reversed(Role) if each in roles), Role.VIEW)
+
     async def _ask(self, cluster: Cluster, permission: Permission) -> bool:
         if permission not in self._answers:
             try:
@@ -119,18 +138,22 @@ def namespace_for_records(cluster: Cluster, zone: StoredZone) -> str:
 
 
 def describe_refusal(error: KubeError) -> str:
+    return reword_denial(error.message)
+
+
+def reword_denial(text: str) -> str:
     """Reword a denial by RBAC. Any other refusal, such as that of an admission webhook, is a sentence already."""
-    denied = _DENIAL.search(error.message)
+    denied = _DENIAL.search(text)
     if denied is None:
-        return error.message
+        return text
     verb, noun = _VERBS.get(denied["verb"], denied["verb"]), _NOUNS.get(denied["resource"], "this")
     if verb == "create" and denied["resource"] in ("zones", "recordsets"):
         noun = "zones" if denied["resource"] == "zones" else "records here"
-    if named := _ROLE.search(error.message):
+    if named := _ROLE.search(text):
         return (
             f"Your role, {named['role']}, does not let you {verb} {noun}. Ask the owner to do it, or for another role."
         )
-    if "the key also covers other zones" in error.message:
+    if "the key also covers other zones" in text:
         return "This key also covers other zones. Ask an admin of the namespace to revoke it."
     place = f" in namespace {denied['place']}" if denied["place"] else ""
     return f"You may not {verb} {noun}{place}. Ask an administrator to do it, or for access."

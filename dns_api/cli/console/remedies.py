@@ -21,7 +21,6 @@ _ZONE_KEY: Final = re.compile(r"[a-z0-9-]+/[a-z0-9][a-z0-9.-]*")
 _FLAGS_WITHOUT_VALUE: Final = frozenset({"--enable", "--remove", "--add", "--delegate", "-A", "--yes"})
 _PLACEHOLDER: Final = re.compile(r"ADDRESS|VALUE|NAME|<\w+>")
 _MAX_LABEL_CHARS: Final = 40
-_WITHOUT_SIGNALS: Final = {"reload `dns-api up` with SIGHUP": "restart dns-api", "and send SIGHUP": "and restart it"}
 _ZONE_PAGES: Final = {
     ("zone", "confirm"): ("Review the change", "/approve", "share_zone"),
     ("zone", "convert"): ("Convert the zone", "/convert", "configure_zone"),
@@ -93,8 +92,6 @@ def split_advice(text: str) -> tuple[str, list[Remedy]]:
         phrase = remedy.label if lead[0].isupper() else remedy.label[0].lower() + remedy.label[1:]
         return f" and {phrase}" if lead == " and " else phrase
 
-    for old, new in _WITHOUT_SIGNALS.items():
-        text = text.replace(old, new)
     return _ADVICE.sub(reword, text), list(dict.fromkeys(remedies))
 
 
@@ -135,7 +132,7 @@ def _find_page(command: Command) -> Remedy | None:
         case ["key", "delete", name] if "-n" in command.flags:
             key = f"{command.flags['-n']}/{name}"
             return Remedy(f"Revoke the key {name}", f"/keys?{urlencode({'revoke': key})}", "revoke_key")
-        case ["token", "revoke", name]:
+        case ["token", "delete", name]:
             return Remedy(f"Revoke the token {name}", f"/tokens?{urlencode({'revoke': name})}", "manage_installation")
         case ["record", "list"] if command.flags.keys() == {"--value"}:
             return Remedy("Find these records", f"/search?{urlencode({'value': command.flags['--value']})}")

@@ -329,7 +329,7 @@ async def _read_checked_form(request: web.Request) -> dict[str, str]:
     try:
         form = await _read_form(request.clone(client_max_size=MAX_USER_FORM_BYTES) if session.user else request)
     except web.HTTPRequestEntityTooLarge as error:
-        error.text = "The form is too large. To import a large zone, run dns-api zone import."
+        error.text = "The form is too large. To import a large zone, see `dns-api zone import --help`."
         raise
     if request.method == "POST" and not matches(form.pop("csrf", ""), session.login.csrf):
         raise web.HTTPForbidden(text="The form has no valid CSRF token. Reload the page and try again.")

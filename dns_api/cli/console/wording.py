@@ -9,9 +9,23 @@ import jinja2
 from jinja2.runtime import Context
 from markupsafe import Markup
 
+from dns_api.cli.console.permissions import reword_denial
 from dns_api.cli.console.remedies import split_advice
 
 _WORD_START: Final = re.compile(r"(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
+_DENIED: Final = re.compile(r'(?<!\S)[\w.]+( "[^"]*")? is forbidden: User .*')
+_PLAIN_WORDS: Final = {
+    re.compile(pattern): words
+    for pattern, words in {
+        r" with the new ZoneClass [\w./-]*\w": "",
+        r" (with|to) ZoneClass ": r" \1 the shared settings ",
+        r"^ZoneClass (.{1,320}) does not exist": r"The name \1 matches no shared settings",
+        r"reload `dns-api up` with SIGHUP": "restart dns-api",
+        r"and send SIGHUP": "and restart it",
+        r",? regex used for validation is '[^']*'": "",
+    }.items()
+}
+"""For the messages of everyday tasks. One about a faulty manifest keeps the names of its kinds and fields."""
 _TIME: Final = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)")
 _REASON: Final = re.compile(r"not (?:live|ready) \(\w+\): ")
 _OBJECT: Final = re.compile(r"^(?:zones/|recordsets/)?(?:default/)?")
@@ -28,7 +42,10 @@ def prose(context: Context, text: str, buttons: bool = False) -> Markup:
     A command that the console can carry out becomes a link or a button after the message, if the user may use that.
     """
     root, may = context.get("root"), context.get("may")
-    text, remedies = split_advice(str(text)) if root else (str(text), [])
+    text = _DENIED.sub(lambda denial: reword_denial(denial[0]), str(text))
+    for pattern, words in _PLAIN_WORDS.items():
+        text = pattern.sub(words, text)
+    text, remedies = split_advice(text) if root else (text, [])
     parts = enumerate(text.split("`"))
     html = Markup().join(_CODE.format(part) if index % 2 else _mark_times(part) for index, part in parts)
     usable = [each for each in remedies if not each.needs or getattr(may, each.needs, False)]

@@ -23,6 +23,7 @@ from controllers.api.group import (
 )
 from controllers.api.include import COPY_PREFIX, overrides
 from controllers.api.reverse import PtrChoice
+from controllers.api.update_key import DYNAMIC_METADATA
 from dns_api.operations.change.action import as_one_action, current_action
 from dns_api.operations.change.bulk import MAX_CONCURRENT_WRITES, BulkWriter, write_all
 from dns_api.operations.change.manifests import FIELD_MANAGER as APPLY_MANAGER
@@ -129,7 +130,7 @@ async def _write(client: Client, change: Change, manager: str | None = None, *, 
             if change.new is None:
                 await _delete(client, record, manager, dry_run=dry_run)
                 return change
-            manifest = record.manifest
+            manifest = _take_over(record.manifest) if change.old and change.old.has_revoked_key else record.manifest
             if manager and not dry_run:
                 manifest = current_action().stamp(manifest, change.old.manifest if change.old else None, manager)
             if change.old:
@@ -144,6 +145,16 @@ async def _write(client: Client, change: Change, manager: str | None = None, *, 
             if rebased is None:
                 raise StalePlanError(f"{record} changed after the plan was made", "try again") from error
             record = rebased
+
+
+def _take_over(manifest: Manifest) -> Manifest:
+    """Make the record of a revoked update key a hand-written one. The history would credit its edit to that key."""
+    metadata = dict(manifest["metadata"])
+    for section in ("labels", "annotations"):
+        metadata[section] = {
+            name: text for name, text in metadata.get(section, {}).items() if name not in DYNAMIC_METADATA
+        }
+    return manifest | {"metadata": metadata}
 
 
 async def _rebase(client: Client, record: Record, old: Record) -> Record | None:

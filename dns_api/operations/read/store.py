@@ -313,6 +313,8 @@ class Record(StoredRecordSet):
     owner: Owner | None = None
     has_live_hostname: bool = False
     """Whether it was generated for a source, which reports the hostname as live."""
+    has_revoked_key: bool = False
+    """Whether a dynamic update wrote it, but no key can change it any more."""
 
     def __str__(self) -> str:
         return f"{self.fqdn} {self.type}"
@@ -467,31 +469,29 @@ class Record(StoredRecordSet):
         return tuple(format_health(self.manifest))
 
 
-async def _find_without_key(client: Client, record_sets: Iterable[Mapping[str, Any]]) -> set[ObjectKey]:
-    """Return the RecordSets that a dynamic update wrote, but that no key can change any more.
+async def forget_revoked_keys(client: Client, records: Sequence[Record]) -> Sequence[Record]:
+    """Remove the owner of each record that a dynamic update wrote, but that no key can change any more.
 
-    After `key delete`, they are ordinary records. They keep their label, so that a replacement key takes them up again.
+    After `key delete`, they are ordinary records. They keep their label until someone edits them, so that a
+    replacement key takes them up again.
     """
-    by_namespace: dict[str, list[Mapping[str, Any]]] = {}
-    for each in record_sets:
-        if DYNAMIC_LABEL in (each["metadata"].get("labels") or ()) and not _has_source(each):
-            by_namespace.setdefault(each["metadata"]["namespace"], []).append(each)
-    found = set()
+    by_namespace: dict[str, list[Record]] = defaultdict(list)
+    for each in records:
+        if each.owner and not each.owner.is_source and DYNAMIC_LABEL in each.meta.labels:
+            by_namespace[each.key.namespace].append(each)
+    revoked = set()
     for namespace, dynamic in by_namespace.items():
         try:
             keys = parse_each(parse_update_key, (await client.list(UPDATE_KEYS, namespace=namespace)).items)
         except (Forbidden, ResourceNotServed):
             continue
-        for record in map(StoredRecordSet, dynamic):
-            own = (each.spec for each in keys if each.spec.zone_ref.resolve_key(namespace) == record.zone_key)
-            if not any(each.allows(record.name, record.manifest["spec"]["type"]) for each in own):
-                found.add(record.key)
-    return found
-
-
-def _has_source(obj: Mapping[str, Any]) -> bool:
-    owner = find_owner(obj)
-    return owner is not None and owner.is_source
+        for record in dynamic:
+            own = (key.spec for key in keys if key.spec.zone_ref.resolve_key(namespace) == record.zone_key)
+            if not any(spec.allows(record.name, record.manifest["spec"]["type"]) for spec in own):
+                revoked.add(record.key)
+    if not revoked:
+        return records
+    return [replace(each, owner=None, has_revoked_key=True) if each.key in revoked else each for each in records]
 
 
 async def list_records(
@@ -507,9 +507,7 @@ async def list_records(
         Record(each, domains[ObjectKey(*zone_ref_key(each))], find_owner(each, sources), ObjectKey.parse(each) in live)
         for each in members
     ]
-    if revoked := await _find_without_key(client, members):
-        records = [replace(each, owner=None) if each.key in revoked else each for each in records]
-    return sorted(records, key=lambda each: (name_order(each.fqdn), each.type))
+    return sorted(await forget_revoked_keys(client, records), key=lambda each: (name_order(each.fqdn), each.type))
 
 
 def group_by_zone(records: Iterable[Record]) -> defaultdict[ObjectKey, list[Record]]:

@@ -283,7 +283,7 @@ def _require_adoption_key(provider: ProviderRef) -> str:
         return key
     raise CommandError(
         f"the provider {provider.name} does not adopt zones by ID",
-        "choose a ZoneClass of Route 53 or Cloudflare",
+        "choose the shared settings of a Route 53 or Cloudflare account",
         cli_fix="set --zone-class to one of Route 53 or Cloudflare",
     )
 

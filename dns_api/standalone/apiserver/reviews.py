@@ -21,7 +21,7 @@ from dns_api.standalone.apiserver.roles import (
 from dns_api.standalone.resource import JsonObject
 from dns_api.standalone.store.record import Key
 from dns_api.standalone.store.store import Store
-from dns_api.standalone.tokens import NAMESPACES_EXTRA, ROLES_EXTRA, SHARED_ZONES_EXTRA, Binding
+from dns_api.standalone.tokens import NAMESPACES_EXTRA, ROLES_EXTRA, SHARED_ZONES_EXTRA, ZONES_EXTRA, Binding
 from lib.kube.objects import ObjectKey
 
 
@@ -40,6 +40,7 @@ def review_access(api: ApiContext, user: UserInfo, review: JsonObject) -> JsonOb
     extra = {
         NAMESPACES_EXTRA: [each.namespace for each in bindings],
         ROLES_EXTRA: [each.role.value for each in bindings],
+        ZONES_EXTRA: [str(each.zone or "*") for each in bindings],
         SHARED_ZONES_EXTRA: shared,
     }
     return {"userInfo": user.info | {"extra": {name: values for name, values in extra.items() if values}}}

@@ -27,6 +27,7 @@ from controllers.api.group import (
 )
 from controllers.api.pause import LEASE_NAME
 from controllers.api.reverse import PTR_ANNOTATION
+from controllers.api.update_key import DYNAMIC_METADATA
 from dns_api.standalone.apiserver.request import RequestTarget, UserInfo
 from dns_api.standalone.resource import JsonObject, Resource
 from dns_api.standalone.status import ApiError
@@ -298,6 +299,8 @@ def _find_restricted_entries(binding: Binding, resource: Resource, new: JsonObje
     for section in sections:
         before, after = _at(old, "metadata", section) or {}, _at(new, "metadata", section) or {}
         for name in _changed_keys(before, after):
+            if name in DYNAMIC_METADATA and name not in after:
+                continue  # Whoever can edit the record could also delete it, and create it again by hand.
             is_controller = name == MANAGED_BY_LABEL and after.get(name, "").startswith("dns-api-")
             if is_controller or (_OWN_METADATA.match(name) and name not in allowed):
                 yield f"metadata.{section}[{name}]"

@@ -32,7 +32,7 @@ def test_tenant_is_warned_about_a_type_that_the_zone_does_not_grant(
     assert not is_warned(cli, "acme", "--acme")
 
 
-def test_record_is_ordinary_while_no_key_covers_it(cli: Cli, served_zone: str) -> None:
+def test_record_is_ordinary_while_no_key_covers_it(cli: Cli, served_zone: str, tmp_path: Path) -> None:
     written = record_set("home", labels={DYNAMIC_LABEL: "true"})
     cli.ok("key", "create", "router", "--zone=zone", f"--name=Home.{served_zone}.")
     cli.ok("key", "create", "other", "--zone=zone", "--name=nas")
@@ -41,9 +41,16 @@ def test_record_is_ordinary_while_no_key_covers_it(cli: Cli, served_zone: str) -
     assert "send a dynamic update" in cli.run(*edit, "192.0.2.7").stderr
     cli.ok("key", "delete", "router")
     assert "UpdateKey" not in cli.ok("record", "list")
-    cli.ok(*edit, "192.0.2.7")
     cli.ok("key", "create", "router", "--zone=zone", "--name=home")
-    assert "send a dynamic update" in cli.run(*edit, "192.0.2.8").stderr
+    assert "send a dynamic update" in cli.run(*edit, "192.0.2.7").stderr
+    cli.ok("key", "delete", "router")
+
+    (kubeconfig := tmp_path / "editor").write_text(
+        cli.ok("token", "create", "editor", "--role=edit", f"--zone={served_zone}")
+    )
+    Cli({**cli.environment, "KUBECONFIG": str(kubeconfig)}).ok(*edit, "192.0.2.7")
+    assert DYNAMIC_LABEL not in cli.ok("get", "recordset", "home", "-o", "json")
+    assert "token:editor" in cli.ok("zone", "history", "zone")
 
 
 def test_tsig_key_of_a_secondary_can_be_removed(cli: Cli, domain: str, tmp_path: Path) -> None:

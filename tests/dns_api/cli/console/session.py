@@ -9,6 +9,12 @@ from dataclasses import dataclass
 
 import aiohttp
 
+JARGON = re.compile(
+    r"(?i:zoneclass)|\bspec\.\w|\bphase\b|WaitingForDS|RollingOver|\bDisabling\b|\bSecure\b|\bSIG(HUP|TERM|USR)|RE2|"
+    r"\.\*|\[a-z|\^\(|regex|is forbidden|cannot \w+ resource|\w=(ADDRESS|NAME|SELECTOR)"
+)
+"""What no everyday page may say."""
+
 
 @dataclass
 class Session:

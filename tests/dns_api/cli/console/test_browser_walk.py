@@ -15,6 +15,7 @@ from dns_api.cli.console.command import VIEWS
 from tests.dns_api.cli.command import Cli
 from tests.dns_api.cli.console.browser import SCREENS, User, browser, for_each_role, page
 from tests.dns_api.cli.console.screenshots import PAGES, create_examples, send_queries
+from tests.dns_api.cli.console.session import JARGON
 from tests.product.product import Up
 from tests.product.run import SharedProducts
 
@@ -22,10 +23,6 @@ __all__ = ["browser", "page"]
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_process, pytest.mark.asyncio(loop_scope="module")]
 
-JARGON: Final = re.compile(
-    r"(?i:zoneclass)|\bspec\.\w|\bphase\b|WaitingForDS|RollingOver|\bDisabling\b|\bSecure\b|\bSIG(HUP|TERM|USR)|RE2|"
-    r"\.\*|\[a-z|\^\(|is forbidden|cannot \w+ resource|\w=(ADDRESS|NAME|SELECTOR)"
-)
 TEXT: Final = """() => {
     for (const each of document.querySelectorAll("details")) each.open = true;
     const hints = [...document.querySelectorAll("[placeholder], [title], option")];
@@ -66,7 +63,7 @@ def shape_of(url: str) -> tuple[str, ...]:
     return re.sub("/zones/[^/]+/[^/]+", "/zone", URL(url).path), *sorted(each[:6] for each in URL(url).query)
 
 
-def test_the_pictures_show_every_page_that_needs_no_special_state() -> None:
+async def test_the_pictures_show_every_page_that_needs_no_special_state() -> None:
     shown = {re.sub("zones/default/[^/]+", "ZONE", each.partition("?")[0]) for each in PAGES}
     routes = {re.sub("zones/{.*}", "ZONE", each[1:]) for each in VIEWS}
     others = "approve backup convert export orphans release retransfer rollback selection undelete undo"
