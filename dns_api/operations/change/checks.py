@@ -440,7 +440,7 @@ async def rejected_records(evidence: Evidence) -> AsyncIterator[Concern]:
     If the change writes such a RecordSet, the change is rejected. Any other such RecordSet gives only a warning.
     """
     if evidence.prediction.is_denied:
-        yield Concern("no permission to check grants and conflicts with other namespaces")
+        yield Concern("no permission to check grants and conflicts with other namespaces", is_about_review=True)
     written = {each.new.key for each in evidence.changes if each.new}
     for key, rejection in evidence.prediction.rejections.items():
         yield Concern(rejection, Severity.REJECTION if key in written else Severity.WARNING, key)

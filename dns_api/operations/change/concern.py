@@ -25,10 +25,12 @@ class Concern:
     """One warning or rejection from the review of a change.
 
     If the concern is that a controller would reject a RecordSet, `rejected` is the key of that RecordSet. Likewise,
-    `hidden` is the key of a RecordSet that will not be served.
+    `hidden` is the key of a RecordSet that will not be served. `is_about_review` marks a warning that says
+    nothing against the change, but only that the manager's answer could not be predicted.
     """
 
     text: str
     severity: Severity = Severity.WARNING
     rejected: ObjectKey | None = None
     hidden: ObjectKey | None = None
+    is_about_review: bool = False

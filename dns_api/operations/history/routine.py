@@ -21,7 +21,9 @@ _CRITICAL_TYPES: Final = (RecordType.NS, RecordType.DS, RecordType.MX)
 async def is_routine(client: Client, plan: Plan) -> bool:
     """Return whether a plan only adds or edits the records of one name, and can be applied unseen. Raises KubeError."""
     proposal = plan.proposal
-    if plan.concerns or proposal.skipped or not all(step.is_undoable for step in proposal.steps):
+    # No token may read other namespaces. If the manager then rejects the edit, the result says so.
+    has_warnings = any(not each.is_about_review for each in plan.concerns)
+    if has_warnings or proposal.skipped or not all(step.is_undoable for step in proposal.steps):
         return False
     if len({each.record.fqdn for each in proposal.changes}) > 1 or any(map(_is_drastic, proposal.changes)):
         return False
