@@ -157,7 +157,9 @@ def parse_sources(sources: Iterable[str], *, allow_empty: bool) -> Iterator[Docu
             continue
         path = Path(source)
         try:
-            files = sorted(each for each in path.iterdir() if each.suffix in SUFFIXES) if path.is_dir() else [path]
+            files = (
+                sorted(each for each in path.iterdir() if each.suffix.lower() in SUFFIXES) if path.is_dir() else [path]
+            )
         except OSError as error:
             yield _document_error(source, f"cannot be read: {error.strerror}")
             continue
@@ -177,7 +179,7 @@ def list_manifest_files(paths: Sequence[Path], exclude: Path | None = None) -> l
     def expand(path: Path, parents: tuple[Path, ...]) -> Iterator[Path]:
         try:
             if not path.is_dir():
-                if not parents or not path.exists() or (path.suffix in SUFFIXES and path.is_file()):
+                if not parents or not path.exists() or (path.suffix.lower() in SUFFIXES and path.is_file()):
                     yield path
             elif (real := path.resolve()) not in parents and not (parents and excluded in (real, parents[0])):
                 for child in sorted(path.iterdir()):

@@ -42,7 +42,9 @@ def expand_directories(filenames: list[str], *, recursive: bool) -> list[str]:
         nested = list_manifest_files([path]) if recursive and path.is_dir() else []
         expanded += [str(each) for each in nested] or [name]
         unread = (
-            each for each in path.glob("[!.]*/*") if each.suffix in SUFFIXES and str(each.parent) not in filenames
+            each
+            for each in path.glob("[!.]*/*")
+            if each.suffix.lower() in SUFFIXES and str(each.parent) not in filenames
         )
         if not recursive and (example := next(unread, None)):
             typer.echo(f"warning: subdirectories are not read, such as {example.parent}; add --recursive", err=True)

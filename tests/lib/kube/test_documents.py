@@ -51,3 +51,11 @@ def test_empty_sources_are_errors_unless_allowed(tmp_path: Path) -> None:
     (tmp_path / "a.yaml").touch()
     (tmp_path / "b.yaml").write_text("null\n")
     assert list(parse_sources([str(tmp_path)], allow_empty=True)) == []
+
+
+def test_suffix_of_a_manifest_can_have_capital_letters(tmp_path):
+    files = [tmp_path / name for name in ("A.YAML", "b.Yml", "c.JSON")]
+    for each in (*files, tmp_path / "notes.TXT"):
+        each.write_text('{"kind": "Zone"}')
+    assert list_manifest_files([tmp_path]) == files
+    assert len(list(parse_sources([str(tmp_path)], allow_empty=False))) == 3

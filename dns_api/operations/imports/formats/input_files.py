@@ -112,7 +112,7 @@ class InputFiles(ReadBudget):
     def find_syntax(self, path: Path) -> Syntax:
         """Recognize the syntax from the content. Raises ZoneFileError if the file cannot be read."""
         text = self.read_zone(path)
-        if path.suffix in YAML_SUFFIXES or _YAML_START.search(text):
+        if path.suffix.lower() in YAML_SUFFIXES or _YAML_START.search(text):
             return Syntax.YAML
         if _JSON_START.search(text):
             return Syntax.JSON

@@ -286,7 +286,7 @@ class _Reader:
         return path.name.endswith(".") and path.is_dir() and bool(self._files.list_directory(path, ".yaml"))
 
     def _is_configuration_file(self, path: Path) -> bool:
-        if path.suffix in YAML_SUFFIXES and path.is_file():
+        if path.suffix.lower() in YAML_SUFFIXES and path.is_file():
             with _ignore_errors():
                 # Parsing every zone here would delay the refusal of a directory that is too large.
                 may_be = any(word in self._files.read_text(path) for word in ("providers", "!include"))
