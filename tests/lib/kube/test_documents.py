@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from lib.kube.documents import Document, parse_sources, read_documents
+from lib.kube.documents import Document, list_manifest_files, parse_sources, read_documents
 
 HEAD = "apiVersion: v1\nkind: ConfigMap\n"
 VALID = HEAD + "metadata: {name: a}\n"
