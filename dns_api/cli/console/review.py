@@ -91,7 +91,9 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
     errors = {} if confirmed is None else _check_typed_name(request, dialog)
     is_held = not request.is_post or is_stale or bool(errors or plan.rejections)
     if is_held or (confirmed is None and await _must_ask(request, plan, dialog, notices)):
-        shown = {"plan": plan, "warnings": [*plan.warnings, *_warnings_in(notices)], "is_stale": is_stale}
+        limits = [each.text for each in plan.concerns if each.is_about_review]
+        warnings = [each for each in (*plan.warnings, *_warnings_in(notices)) if each not in limits]
+        shown = {"plan": plan, "warnings": warnings, "limits": limits, "is_stale": is_stale}
         shown |= {"errors": errors, "readable": with_readable_text}
         return Page("plan", 409 if is_stale else None, zone=dialog.zone, dialog=dialog, **shown)
 

@@ -44,6 +44,7 @@ let waiting = 0;
 addEventListener("change", ({ target }) => {
   if (!target.matches("[name=all], [name^='select:']")) return;
   const { checked } = target;
+  if (target.name === "all") for (const box of boxes()) box.checked = checked;
   waiting += 1;
   // Clicks count in their order, although "Select all" must first ask for the keys on the other pages.
   pending = pending.then(async () => {

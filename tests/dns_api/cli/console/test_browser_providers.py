@@ -64,7 +64,11 @@ async def site(
 
         def addresses() -> set[str]:
             if provider == "hosted":
-                return {line.split()[-1] for line in cli.ok("zone", "export", DOMAIN).splitlines() if " IN A " in line}
+                return {
+                    line.split()[-1]
+                    for line in cli.run("zone", "export", DOMAIN).stdout.splitlines()
+                    if " IN A " in line
+                }
             if provider == "cloudflare":
                 records = [each for zone in list(cloudflare.state.records.values()) for each in list(zone.values())]
                 return {each["content"] for each in records if each["type"] == "A"}
