@@ -46,7 +46,10 @@ def measure(records: int = LARGE, rounds: int = ROUNDS) -> Iterator[Measurement]
 def _manifest(number: int) -> dict[str, Any]:
     """Of ten records, eight are addresses, one is a CNAME to the record before it, and one is text."""
     manifest = record_set(0, number)
-    bodies = {8: {"cname": {"target": f"host-{number - 1}.{domain(0)}"}}, 9: {"txt": {"values": [f"text {number}"]}}}
+    bodies: dict[int, dict[str, Any]] = {
+        8: {"cname": {"target": f"host-{number - 1}.{domain(0)}"}},
+        9: {"txt": {"values": [f"text {number}"]}},
+    }
     if body := bodies.get(number % 10):
         del manifest["spec"]["a"]
         manifest["spec"] |= {"type": next(iter(body)).upper(), **body}

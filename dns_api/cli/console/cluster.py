@@ -229,29 +229,37 @@ class Cluster(Reader):
 
     async def records(self, *zones: StoredZone) -> list[Record]:
         """Return the records in DNS order. An unchanged one stays the same object, with all that it has cached."""
-        listed, subject = (
-            await self.list_record_sets([each.key for each in zones]),
-            [(each.key, each.domain) for each in zones],
-        )
+        listed = await self.list_record_sets([each.key for each in zones])
+        subject = [(each.key, each.domain) for each in zones]
         previous = self._records[1] if self._records[0] == subject else []
-        # A watch replaces the manifest of a RecordSet that changes. What manages a record can change without that.
-        present = set(map(id, listed))
-        records = [
-            each for each in previous if id(each.manifest) in present and not (each.owner or each.has_revoked_key)
-        ]
-        kept = {id(each.manifest) for each in records}
-        fresh = await list_records(
-            self.client, zones, self.namespace, [each for each in listed if id(each) not in kept]
-        )
+        kept = _select_unchanged(previous, listed)
+        others = [each for each in listed if id(each) not in kept]
         earlier = {each.key: each for each in previous if id(each.manifest) not in kept}
-        fresh = [earlier[each.key] if earlier.get(each.key) == each else each for each in fresh]
-        if len(fresh) * _SORT_FRACTION > len(records):
-            records = sorted([*records, *fresh], key=_dns_order) if records else fresh
-        else:
-            for each in fresh:
-                insort(records, each, key=_dns_order)
+        fresh = await list_records(self.client, zones, self.namespace, others)
+        records = _merge(
+            list(kept.values()), [earlier[each.key] if earlier.get(each.key) == each else each for each in fresh]
+        )
         self._records = subject, records
         return records
+
+
+def _select_unchanged(records: Sequence[Record], listed: Sequence[Manifest]) -> dict[int, Record]:
+    """Return the records that need not be read again, by the identity of their manifest.
+
+    A watch replaces the manifest of a RecordSet that changes. What manages a record can change without that.
+    """
+    present = set(map(id, listed))
+    same = (each for each in records if id(each.manifest) in present)
+    return {id(each.manifest): each for each in same if not (each.owner or each.has_revoked_key)}
+
+
+def _merge(records: list[Record], others: list[Record]) -> list[Record]:
+    """Merge two lists that are in DNS order."""
+    if len(others) * _SORT_FRACTION > len(records):
+        return sorted([*records, *others], key=_dns_order) if records else others
+    for each in others:
+        insort(records, each, key=_dns_order)
+    return records
 
 
 def _dns_order(record: Record) -> tuple[list[tuple[str, str]], str]:

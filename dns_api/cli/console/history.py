@@ -12,6 +12,7 @@ from dns_api.cli.console.pages import paginate, table_path
 from dns_api.cli.console.review import Dialog, review_change
 from dns_api.cli.console.rows import with_readable_text
 from dns_api.cli.console.server import Page, Redirect, Request
+from dns_api.cli.console.wording import person
 from dns_api.operations.history.entries import Entry, compare_change, select_entries
 from dns_api.operations.history.reading import read_visible_history
 from dns_api.operations.history.rollback import RollBack, propose_rollback
@@ -62,7 +63,7 @@ def _name_author(entry: Entry, *, knows_users: bool) -> tuple[str, str]:
     program = next((each.author for each in entry.steps if each.author), "")
     means = _MEANS.get(program, "with the command" if program.startswith("dns-api") else f"with {program}")
     if user := next((each.user for each in entry.steps if each.user), ""):
-        return user.removeprefix("token:").removeprefix("sso:"), means if program else ""
+        return person(user), means if program else ""
     if entry.is_manual and program.startswith("dns-api"):
         return "Owner" if knows_users else "A user of the cluster", means
     return entry.changed_by, ""

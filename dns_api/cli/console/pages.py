@@ -1,4 +1,4 @@
-"""Pages that only read."""
+"""The list of zones, the export of a zone, and the paging that all lists share."""
 
 from __future__ import annotations
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Final
 
@@ -16,6 +17,7 @@ from dns_api.operations.change.proposal import Proposal, WriteContext
 from dns_api.operations.change.result import Result, Status
 from dns_api.operations.change.review import Plan, review
 from dns_api.operations.history.routine import is_routine
+from dns_api.operations.input.values import InputError, parse_name
 from dns_api.operations.output.errors import CommandError, NotInEffectError, format_api_error
 from dns_api.operations.output.notices import Notice, listen
 from dns_api.operations.read.objects import StoredZone
@@ -91,11 +93,7 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
     errors = {} if confirmed is None else _check_typed_name(request, dialog)
     is_held = not request.is_post or is_stale or bool(errors or plan.rejections)
     if is_held or (confirmed is None and await _must_ask(request, plan, dialog, notices)):
-        limits = [each.text for each in plan.concerns if each.is_about_review]
-        warnings = [each for each in (*plan.warnings, *_warnings_in(notices)) if each not in limits]
-        shown = {"plan": plan, "warnings": warnings, "limits": limits, "is_stale": is_stale}
-        shown |= {"errors": errors, "readable": with_readable_text}
-        return Page("plan", 409 if is_stale else None, zone=dialog.zone, dialog=dialog, **shown)
+        return _show_plan(plan, dialog, notices, errors, is_stale=is_stale)
 
     wait_s = WAIT_S if dialog.wait_s is None else dialog.wait_s
     with listen(notices.append), track_progress(request) as on_progress:
@@ -105,10 +103,23 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
         raise result.error  # The form shows it, next to what the user has entered.
     if _is_under_way(result):
         result = replace(result, error=None)
+    return report(replace(result, notes=dialog.notes), _path_after(result, dialog), notices)
+
+
+def _show_plan(
+    plan: Plan, dialog: Dialog, notices: Sequence[Notice], errors: Mapping[str, str], *, is_stale: bool
+) -> Page:
+    limits = [each.text for each in plan.concerns if each.is_about_review]
+    warnings = [each for each in (*plan.warnings, *_warnings_in(notices)) if each not in limits]
+    shown = {"plan": plan, "warnings": warnings, "limits": limits, "is_stale": is_stale, "readable": with_readable_text}
+    return Page("plan", 409 if is_stale else None, zone=dialog.zone, dialog=dialog, errors=errors, **shown)
+
+
+def _path_after(result: Result, dialog: Dialog) -> str:
     path = dialog.leftovers_path if result.leftovers and dialog.leftovers_path else dialog.path
     if result.action and dialog.zone:  # The record table marks the rows that this action has written.
         path += f"{'&' if '?' in path else '?'}changed={result.action}"
-    return report(replace(result, notes=dialog.notes), path, notices)
+    return path
 
 
 async def _must_ask(request: Request, plan: Plan, dialog: Dialog, notices: Sequence[Notice]) -> bool:
@@ -118,8 +129,9 @@ async def _must_ask(request: Request, plan: Plan, dialog: Dialog, notices: Seque
 
 
 def _check_typed_name(request: Request, dialog: Dialog) -> dict[str, str]:
-    if not dialog.typed_name or request.field("typed-name").lower().removesuffix(".") == dialog.typed_name.lower():
-        return {}
+    with suppress(InputError):
+        if not dialog.typed_name or parse_name(request.field("typed-name")) == parse_name(dialog.typed_name):
+            return {}
     return {"typed-name": f"to confirm, type `{dialog.typed_name}`"}
 
 

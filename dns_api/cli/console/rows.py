@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -18,6 +19,9 @@ from dns_api.operations.read.store import ObjectStatus, Record
 from dns_api.operations.read.switches import describe_denied_checks
 from dns_api.operations.records.aliases import with_other_half
 from lib.zonemodel.records.txt import TEXT_TYPES
+
+_WORD: Final = re.compile("[A-Z]+[a-z]*")
+"""The table shows the status RecordSetConflict as three words."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -76,7 +80,7 @@ class Row:
         return health.record_status(self.least_healthy(health)) if self.stored else self.record.status
 
     def matches(self, query: Query, health: Health) -> bool:
-        return query.matches(self.record, (self.type, self.status(health), self.owner or "manual"))
+        return query.matches(self.record, (self.type, self.owner or "manual", *_WORD.findall(self.status(health))))
 
     @cached_property
     def position(self) -> tuple[list[tuple[str, str]], str]:

@@ -25,9 +25,13 @@ from lib.base.text import pluralize
 async def edit_selection(request: Request) -> Page | Redirect:
     zone, errors = await request.cluster.zone(request.path), dict[str, str]()
     in_table = replace(request, form={**read_view(request), **request.form})
-    with collect_errors(errors):
-        return await _review(request, zone, await _read_selected(in_table, zone))
-    return await show_table(in_table, zone, errors)
+    selected = await _read_selected(in_table, zone)
+    if any(each.is_editable for each in selected):
+        with collect_errors(errors):
+            return await _review(request, zone, selected)
+    if errors:
+        return await show_table(in_table, zone, errors)
+    return Redirect(table_path(request, zone), "Select at least one record that you can edit.")
 
 
 async def _read_selected(request: Request, zone: StoredZone) -> list[Row]:
@@ -45,8 +49,6 @@ async def _read_selected(request: Request, zone: StoredZone) -> list[Row]:
 
 async def _review(request: Request, zone: StoredZone, selected: list[Row]) -> Page | Redirect:
     path, editable = table_path(request, zone), [each for each in selected if each.is_editable]
-    if not editable:
-        return Redirect(path, "Select at least one record that you can edit.")
     zone_class, records = await read_zone_class(request.cluster.client, zone), await request.cluster.records(zone)
     glue, ttl_s = glue_of(zone_class, zone.domain), default_ttl_s(zone_class)
     editor = ZoneEditor(zone, records, zone.meta.namespace, glue=glue, force=True, default_ttl_s=ttl_s)

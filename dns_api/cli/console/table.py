@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 from urllib.parse import urlencode
 
@@ -12,11 +12,13 @@ from dns_api.cli.console.cluster import find_problems
 from dns_api.cli.console.pages import VIEW_FIELDS, by_urgency, paginate
 from dns_api.cli.console.rows import Row, build_apex_rows, select_rows, sort_rows
 from dns_api.cli.console.server import Page, Request
+from dns_api.operations.diagnose.health import Health
 from dns_api.operations.input.values import ALIAS
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.published import is_secondary_or_catalog
 from dns_api.operations.read.registrar import build_delegation
 from dns_api.operations.read.search import Query
+from dns_api.operations.read.store import Record
 from lib.zonemodel.name import Fqdn, relative_to
 
 _MAX_PINNED: Final = 3
@@ -44,26 +46,31 @@ async def show_table(request: Request, zone: StoredZone, errors: Mapping[str, st
     rows = cluster.rows.build(found) + build_apex_rows(apex)
     matches = select_rows(rows, Query(request.field("q")), request.field("type"), health)
     page = paginate(request, sort_rows(matches, request.field("sort"), health))
-
-    # A record that was just saved is shown even if it belongs on another page, or does not match the search.
-    action = request.field("changed")
-    changed = [each for each in rows if each.action == action] if action else []
-    elsewhere = [each for each in changed if each not in page["rows"]] if len(changed) <= _MAX_PINNED else []
-
     view = {name: request.field(name) for name in VIEW_FIELDS if request.field(name)}
-    faulty = set(map(str, health.faults.get(zone.key, ())))
-    suspects = (row for row in rows if row.needs_attention or row.key in faulty or row.type == ALIAS)
-    problems = find_problems(zone, [each for row in suspects for each in row.stored], health)
+    problems = find_problems(zone, _find_suspects(zone, rows, health), health)
     problems += await cluster.hostname_problems(problems, zone.domain)
     shown: dict[str, Any] = {
         # All records of a secondary or catalog zone are of the kind that other zones have only a few of.
         "count": len(rows) - (0 if is_secondary_or_catalog(zone) else len(apex)),
         "selectable": sum(each.is_editable for each in matches),
         "types": sorted({each.type for each in rows}),
-        "rows": [*elsewhere, *page["rows"]],
+        "rows": [*_find_pinned(rows, page["rows"], request.field("changed")), *page["rows"]],
         "view": view,
         "view_text": urlencode(view),
         "delegation": build_delegation(zone, apex, at_servers),
         "problems": by_urgency(problems),
     }
     return Page("records", zone=zone, page=page, health=health, errors=errors, **shown)
+
+
+def _find_pinned(rows: Sequence[Row], shown: Sequence[Row], action: str) -> list[Row]:
+    """A record that was just saved is shown even if it belongs on another page, or does not match the search."""
+    changed = [each for each in rows if each.action == action] if action else []
+    return [each for each in changed if each not in shown] if len(changed) <= _MAX_PINNED else []
+
+
+def _find_suspects(zone: StoredZone, rows: Sequence[Row], health: Health) -> list[Record]:
+    """Return the records that may have a problem. The key of an alias names only one of its halves."""
+    faulty = set(map(str, health.faults.get(zone.key, ())))
+    suspects = (row for row in rows if row.needs_attention or row.key in faulty or row.type == ALIAS)
+    return [each for row in suspects for each in row.stored]
