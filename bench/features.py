@@ -18,6 +18,7 @@ from typing import Final
 
 import dns.message
 import dns.query
+import dns.tsig
 import dns.zone
 
 from bench import workload
@@ -25,7 +26,7 @@ from bench.feature_inputs import NETWORK, SHARED_ADDRESS, ingresses, zone_file
 from bench.feature_site import TIMEOUT_S, Cost, Site, open_site
 from bench.installation import UNREACHABLE
 from bench.report import Measurement
-from bench.rfc2136 import create_key, send_updates
+from bench.rfc2136 import Primary, send_updates
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from lib.kube.client import Client
 from lib.kube.objects import ResourceRef
@@ -113,14 +114,19 @@ def _is_served(site: Site, name: str) -> bool:
     return bool(dns.query.udp(query, "127.0.0.1", TIMEOUT_S, site.up.dns_port).answer)
 
 
+def _create_keys(site: Site) -> None:
+    site.path("tsig").write_text(site.run(f"key create tsig --zone={DOMAIN}"))
+    site.path("powerdns").write_text(site.run(f"key create rest --zone={DOMAIN} -o powerdns"))
+
+
 def _update_dynamically(site: Site) -> None:
-    primary = create_key(site.up, "served", DOMAIN)
+    primary = Primary(site.up.dns_port, DOMAIN, dns.tsig.Key(*re.findall('"(.*)"', site.path("tsig").read_text())))
     for number in range(10):
         send_updates(primary, [f"dynamic-{number}"])
 
 
 def _use_powerdns_api(site: Site, method: str) -> None:
-    keys = site.run(f"key create {method.lower()} --zone {DOMAIN} -o powerdns")
+    keys = site.path("powerdns").read_text()
     url = f"{site.http_url}/api/v1/servers/localhost/zones/{DOMAIN}."
     rrset = {"name": f"rest.{DOMAIN}.", "type": "TXT", "changetype": "REPLACE", "ttl": 60}
     body = json.dumps({"rrsets": [rrset | {"records": [{"content": '"text"'}]}]}).encode()
@@ -175,6 +181,7 @@ FEATURES: Final = (
     _command("restore backup.json", is_bulk=True),
     Feature("API: list everything", _list_all, is_bulk=True),
     Feature("API: create, edit and delete a RecordSet", _create_edit_delete),
+    Feature("`key create`, twice", _create_keys, is_required=True),
     Feature("API: ten dynamic updates", _update_dynamically),
     Feature("API: a change through the PowerDNS API", lambda site: _use_powerdns_api(site, "PATCH")),
     Feature("API: the zone through the PowerDNS API", lambda site: _use_powerdns_api(site, "GET"), is_bulk=True),
@@ -200,7 +207,9 @@ FEATURES: Final = (
     _command(f"dnssec status {DOMAIN}"),
     _command(f"zone create {NETWORK} --zone-class=bench --timeout=15m", is_bulk=True),
     _command(f"record add with-ptr.{DOMAIN} A 10.0.255.7 {_WAIT}"),
-    _command(f"zone create {DOMAIN} --name=inside --server-group=inside --name-server=ns.inside.test --no-wait"),
+    _command(
+        f"zone create {DOMAIN} --name=inside --server-group=inside --name-server=ns.inside.test --no-wait", is_bulk=True
+    ),
     _command(f"zone include inside {DOMAIN} --yes --no-wait", is_bulk=True),
     _command(f"zone delete default/{DOMAIN} --with-records --force {_WAIT}", is_bulk=True),
 )

@@ -1,6 +1,8 @@
 """Releasing a RecordSet: deleting it while its records stay at the provider. That is the reverse of an adoption.
 
 The RecordSet's annotation KEEP_RECORDS asks for it, and `declared.kept` passes the request on to the provider.
+A command first sets the annotation to `trial_value`, to learn whether the manager would keep the records. A deletion
+ignores that value, so a command that is killed while it waits for the answer does not change what a later deletion does.
 """
 
 from __future__ import annotations
@@ -14,6 +16,10 @@ from pydantic import Field, ValidationError
 from lib.base.model import Model
 
 ADOPTION_OUTCOME: Final = "adoptionOutcome"
+
+
+def trial_value(uid: str) -> str:
+    return f"trial:{uid}"
 
 
 class AdoptionOutcome(Model):

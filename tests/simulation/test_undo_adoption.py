@@ -10,6 +10,8 @@ from unittest.mock import patch
 import pytest
 
 from controllers.api.group import KEEP_RECORDS, RECORD_SETS, ZONES
+from dns_api.operations.history.release import ReleaseRecords
+from dns_api.operations.output.errors import CommandError
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.simulator.cluster import Features, run_cluster
 from tests.simulator.site import PLATFORM, SHOP, Change, Site, View, create_namespaces
@@ -160,6 +162,25 @@ def test_records_that_an_adopting_import_created_or_changed_do_not_stay(zone):
     assert len(zone.records()["mail"]) == 2
     zone.run("zone", "undo", DOMAIN, "--yes")
     assert (zone.records("new"), zone.managed()) == (before, set())
+
+
+@pytest.mark.parametrize("zone", ["route53", "cloudflare"], indirect=True)
+def test_interrupted_release_does_not_turn_a_later_deletion_into_a_release(zone):
+    zone.import_in_place()
+    before, acknowledge = zone.records(), ReleaseRecords._wait_for_acknowledgement
+
+    async def interrupt(*arguments):
+        await acknowledge(*arguments)
+        raise CommandError("interrupted")
+
+    with patch.object(ReleaseRecords, "_wait_for_acknowledgement", interrupt):
+        zone.view.cluster.cli.fails("zone", "undo", DOMAIN, "--yes", "-n", PLATFORM)
+    (www,) = (each for each in zone.view.cluster.list(RECORD_SETS) if each["spec"]["name"] == "www")
+    assert KEEP_RECORDS in www["metadata"]["annotations"]
+    zone.view.cluster.delete(www)
+    after = zone.records()
+    assert not after.pop("www")
+    assert (after, zone.managed()) == ({name: before[name] for name in ("mail", "api")}, {"mail", "api"})
 
 
 def test_tenant_without_the_right_to_adopt_cannot_leave_records_behind():

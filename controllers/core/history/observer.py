@@ -13,7 +13,7 @@ from typing import Final
 
 from cachetools import FIFOCache
 
-from controllers.api.action import DELETION, NOTES, notes_in, read_stamp
+from controllers.api.action import DELETION, NOTES, Stamp, notes_in, read_stamp
 from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.derived import Derivation, find_derivation
 from controllers.api.endpoint_group import OWNER_NAME_LABEL, source_endpoint
@@ -77,6 +77,15 @@ class _Published:
         return None if is_suspended else is_proxied(None, decision)
 
 
+@dataclass(frozen=True, slots=True)
+class _Write:
+    """The write behind a change. `is_requested` is false if the RecordSet's metadata describes another write."""
+
+    author: str
+    is_requested: bool
+    action: str | None
+
+
 class Observer:
     """Set `trusts_users` only if the API server writes CHANGED_BY_ANNOTATION. In a cluster, any tenant can."""
 
@@ -134,27 +143,16 @@ class Observer:
         source = _find_source(meta, derivation)
         is_disabled = new is None and _is_disabled(claim)
         if new is None:
-            author = self._find_remover(claim, meta, source, is_disabled=is_disabled)
-            is_requested = is_disabled or meta.deleting
+            write = self._trace_removal(claim, meta, source, is_disabled=is_disabled)
         else:
-            # After a restore, the ZoneUnit has the generations of the backup.
-            is_requested = meta.generation == generation or (
-                claim is not None and meta is claim.meta and _content(claim) == new
-            )
-            author = _find_editor(meta, old or {}, new) if derivation is None else source or ""
-            if self.trusts_users and not is_requested:
-                author = ""  # The metadata describes another edit, which may be another user's.
-        write = DELETION if new is None and not is_disabled else str(meta.generation)
-        stamp = read_stamp(meta.annotations)
-        action = stamp.action if stamp and stamp.write == write and (is_requested or claim is None) else None
-        if stamp and action and new is not None and not source:
-            author = stamp.client
+            write = self._trace_edit(claim, meta, generation, old or {}, new, derivation)
+        author = write.author
         is_incidental = not source and author != _EVICTION and _is_switch_of_fallback(claim, old, new)
         change = RecordChange(
             namespace=key.namespace,
             record_set=key.name,
             author=self._check_author(author),
-            user=self._find_user(meta) if is_requested else None,
+            user=self._find_user(meta) if write.is_requested else None,
             source=source and source[:MAX_AUTHOR_CHARS],
             tenant=item.tenant_namespace if item else None,
             old=old,
@@ -167,7 +165,7 @@ class Observer:
             before=_declare(meta, has_labels=is_local) if not (source or new or is_disabled) and meta.uid else None,
             after=_declare(meta) if not (source or old) else None,
         )
-        return Observation(change, self._written_at.pop(key, system.monotonic()), action)
+        return Observation(change, self._written_at.pop(key, system.monotonic()), write.action)
 
     def describe_unpublished(self, change: Change[RecordSet], *, is_published: bool) -> Observation | None:
         """Describe a write of a RecordSet by what DNS will not show of it, or return None if DNS shows all of it."""
@@ -188,13 +186,7 @@ class Observer:
 
         before = _declare(old.meta, has_labels=new is None, hidden=old if has_content else None) if old else None
         after = _declare(new.meta, hidden=new if has_content and is_hidden else None) if new else None
-        write = DELETION if new is None else str(new.meta.generation) if is_edited else NOTES
-        stamp = read_stamp(latest.meta.annotations)
-        is_stale = write == NOTES and old is not None and stamp == read_stamp(old.meta.annotations)
-        if stamp is None or stamp.write != write or is_stale:
-            stamp, author = None, _find_editor(new.meta, {}, new.spec.dump()) if new and is_edited else ""
-        else:
-            author = latest.meta.annotations.get(DELETED_BY_ANNOTATION, "") if new is None else stamp.client
+        author, action = _trace_unpublished(old, new, latest, is_edited=is_edited)
         described = RecordChange(
             namespace=claim.meta.namespace,
             record_set=claim.meta.name,
@@ -205,14 +197,43 @@ class Observer:
             before=before,
             after=after,
         )
-        return Observation(described, system.monotonic(), stamp.action if stamp else None)
+        return Observation(described, system.monotonic(), action)
 
-    def _find_remover(self, claim: RecordSet | None, meta: ObjectMeta, source: str | None, *, is_disabled: bool) -> str:
+    def _trace_removal(
+        self, claim: RecordSet | None, meta: ObjectMeta, source: str | None, *, is_disabled: bool
+    ) -> _Write:
         if claim is not None and self._is_evicted(claim):
-            return _EVICTION
-        if is_disabled:
-            return _find_editor(meta, {}, {"disabled": True})
-        return meta.annotations.get(DELETED_BY_ANNOTATION, source or "")
+            author = _EVICTION
+        elif is_disabled:
+            author = _find_editor(meta, {}, {"disabled": True})
+        else:
+            author = meta.annotations.get(DELETED_BY_ANNOTATION, source or "")
+        is_requested = is_disabled or meta.deleting
+        stamp = _find_stamp(meta, str(meta.generation) if is_disabled else DELETION)
+        return _Write(author, is_requested, stamp.action if stamp and (is_requested or claim is None) else None)
+
+    def _trace_edit(
+        self,
+        claim: RecordSet | None,
+        meta: ObjectMeta,
+        generation: int,
+        old: Content,
+        new: Content,
+        derivation: Derivation | None,
+    ) -> _Write:
+        # After a restore, the ZoneUnit has the generations of the backup.
+        is_requested = meta.generation == generation or (
+            claim is not None and meta is claim.meta and _content(claim) == new
+        )
+        source = _find_source(meta, derivation)
+        stamp = _find_stamp(meta, str(meta.generation)) if is_requested or claim is None else None
+        if stamp and stamp.action and not source:
+            author = stamp.client
+        elif self.trusts_users and not is_requested:
+            author = ""  # The metadata describes another edit, which may be another user's.
+        else:
+            author = _find_editor(meta, old, new) if derivation is None else source or ""
+        return _Write(author, is_requested, stamp.action if stamp else None)
 
     def _find_metadata(
         self, key: ObjectKey, claim: RecordSet | None, generation: int, *, is_removal: bool
@@ -242,6 +263,27 @@ class Observer:
     def _is_evicted(self, claim: RecordSet) -> bool:
         zone = self._informers.zones.get(zone_key_of(claim))
         return zone is not None and is_claim_evicted(claim, zone, self._informers.directory.included_zone(zone))
+
+
+def _find_stamp(meta: ObjectMeta, write: str) -> Stamp | None:
+    """Return the stamp of an action, unless it was left by another write than `write`."""
+    stamp = read_stamp(meta.annotations)
+    return stamp if stamp and stamp.write == write else None
+
+
+def _trace_unpublished(
+    old: RecordSet | None, new: RecordSet | None, latest: RecordSet, *, is_edited: bool
+) -> tuple[str, str | None]:
+    """Return the author and the action of a write that only the RecordSet shows. `new` is None after a deletion."""
+    if new is None:
+        stamp = _find_stamp(latest.meta, DELETION)
+        return (latest.meta.annotations.get(DELETED_BY_ANNOTATION, ""), stamp.action) if stamp else ("", None)
+    if is_edited:
+        stamp = _find_stamp(latest.meta, str(new.meta.generation))
+        return (stamp.client, stamp.action) if stamp else (_find_editor(new.meta, {}, new.spec.dump()), None)
+    stamp = _find_stamp(latest.meta, NOTES)
+    is_fresh = old is None or stamp != read_stamp(old.meta.annotations)
+    return (stamp.client, stamp.action) if stamp and is_fresh else ("", None)
 
 
 def _notes(claim: RecordSet) -> dict[str, str]:

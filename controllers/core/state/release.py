@@ -4,13 +4,17 @@ from __future__ import annotations
 
 from controllers.api.group import KEEP_RECORDS
 from controllers.api.record_set import RecordSet
+from controllers.api.release import trial_value
 from controllers.api.traits import traits_of
 from controllers.api.zone_unit import UnitRecordSet, with_declared
 from controllers.core.state.inputs import zone_key_of
 
 
 def asks_to_keep_records(claim: RecordSet) -> bool:
-    return claim.meta.annotations.get(KEEP_RECORDS) == claim.meta.uid
+    value = claim.meta.annotations.get(KEEP_RECORDS)
+    if value is None:
+        return False
+    return value == claim.meta.uid or (value == trial_value(claim.meta.uid) and not claim.deleting)
 
 
 def with_release_request(item: UnitRecordSet, claim: RecordSet, provider: str) -> UnitRecordSet:

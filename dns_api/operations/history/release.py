@@ -14,7 +14,7 @@ from functools import partial
 from typing import Final
 
 from controllers.api.group import KEEP_RECORDS, RECORD_SETS
-from controllers.api.release import AdoptionOutcome, read_adoption_outcome
+from controllers.api.release import AdoptionOutcome, read_adoption_outcome, trial_value
 from controllers.api.traits import traits_of
 from controllers.api.zone_history import Content
 from controllers.api.zone_unit import ZoneUnitSpec
@@ -137,7 +137,7 @@ class ReleaseRecords(Step):
 
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         for record in {each.key.namespace: each for each in self.unchanged}.values():
-            await _ask_to_keep(client, record, dry_run=True)
+            await _ask_to_keep(client, record, is_trial=True, dry_run=True)
             await client.delete(RECORD_SETS, **record.key._asdict(), dry_run=True)
         return ()
 
@@ -153,7 +153,9 @@ class ReleaseRecords(Step):
         ):
             raise CommandError(f"nothing was released, because {unserved[0]}", "try again when that is solved")
         released, on_progress = [*self.unchanged, *restored], context.on_progress
-        marked = await write_all(partial(_ask_to_keep, client), released, "record sets marked", on_progress)
+        marked = await write_all(
+            partial(_ask_to_keep, client, is_trial=True), released, "record sets marked", on_progress
+        )
         await self._wait_for_acknowledgement(client, {each.key for each in marked})
         await write_all(partial(self._delete, client), marked, "record sets released", on_progress)
         manifests = [each.manifest for each in marked]
@@ -177,13 +179,15 @@ class ReleaseRecords(Step):
 
     async def _delete(self, client: Client, record: Record) -> None:
         with suppress(NotFound):
+            record = await _ask_to_keep(client, record, is_trial=False)
             with suppress(Conflict, Forbidden):  # The annotations only serve the history.
                 await announce_deletion(client, record, self.manager)
             await client.delete(RECORD_SETS, **record.key._asdict(), uid=record.meta.uid)
 
 
-async def _ask_to_keep(client: Client, record: Record, *, dry_run: bool = False) -> Record:
-    patch = {"metadata": {"uid": record.meta.uid, "annotations": {KEEP_RECORDS: record.meta.uid}}}
+async def _ask_to_keep(client: Client, record: Record, *, is_trial: bool, dry_run: bool = False) -> Record:
+    uid = record.meta.uid
+    patch = {"metadata": {"uid": uid, "annotations": {KEEP_RECORDS: trial_value(uid) if is_trial else uid}}}
     return replace(
         record, manifest=await client.patch_merge(RECORD_SETS, patch, **record.key._asdict(), dry_run=dry_run)
     )
