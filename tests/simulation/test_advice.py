@@ -58,6 +58,11 @@ def add_primary(site: TwoViews) -> None:
     site.cluster.primary.add_zone("copy.test", text)
 
 
+def offer_ds(site: TwoViews) -> None:
+    """Until its DS record is offered, a zone can drop its keys without asking the parent."""
+    site.cluster.world.sleep(4000)
+
+
 def lose_keys(site: TwoViews) -> None:
     status = site.cluster.cli.object("zone", "lan", "-n", PLATFORM)["status"]
     namespace, name = status["provider"]["data"]["dnssec"]["secret"].split("/")
@@ -251,13 +256,14 @@ ADVICE: Final = (
         "confirm-no-ds while signing",
         "dnssec confirm-no-ds lan -n platform",
         "dnssec disable",
+        [f"-{LAN} is signed"],
         given=SIGNED,
     ),
     Advice(
         "unsigning without a reachable parent",
         f"dnssec status {LAN}",
         "confirm-no-ds",
-        given=[*SIGNED, f"dnssec disable {LAN}"],
+        given=[*SIGNED, offer_ds, f"dnssec disable {LAN}"],
     ),
     Advice(
         "reset without lost keys",
@@ -271,14 +277,14 @@ ADVICE: Final = (
         "lost keys",
         f"dnssec status {LAN}",
         "dnssec reset",
-        given=[*SIGNED, lose_keys],
+        given=[*SIGNED, offer_ds, lose_keys],
         check=(f"dnssec status {LAN}", "confirm-no-ds"),
     ),
     Advice(
         "lost keys after the reset",
         f"dnssec status {LAN}",
         "confirm-no-ds",
-        given=[*SIGNED, lose_keys, TwoViews.settle, f"dnssec reset {LAN}"],
+        given=[*SIGNED, offer_ds, lose_keys, TwoViews.settle, f"dnssec reset {LAN}"],
     ),
     Advice(
         "record in a secondary zone",

@@ -38,7 +38,7 @@ class Form:
 
 EDIT_FORMS: Final = [
     Form("settings", {"notify": ("192.0.2.7", "192.0.2.8"), "soa-ttl": ("120", "180")}),
-    Form("sources", {"excludeNetworks": ("private", "none"), "defaults": ("ttl=60", "ttl=90")}),
+    Form("sources", {"excludeNetworks": ("private", "none"), "ttl": ("60", "90")}),
     Form("sources", {"includeHostnames": ("a.*", "b.*"), "excludeHostnames": ("c.*", "d.*")}),
     Form("sources", {"reverse-from": ("none", DOMAIN), "select": ("all", "kind=Ingress")}, REVERSE),
     Form("delegation", {"delegation-ttl": ("60", "90"), "reachable-from": ("internet", "private-network")}, CHILD),
@@ -49,16 +49,17 @@ EDIT_FORMS: Final = [
 ]
 OTHER_FORMS: Final = {
     "create_zone": 1,
-    "dnssec": 3,
     "doctor": 1,
     "evictions": 2,
     "import": 1,
+    "key_export": 1,
     "key_revocation": 1,
     "keys": 1,
     "layout": 1,
     "login": 1,
     "move": 2,
     "plan": 1,
+    "primaries": 1,
     "records": 4,
     "search": 1,
     "servers": 1,

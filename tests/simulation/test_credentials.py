@@ -126,7 +126,7 @@ def test_credentials_are_revoked_with_the_zone(issued: Cluster, in_console: bool
     if in_console:
         plan = page(issued, f"{ZONE}/delete")
         assert f'name="revoke" >Also revoke {KEY}, {TOKEN}<' in plan
-        result = confirm(issued, f"{ZONE}/delete", plan, {"revoke": "on"})
+        result = confirm(issued, f"{ZONE}/delete", plan, {"revoke": "on", "typed-name": DOMAIN})
     else:
         run(issued, f"zone delete {DOMAIN} --revoke --dry-run")
         assert tokens(issued) == ["alice", "bob"]
@@ -138,7 +138,7 @@ def test_credentials_are_revoked_with_the_zone(issued: Cluster, in_console: bool
 
 
 def test_console_lists_and_revokes_the_credentials_of_a_deleted_zone(issued: Cluster) -> None:
-    assert f"Kept {KEY}" in confirm(issued, f"{ZONE}/delete", page(issued, f"{ZONE}/delete"), {})
+    assert f"Kept {KEY}" in confirm(issued, f"{ZONE}/delete", page(issued, f"{ZONE}/delete"), {"typed-name": DOMAIN})
     assert "Zone deleted" in page(issued, "/keys")
     assert page(issued, "/tokens").count("Zone deleted") == 1
     plan = page(issued, "/zones/new", {"zone": DOMAIN, "provider": "hosted", "servers": "ns.example.net"})

@@ -111,6 +111,11 @@ def settle(site: Site) -> None:
     site.cluster.world.sleep(10)
 
 
+def offer_ds(site: Site) -> None:
+    """Until its DS record is offered, a zone can drop its keys without asking the parent."""
+    site.cluster.world.sleep(4000)
+
+
 def lose_keys(site: Site) -> None:
     namespace, name = json.loads(site.run("dnssec status {z} -o json").stdout)[0]["secret"].split("/")
     site.cluster.delete({"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": namespace, "name": name}})
@@ -342,8 +347,15 @@ ROWS: Final = (
         has_zone=False,
         second_page="rejected",
     ),
-    Row("delete zone", "zone delete {z} --yes", "/delete", answers=GONE, second="rejected"),
-    Row("release", "zone delete {z} --keep-records --yes", "/release", answers=GONE, second="rejected"),
+    Row("delete zone", "zone delete {z} --yes", "/delete", {"typed-name": "{z}"}, answers=GONE, second="rejected"),
+    Row(
+        "release",
+        "zone delete {z} --keep-records --yes",
+        "/release",
+        {"typed-name": "{z}"},
+        answers=GONE,
+        second="rejected",
+    ),
     Row(
         "undelete",
         "zone undelete {z}",
@@ -414,11 +426,11 @@ ROWS: Final = (
         "dnssec confirm-no-ds {z}",
         "/dnssec",
         {"no-ds": ""},
-        ["dnssec enable {z}", "dnssec disable {z}"],
+        ["dnssec enable {z}", offer_ds, "dnssec disable {z}"],
         WWW,
         "pending",
     ),
-    Row("reset", "dnssec reset {z}", given=["dnssec enable {z}", lose_keys], status="pending"),
+    Row("reset", "dnssec reset {z}", given=["dnssec enable {z}", offer_ds, lose_keys], status="pending"),
     Row("generate", "dnssec generate sub.{z}", given=[add_stale_ds], status="pending", second="rejected"),
     Row("import keys", f"dnssec import {{dir}}/K.key -n {SHOP}", given=[export_keys], second="rejected"),
     Row("apply", "apply -f {dir}/new.yaml", given=[write_files], answers=NEW, status="pending"),

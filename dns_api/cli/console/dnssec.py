@@ -12,15 +12,17 @@ from aiohttp import web
 from controllers.providers.hosted.dnssec.keys import Role
 from dns_api.cli.console.changes import collect_errors
 from dns_api.cli.console.cluster import dnssec_status, zone_path
-from dns_api.cli.console.review import Dialog, review_change
+from dns_api.cli.console.review import Dialog, report, review_change
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.cli.console.settings import read_own_zone, review_settings
+from dns_api.operations.change.result import done
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.zones.dnssec_keys import (
     ExportedKeys,
     can_roll_over,
     export_keys,
+    is_requested,
     propose_no_ds,
     propose_rollover,
 )
@@ -53,13 +55,14 @@ async def _act(request: Request, zone: StoredZone, status: Mapping[str, Any]) ->
     if "export" in request.form:
         return await _export(request, zone, status["secret"]) if request.is_post else Page("key_export", zone=zone)
     if "no-ds" in request.form:
-        dialog = Dialog(path, zone, "Confirm that there is no DS record", "Confirm", cancel=path)
-        return await review_change(request, propose_no_ds(zone), dialog)
-    role = next((each for each in Role if each == request.field("rollover")), None)
-    if role is None:
+        proposal, heading, verb = propose_no_ds(zone), "Confirm that there is no DS record", "Confirm"
+    elif role := next((each for each in Role if each == request.field("rollover")), None):
+        proposal, heading, verb = propose_rollover(zone, role), f"Replace the {role}", "Start the rollover"
+    else:
         raise CommandError("Select the key to replace.")
-    dialog = Dialog(path, zone, f"Replace the {role}", "Start the rollover", cancel=path)
-    return await review_change(request, propose_rollover(zone, role), dialog)
+    if await is_requested(request.cluster.client, proposal):
+        return report(done([], notes=["That has been requested already."]), path)
+    return await review_change(request, proposal, Dialog(path, zone, heading, verb, cancel=path))
 
 
 async def _export(request: Request, zone: StoredZone, secret: str) -> web.Response:

@@ -25,7 +25,7 @@ from dns_api.operations.output.errors import CommandError, StalePlanError
 from dns_api.operations.read.glue import read_glue
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader
-from dns_api.operations.read.store import Record, find_owner
+from dns_api.operations.read.store import Record, find_owner, forget_revoked_keys
 from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, NotFound
@@ -121,7 +121,8 @@ class Present:
         for namespace in sorted(namespaces):
             with suppress(Forbidden):
                 listed = (await client.list(RECORD_SETS, namespace=namespace)).items
-                records |= {ObjectKey.parse(each): Record(each, zone.domain, find_owner(each)) for each in listed}
+                found = [Record(each, zone.domain, find_owner(each)) for each in listed]
+                records |= {each.key: each for each in await forget_revoked_keys(client, found)}
                 readable.add(namespace)
         return cls(zone, records, namespaces, readable)
 

@@ -53,6 +53,21 @@ class MarkKeys(Step):
         return await mark_keys(client, dnssec_status(self.zone.manifest)["secret"], self.annotation, self.keys)
 
 
+async def is_requested(client: Client, proposal: Proposal) -> bool:
+    """Return whether one of this module's proposals has been carried out already. Raises KubeError."""
+    (step,) = proposal.steps_of(MarkKeys)
+    namespace, _, name = dnssec_status(step.zone.manifest)["secret"].partition("/")
+    try:
+        metadata = (await client.get(SECRETS, namespace=namespace, name=name))["metadata"]
+    except NotFound:
+        return False
+    return _ids_of(step.keys) <= set(metadata.get("annotations", {}).get(step.annotation, "").split())
+
+
+def _ids_of(keys: Sequence[Mapping[str, Any]]) -> set[str]:
+    return {f"{key['role']}-{key['tag']}" for key in keys}
+
+
 async def request_at_once(client: Client, proposal: Proposal) -> Result:
     """Carry out one of this module's proposals without a question, and report its warnings. Raises KubeError."""
     (step,) = proposal.steps_of(MarkKeys)
@@ -110,7 +125,7 @@ def propose_no_ds(zone: StoredZone) -> Proposal:
 async def mark_keys(client: Client, secret: str, annotation: str, keys: list[dict[str, Any]]) -> bool:
     """List keys in an annotation of their Secret. Return False if they were listed already."""
     namespace, _, name = secret.partition("/")
-    ids = {f"{key['role']}-{key['tag']}" for key in keys}
+    ids = _ids_of(keys)
     try:
         metadata = (await client.get(SECRETS, namespace=namespace, name=name))["metadata"]
     except NotFound:

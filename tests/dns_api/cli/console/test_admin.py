@@ -139,6 +139,19 @@ async def test_sign_export_and_update_keys(url: str, up: Up, cli: Cli, served_zo
         assert "192.0.2.8" not in (await session.send(f"{path}/history?manual=1"))[1]
 
 
+async def test_tsig_key_is_removed_after_a_question(url: str, cli: Cli, domain: str, tmp_path: Path) -> None:
+    (file := tmp_path / "key").write_text(f"hmac-sha256:transfer:{'a' * 43}=")
+    await asyncio.to_thread(
+        cli.ok, "zone", "create", domain, "--primary=127.0.0.1:1", f"--tsig-keys={file}", "--no-wait"
+    )
+    path = f"/zones/{cli.namespace}/{domain}/primaries"
+    async with sign_in(url) as session:
+        assert "are not authenticated" in (await session.send(f"{path}?remove-key=1"))[1]
+        assert "Remove the TSIG key" in (await session.send(path))[1]
+        await session.send(path, {"remove-key": "1"})
+        assert "Remove the TSIG key" not in (await session.send(path))[1]
+
+
 async def test_move(url: str, up: Up, cli: Cli, served_zone: str) -> None:
     path = f"/zones/{cli.namespace}/zone/move"
     await asyncio.to_thread(cli.ok, "record", "add", f"www.{served_zone}", "A", "192.0.2.1")
