@@ -140,7 +140,7 @@ async def test_import_search_export_and_approval(user: User, cli: Cli) -> None:
     await user.click("Import")
     await user.fill(text="$INCLUDE /etc/passwd")
     await user.click("Preview")
-    await user.sees("$INCLUDE", "#text-hint")
+    await user.sees("$INCLUDE", ".mistakes")
     await user.page.set_input_files(
         "#file",
         {"name": "db", "mimeType": "text/plain", "buffer": "$GENERATE 10-60 h$ 60 A 192.0.2.$".encode("utf-16")},
@@ -193,7 +193,7 @@ async def test_markup_is_inert(user: User, cli: Cli) -> None:
     source = manifest("EndpointRecordSet", "app", spec) | {"apiVersion": ENDPOINT_RECORD_SETS.api_version}
     flux = record_set("git", labels={"kustomize.toolkit.fluxcd.io/name": "dns"})
     await run(cli, "apply", "-f", "-", stdin=to_yaml(source, flux, record_set("copy", owner="git")))
-    for text in ("Read-only", "Flux", "RecordSetConflict"):
+    for text in ("Read-only", "Flux", "Record set conflict"):
         await user.sees(text, "#records")
     await user.page.click("#problem-list summary")
     await user.audit("Fix:")
@@ -258,7 +258,7 @@ async def test_unchecked_and_included_records_at_desktop_and_phone_width(user: U
     await user.fill(values="2001:db8::2")
     await user.click("Save")
     await user.sees("2001:db8::2", "tr.changed")
-    await expect(page.locator("#records")).not_to_contain_text("2001:db8::1", timeout=TIMEOUT_MS)
+    await user.sees("Manual", "tr.changed")
 
 
 async def test_problems_take_one_line_until_a_rename_repairs_them(user: User, cli: Cli) -> None:
@@ -303,8 +303,7 @@ async def test_message_offers_to_undo_the_change(user: User, cli: Cli) -> None:
     await user.page.reload()
     for checkbox in await user.page.locator('input[name^="select:"]').all():
         await checkbox.check()
-    await user.page.locator('button[name="delete"][form="selection"], #selection button[name="delete"]').click()
-    await user.click("Delete")
+    await user.click("Delete selected", "Delete")
     await user.audit("Deleted 2 record sets")
     await user.resolves("one")
 

@@ -75,7 +75,9 @@ async def test_flag_of_a_provider_that_is_off_is_visible_without_a_click(
         await expect(advice).to_be_visible()
 
         # A page that was loaded while the provider was on shows any other problems in a collapsed list.
-        await page.locator("#problems").evaluate("(region) => region.innerHTML = '<details id=problem-list>'")
+        await page.locator("#problems").evaluate(
+            "(region) => region.outerHTML = '<div id=problems data-live><details id=problem-list>'"
+        )
         await expect(advice).to_be_visible(timeout=TIMEOUT_MS)
     finally:
         without_flag.stop()
