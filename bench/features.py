@@ -211,6 +211,7 @@ FEATURES: Final = (
         f"zone create {DOMAIN} --name=inside --server-group=inside --name-server=ns.inside.test --no-wait", is_bulk=True
     ),
     _command(f"zone include inside {DOMAIN} --yes --no-wait", is_bulk=True),
+    _command(f"record add viewed.{DOMAIN} A 10.0.255.8 --zone=default/{DOMAIN} {_WAIT}"),
     _command(f"zone delete default/{DOMAIN} --with-records --force {_WAIT}", is_bulk=True),
 )
 

@@ -140,7 +140,8 @@ def find_derivation(labels: Mapping[str, str], record_type: str, *, is_local: bo
 
 def derivation_of(claim: RecordSet) -> Derivation | None:
     """Return the kind of derived record that a RecordSet is, or None if the RecordSet is not derived."""
-    return find_derivation(claim.meta.labels, claim.spec.type, is_local=_is_local(claim))
+    labels = claim.meta.labels
+    return find_derivation(labels, claim.spec.type, is_local=_is_local(claim)) if labels else None
 
 
 def is_generated_delegation(record_set_name: str, claim: RecordSet | None) -> bool:

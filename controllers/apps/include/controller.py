@@ -15,7 +15,14 @@ from controllers.api.record_set import RecordSet
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnit
-from controllers.apps.include.plan import Tenancy, ZoneState, find_include_problem, plan_include, view_to_follow
+from controllers.apps.include.plan import (
+    SettledCopies,
+    Tenancy,
+    ZoneState,
+    find_include_problem,
+    plan_include,
+    view_to_follow,
+)
 from controllers.apps.include.wildcard import plan_next_removals, with_stand_ins
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.derived import is_spec_change, report_problems
@@ -63,6 +70,7 @@ class IncludeReconciler:
         self._context = context
         endpoint_namespaces = [endpoint_namespace] if endpoint_namespace else []
         self._tenancy = Tenancy(partial(tenant_of, endpoint_namespaces=endpoint_namespaces), self._is_granted)
+        self._settled: dict[ObjectKey, SettledCopies] = {}
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Write and delete the copies in a Zone. Raises KubeError for retryable errors."""
@@ -93,6 +101,7 @@ class IncludeReconciler:
         return []
 
     def _plan(self, key: ObjectKey, zone: Zone | None) -> DerivedPlan:
+        settled = self._settled.pop(key, None) or SettledCopies()
         if zone is None or zone.deleting:
             return plan_removal((INCLUDED, WILDCARD), self._context.record_sets_of(key))
         source_key = _included_key(zone)
@@ -104,7 +113,8 @@ class IncludeReconciler:
         if source is None or problem is not None:  # A misspelled name must not delete the records.
             copies = DerivedPlan(problems=[str(problem)])
         else:
-            copies = plan_include(target, self._read(source), self._tenancy)
+            copies = plan_include(target, self._read(source), self._tenancy, settled)
+            self._settled[key] = settled
         return with_stand_ins(copies, target, self._context.namespaces.get)
 
     def _read(self, zone: Zone) -> ZoneState:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from controllers.api.addresses import list_addresses
@@ -102,8 +102,22 @@ def _view_of(zone: Zone | None, units: Sequence[ZoneUnit]) -> str | None:
     return f"{zone.meta.name}/{spec.provider.name}/{spec.zone.group}/{zone.meta.uid}"
 
 
-def plan_include(target: ZoneState, source: ZoneState, tenancy: Tenancy) -> DerivedPlan:
-    """Plan the copies in `target` of the records that the ZoneUnits of `source` have."""
+@dataclass(slots=True)
+class SettledCopies:
+    """The inputs with which the latest plan found each copy up to date, and the settings of the Zones at that time.
+
+    One edit causes several plans, and building a copy again takes most of the time of each. The informers replace only
+    the objects that have changed, so comparing the inputs of all others takes almost none.
+    """
+
+    settings: tuple[object, ...] = ()
+    inputs: dict[RecordKey, tuple[object, ...]] = field(default_factory=dict)
+
+
+def plan_include(
+    target: ZoneState, source: ZoneState, tenancy: Tenancy, settled: SettledCopies | None = None
+) -> DerivedPlan:
+    """Plan the copies in `target` of the records that the ZoneUnits of `source` have. This updates `settled`."""
     if not source.units or find_missing_part(source.units) is not None:
         return DerivedPlan()  # What the source publishes is unknown, not empty.
     followed, current = view_to_follow(target.zone, source.zone, source.units), _view_of(source.zone, source.units)
@@ -115,37 +129,62 @@ def plan_include(target: ZoneState, source: ZoneState, tenancy: Tenancy) -> Deri
         return DerivedPlan(problems=[problem])
     local_records = _LocalRecords(target, tenancy)
     exclusion = _Exclusion(target, source)
+    settled = settled or SettledCopies()
+    settings = (target.zone.spec, source.zone.key, source.zone.spec.provider, exclusion.is_default)
+    known, inputs = settled.inputs if settled.settings == settings else {}, {}
     desired: list[DerivedRecord] = []
-    undecided: set[RecordKey] = set()
+    unchanged: set[RecordKey] = set()
     problems: list[str] = []
     for key, original in _select_originals(source).items():
         claim = source.record_sets.get(original.item.key)
         tenant = tenancy.tenant_of(claim) if claim is not None else original.item.tenant
         if local_records.override(original.item, tenant):
             continue
+        inputs[key] = (original, claim, tenant, local_records.copies.get(key), key[0] in exclusion.exempt)
+        if known.get(key) == inputs[key]:
+            unchanged.add(key)
+            continue
         accepted = accepted_spec(original, claim, source.zone)
         if accepted is None or local_records.contest(original.item):
-            undecided.add(key)
-        elif has_no_proxy(target.zone.spec.provider.name) and _needs_proxy(accepted, claim):
-            problems.append(
-                f"{original.item.title} cannot be included, because {accepted.name} works only behind Cloudflare's proxy. "
-                "Declare the name in this Zone, or let your resolver ask the public DNS for it."
-            )
-        elif (spec := translate(accepted, target.zone)) is not None:
+            unchanged.add(key)
+            del inputs[key]
+            continue
+        spec, problem = _adapt(accepted, claim, target.zone, exclusion)
+        if problem:
+            problems.append(f"{original.item.title} {problem}")
+            del inputs[key]
+        if spec is not None:
             choice = claim.meta.annotations.get(PTR_ANNOTATION) if claim is not None else None
-            excluded = exclusion.find_excluded(spec, claim)
-            allowed = _without_addresses(spec, excluded)
-            if excluded:
-                outcome = "is left out" if allowed is None else "is included only in part"
-                problems.append(f"{original.item.title} {outcome}, because {exclusion.explain(excluded)}.")
-            if allowed is not None:
-                desired.append(_build_copy(target.zone, source.zone, allowed, tenant, choice))
-        else:
-            problems.append(
-                f"{original.item.title} cannot be included, because it depends on features of its provider. "
-                "Declare the name in this Zone."
-            )
-    return replace(plan_derived(INCLUDED, desired, target.record_sets.values(), undecided), problems=problems)
+            desired.append(_build_copy(target.zone, source.zone, spec, tenant, choice))
+    copies = (each for key, group in local_records.copies.items() if key not in unchanged for each in group)
+    plan = plan_derived(INCLUDED, desired, copies)
+    for outdated in (*(each.record for each in plan.writes), *plan.deletions):
+        inputs.pop((outdated.spec.name, outdated.spec.type), None)
+    settled.settings, settled.inputs = settings, inputs
+    return replace(plan, problems=problems)
+
+
+def _adapt(
+    accepted: RecordSetSpec, claim: RecordSet | None, zone: Zone, exclusion: _Exclusion
+) -> tuple[RecordSetSpec | None, str]:
+    """Return the spec of the copy in `zone`, if there can be one, and the end of a sentence about what it lacks."""
+    if has_no_proxy(zone.spec.provider.name) and _needs_proxy(accepted, claim):
+        return None, (
+            f"cannot be included, because {accepted.name} works only behind Cloudflare's proxy. "
+            "Declare the name in this Zone, or let your resolver ask the public DNS for it."
+        )
+    spec = translate(accepted, zone)
+    if spec is None:
+        return (
+            None,
+            "cannot be included, because it depends on features of its provider. Declare the name in this Zone.",
+        )
+    excluded = exclusion.find_excluded(spec, claim)
+    if not excluded:
+        return spec, ""
+    allowed = _without_addresses(spec, excluded)
+    outcome = "is left out" if allowed is None else "is included only in part"
+    return allowed, f"{outcome}, because {exclusion.explain(excluded)}."
 
 
 class Original(NamedTuple):
@@ -201,18 +240,18 @@ class _Exclusion:
         self._sources = target.zone.spec.sources
         # The addresses of a public zone are no secret, even if they are private.
         is_secret = not source.servers.is_certainly_public
-        self._is_default = is_secret and withholds_private_addresses(target.zone, target.servers)
-        copies = (each for each in target.record_sets.values() if self._is_default and derivation_of(each) is INCLUDED)
+        self.is_default = is_secret and withholds_private_addresses(target.zone, target.servers)
+        copies = (each for each in target.record_sets.values() if self.is_default and derivation_of(each) is INCLUDED)
         # The default decides only about new names. A name that has a private address goes on following its original.
-        self._exempt = {each.spec.name for each in copies if any(map(is_private_address, list_addresses(each.spec)))}
+        self.exempt = {each.spec.name for each in copies if any(map(is_private_address, list_addresses(each.spec)))}
 
     def find_excluded(self, spec: RecordSetSpec, original: RecordSet | None) -> list[str]:
-        if self._is_default:
+        if self.is_default:
             # The default is for the addresses of sources, and not for RecordSets that a person has written.
             is_from_source = original is not None and has_endpoint_label(original.meta.labels)
             return (
                 []
-                if not is_from_source or spec.name in self._exempt
+                if not is_from_source or spec.name in self.exempt
                 else list(filter(is_private_address, list_addresses(spec)))
             )
         if self._sources is None or not self._sources.exclude_networks:
@@ -221,7 +260,7 @@ class _Exclusion:
 
     def explain(self, excluded: Sequence[str]) -> str:
         listed = format_list(excluded, 3)
-        if self._is_default:
+        if self.is_default:
             return f"a public Zone takes the private address {listed} only if its spec.sources.excludeNetworks is []"
         return f"spec.sources.excludeNetworks excludes {listed}"
 
@@ -231,8 +270,6 @@ def _without_addresses(spec: RecordSetSpec, excluded: Sequence[str]) -> RecordSe
 
     Only a plain list of addresses can be shortened. A routing policy would mean something else without a member.
     """
-    if not excluded:
-        return spec
     body = spec.a or spec.aaaa
     if body is None or ROUTING in (spec.options or {}):
         return None
@@ -255,7 +292,7 @@ class _LocalRecords:
     def __init__(self, target: ZoneState, tenancy: Tenancy) -> None:
         self._zone, self._tenancy = target.zone, tenancy
         self._items = {item.key: item for item in items_of(target.units) if not item.deletion_requested}
-        self._copied: set[RecordKey] = set()
+        self.copies: dict[RecordKey, list[RecordSet]] = {}
         self._by_name: dict[str, list[RecordSet]] = defaultdict(list)
         for each in target.record_sets.values():
             if gives_way(each):
@@ -263,7 +300,7 @@ class _LocalRecords:
             if derivation_of(each) is not INCLUDED:
                 self._by_name[each.spec.name].append(each)
             elif not each.deleting:
-                self._copied.add((each.spec.name, each.spec.type))
+                self.copies.setdefault((each.spec.name, each.spec.type), []).append(each)
 
     def override(self, original: UnitRecordSet, tenant: str) -> bool:
         """Return whether a RecordSet hides an included one. One tenant cannot displace the copy of another's record."""
@@ -280,7 +317,7 @@ class _LocalRecords:
 
     def contest(self, original: UnitRecordSet) -> bool:
         """Return whether a new copy could take the name from a RecordSet that the core controller has yet to evaluate."""
-        if (original.name, original.type) in self._copied:
+        if (original.name, original.type) in self.copies:
             return False
         waiting = (local for local in self._against(original) if accepted_reason(local) is None)
         return any(self._tenancy.is_granted(local, self._zone) for local in waiting)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -11,6 +12,7 @@ from controllers.api.endpoint_group import MANAGED_BY_LABEL, OWNER_NAMESPACE_LAB
 from controllers.api.group import DNSSEC_LABEL
 from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION, overrides
 from controllers.api.record_set import RecordSet
+from controllers.api.reverse import PTR_ANNOTATION
 from controllers.apps.include.controller import INCLUDED_INDEX, IncludeReconciler, attach
 from controllers.apps.include.plan import plan_include, translate
 from controllers.apps.include.wildcard import with_stand_ins
@@ -57,7 +59,10 @@ class Zones(Caches):
         return self.member(name, {"zoneRef": {"name": "inside"}}, **(defaults | metadata))
 
     def outcome(self) -> str:
-        plan = self.reconciler._plan(INSIDE, self.context.zones.get(INSIDE))
+        """Summarize the next plan, which must not depend on what the reconciler remembers of earlier ones."""
+        reconcilers = (self.reconciler, self.reconciler, IncludeReconciler(self.context, NAMESPACE))
+        plan, *others = (each._plan(INSIDE, self.context.zones.get(INSIDE)) for each in reconcilers)
+        assert others == [plan, plan]
         steps = ["update" if each.existing else "create" for each in plan.writes]
         return " ".join(
             [*steps, *(f"delete {each.meta.name}" for each in plan.deletions), *["warn"] * len(plan.problems)]
@@ -100,6 +105,30 @@ def test_copy_has_the_content_of_the_zone_unit(zones: Zones, edit: Any) -> None:
     zones.original(OTHER_ADDRESS, **edit)
     zones.publish(SOURCE, ORIGINAL, accepted)
     assert zones.outcome() == ""
+
+
+def test_settled_copy_is_built_again_only_after_a_change(zones: Zones, monkeypatch: pytest.MonkeyPatch) -> None:
+    def settle() -> None:
+        zones.original()
+        zones.copy()
+        assert zones.outcome() == ""
+
+    settle()
+    with monkeypatch.context() as patch:
+        patch.setattr("controllers.apps.include.plan.translate", spy := Mock(wraps=translate))
+        zones.member("other", {"name": "other"})
+        assert zones.reconciler._plan(INSIDE, zones.context.zones.get(INSIDE)).writes == []
+        assert spy.call_count == 0
+    for change in (
+        lambda: zones.original(OTHER_ADDRESS),
+        lambda: zones.original(annotations={PTR_ANNOTATION: "never"}),
+        lambda: zones.copy(annotations={}),
+    ):
+        change()
+        assert zones.outcome() == "update"
+        settle()
+    zones.zone("inside", spec={"include": {"name": "zone"}, "sources": {"excludeNetworks": ["0.0.0.0/0"]}})
+    assert zones.outcome() == "delete copy warn"
 
 
 def _https(params: str) -> dict[str, Any]:
