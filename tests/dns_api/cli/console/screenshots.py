@@ -12,7 +12,6 @@ from __future__ import annotations
 import itertools
 import os
 import shlex
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -24,6 +23,7 @@ import dns.message
 import dns.query
 from playwright.sync_api import Browser, sync_playwright
 
+from tests.support.requirements import require
 from tools.polling import poll_until
 
 ZONE: Final = "zones/default/example.com"
@@ -131,7 +131,7 @@ def main(target: Path) -> None:
             try:
                 url = next(line.split()[1] for line in up.stdout or () if line.startswith("  console "))
                 create_examples(run)
-                browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=["--disable-gpu"])
+                browser = playwright.chromium.launch(executable_path=require("chromium"), args=["--disable-gpu"])
                 (_take_records if target.suffix == ".png" else _take_all)(browser, url, target)
             finally:
                 up.terminate()

@@ -104,7 +104,8 @@ async def test_every_page(examples: None, page: Page, url: str, cluster_cli: Cli
 
     # test_admin.py runs the command that restores a zone, with its file.
     for command in (each for each in commands if not each.startswith(("dns-api restore ", "dns-api up"))):
-        await asyncio.to_thread(cluster_cli.ok, *shlex.split(command)[1:])
+        result = await asyncio.to_thread(cluster_cli.run, *shlex.split(command)[1:])
+        assert result.code == (1 if "trace docs." in command else 0), result  # That name is broken.
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])

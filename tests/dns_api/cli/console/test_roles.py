@@ -216,7 +216,7 @@ async def test_token_that_the_api_server_ignores_does_not_sign_in(site: Site, mo
 async def test_confined_user_can_use_the_move_page(site: Site, namespace: str) -> None:
     tenant = await site.with_token(TokenRequest("mover", Role.ADMIN, namespace))
     status, page = await tenant.send(f"/zones/{namespace}/zone/move", {"zone-class": "other"})
-    assert (status, "ZoneClass other does not exist" in page) == (422, True)
+    assert (status, "other matches no shared settings" in page) == (422, True)
 
 
 @pytest.mark.slow
