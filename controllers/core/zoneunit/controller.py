@@ -505,7 +505,7 @@ class CoreReconciler:
         delays_s: list[float] = []
         since = self._provisional.get(inputs.key, {})
         now = self._clock()
-        unattended = self._find_unattended(inputs)
+        unattended = cache.progress.unattended = self._find_unattended(inputs, cache.progress.unattended)
         quiet_s = {key: wait_s for key in unattended if (wait_s := self._unreported.remaining_s(key))}
         for ref, claim, projected in list(self._projections(inputs, composition, cache, quiet_s)):
             object_id = (ref.kind, claim.key)
@@ -538,11 +538,12 @@ class CoreReconciler:
         overdue_in_s = (self._unreported.remaining_s(key) or BATCH_DELAY_S for key in cache.set_aside)
         return min((*delays_s, *retries_s, *quiet_s.values(), *overdue_in_s), default=0.0)
 
-    def _find_unattended(self, inputs: ZoneInputs) -> set[ObjectKey]:
+    def _find_unattended(self, inputs: ZoneInputs, earlier: Collection[ObjectKey]) -> set[ObjectKey]:
         """Return the changed RecordSets whose status need not report that the change is in progress.
 
         These are generated RecordSets, and hand-written ones if their namespace changes more than SHARE_OBJECTS at
-        once. Skipping the report saves a status write for each.
+        once. Skipping the report saves a status write for each. The last few of such a bulk change still count,
+        because they are among the `earlier` results.
         """
         if inputs.zone is None:
             return set()
@@ -552,7 +553,8 @@ class CoreReconciler:
             # may leave a missing or terminating Zone, so that status is never delayed.
             changed = [claim for claim in changed if claim.deleting and not is_for_source(claim)]
         by_hand = Counter(claim.meta.namespace for claim in changed if not is_for_source(claim))
-        return {claim.key for claim in changed if is_for_source(claim) or by_hand[claim.meta.namespace] > SHARE_OBJECTS}
+        in_bulk = {claim.key for claim in changed if by_hand[claim.meta.namespace] > SHARE_OBJECTS}
+        return in_bulk | {claim.key for claim in changed if is_for_source(claim) or claim.key in earlier}
 
     def _projections(
         self, inputs: ZoneInputs, composition: Composition, cache: CompositionCache, quiet: Collection[ObjectKey]

@@ -82,6 +82,7 @@ class WriteProgress:
             write needs no reconcile either.
         gave_way: The RecordSets whose item the provider had refused, and which another request displaced. After a
             change of leader, some of these RecordSets may be sent to the provider again.
+        unattended: The changed RecordSets for which the latest reconcile has reported no progress.
     """
 
     confirmed: frozenset[GuardedChange] = frozenset()
@@ -91,6 +92,7 @@ class WriteProgress:
     sent_statuses: dict[ObjectKey, RecordSetStatus] = field(default_factory=dict)
     sent_specs: dict[int, ZoneUnitSpec] = field(default_factory=dict)
     gave_way: set[ObjectKey] = field(default_factory=set)
+    unattended: set[ObjectKey] = field(default_factory=set)
     _is_recovered: bool = False
 
     @classmethod
