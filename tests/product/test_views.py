@@ -96,7 +96,7 @@ def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views)
     assert answer(views.outside, "app") == answer(views.inside, "app") == []
 
     form = {"select": "ingress-class=internal", "fallback": "", "excludeNetworks": "", "include": ""}
-    form |= {"defaults": "ttl=1m\nalias=false", "excludeHostnames": "test-.*"}
+    form |= {"ttl": "1m", "alias": "false", "excludeHostnames": "test-.*"}
     assert views.browse("/zones/default/internal/sources", form | {"select": "class=x"})[0] == 422
     review = views.browse("/zones/default/internal/sources", form)[1]
     assert f"+ app.{DOMAIN} 60 A 10.0.0.7" in review
