@@ -32,7 +32,7 @@ Ttl = int | Literal["auto"]
 _URL: Final = re.compile(
     r"(?P<scheme>[a-z][a-z0-9+.-]*+://(?:[^/@]*+@)?)?(?P<host>[^\s/:?#@]++)(?::\d++)?(?:[/?#]\S*)?", re.IGNORECASE
 )
-_ESCAPED_OCTETS: Final = re.compile(r"\\\\|(?:\\(?:12[89]|1[3-9]\d|2[0-4]\d|25[0-5]))++")
+_ESCAPED_OCTETS: Final = re.compile(r"\\\\|(?:\\(?:12[89]|1[3-9]\d|2[0-4]\d|25[0-5]))+")
 _TARGET: Final = "host.example.com"
 EXAMPLES: Final = {
     "A": "192.0.2.5",
