@@ -102,7 +102,8 @@ def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views)
     assert f"+ app.{DOMAIN} 60 A 10.0.0.7" in review
     status, page = views.browse("/zones/default/internal/sources", form | {"confirm": form_value(review, "confirm")})
     assert (status, ">ingress-class=internal</textarea>" in page) == (200, True)
-    assert ">ttl=60\nalias=false</textarea>" in page
+    assert 'value="60"' in page
+    assert '<option value="false" selected>' in page
     poll_until(lambda: answer(views.inside, "app") == ["10.0.0.7"], "the internal address")
     poll_until(lambda: answer(views.outside, "app") == ["203.0.113.7"], "the public address")
     views.cli.ok("wait", "endpointrecordsets", "--for=condition=Resolved")
@@ -110,12 +111,12 @@ def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views)
     poll_until(lambda: views.cli.run("trace", f"app.{DOMAIN}").code == 0, "both records to be live")
     _, page = views.browse(f"/trace?name=app.{DOMAIN}")
     decisions = re.findall(
-        r'Ingress default/(\w+)</td><td data-label="Zone">default/(\w+).*?>(\w+)</span>', page, re.DOTALL
+        r'Ingress default/(\w+)</td><td data-label="Zone">default/(\w+).*?>([\w ]+)</span>', page, re.DOTALL
     )
     assert sorted(decisions) == [
         ("inner", "internal", "Selected"),
-        ("inner", "public", "NotSelected"),
-        ("outer", "internal", "NotSelected"),
+        ("inner", "public", "Not selected"),
+        ("outer", "internal", "Not selected"),
         ("outer", "public", "Default"),
     ]
     assert views.cli.ok("trace", f"app.{DOMAIN}").splitlines()[-1] in page
