@@ -142,7 +142,7 @@ async def test_console(users: Users, monkeypatch: pytest.MonkeyPatch) -> None:
             for page in ("history", "export"):
                 assert (await session.send(f"{path}/{page}"))[0] == (200 if namespace == "web" else 403)
             text = (await session.send(f"{path}/import", {"text": "new 60 A 192.0.2.4"}))[1]
-            assert ("ask an administrator" if role == "view" else "1 record set will change") in text
+            assert ("Ask an administrator" if role == "view" else "1 record set will change") in text
 
 
 def test_history_has_one_entry_for_each_action_and_hides_a_tenants_comments(users: Users) -> None:

@@ -107,7 +107,7 @@ def test_edit_that_the_user_cannot_undo_shows_its_plan(view: View, monkeypatch: 
         async def is_permitted(_client, permission, denied=denied) -> bool:
             return permission.verb != denied
 
-        monkeypatch.setattr("dns_api.operations.history.routine.is_permitted", is_permitted)
+        monkeypatch.setattr("dns_api.cli.console.review.is_permitted", is_permitted)
         assert "Review the plan" in send(view, "/record", True, name="www", values="192.0.2.1")
 
 

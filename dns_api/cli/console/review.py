@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Final
 
 from controllers.api.condition import Reason
@@ -16,6 +17,7 @@ from dns_api.operations.change.outcome import carry_out
 from dns_api.operations.change.proposal import Proposal, WriteContext
 from dns_api.operations.change.result import Result, Status
 from dns_api.operations.change.review import Plan, review
+from dns_api.operations.diagnose.doctor.rbac import is_permitted
 from dns_api.operations.history.routine import is_routine
 from dns_api.operations.input.values import InputError, parse_name
 from dns_api.operations.output.errors import CommandError, NotInEffectError, format_api_error
@@ -124,7 +126,7 @@ def _path_after(result: Result, dialog: Dialog) -> str:
 
 async def _must_ask(request: Request, plan: Plan, dialog: Dialog, notices: Sequence[Notice]) -> bool:
     if dialog.skips_routine:
-        return bool(_warnings_in(notices)) or not await is_routine(request.cluster.client, plan)
+        return bool(_warnings_in(notices)) or not await is_routine(plan, partial(is_permitted, request.cluster.client))
     return dialog.always_asks or bool(plan.concerns or plan.derived)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 from controllers.api.group import RECORD_SETS
@@ -10,16 +11,16 @@ from controllers.runtime.rbac import Permission
 from dns_api.operations.change.proposal import Effect
 from dns_api.operations.change.records import Change
 from dns_api.operations.change.review import Plan
-from dns_api.operations.diagnose.doctor.rbac import is_permitted
-from lib.kube.client import Client
+from lib.kube.errors import KubeError
 from lib.zonemodel.records import RecordType
 
+IsPermitted = Callable[[Permission], Awaitable[bool]]
 _CRITICAL_TYPES: Final = (RecordType.NS, RecordType.DS, RecordType.MX)
 """A mistake in these loses a whole subtree or mail, and an undo brings back neither cached answers nor bounced mail."""
 
 
-async def is_routine(client: Client, plan: Plan) -> bool:
-    """Return whether a plan only adds or edits the records of one name, and can be applied unseen. Raises KubeError."""
+async def is_routine(plan: Plan, is_permitted: IsPermitted) -> bool:
+    """Return whether a plan only adds or edits the records of one name, and can be applied unseen."""
     proposal = plan.proposal
     # No token may read other namespaces. If the manager then rejects the edit, the result says so.
     has_warnings = any(not each.is_about_review for each in plan.concerns)
@@ -27,7 +28,10 @@ async def is_routine(client: Client, plan: Plan) -> bool:
         return False
     if len({each.record.fqdn for each in proposal.changes}) > 1 or any(map(_is_drastic, proposal.changes)):
         return False
-    return all([await _may_undo(client, each) for each in proposal.effects])
+    try:
+        return all([await _may_undo(each, is_permitted) for each in proposal.effects])
+    except KubeError:
+        return False
 
 
 def _is_drastic(change: Change) -> bool:
@@ -37,11 +41,11 @@ def _is_drastic(change: Change) -> bool:
     return old is not None and old.is_proxied and not new.is_proxied
 
 
-async def _may_undo(client: Client, effect: Effect) -> bool:
+async def _may_undo(effect: Effect, is_permitted: IsPermitted) -> bool:
     zone = effect.zone
     if not zone.is_readable:
         return False
     needed = {Permission(ZONE_HISTORIES.group, ZONE_HISTORIES.plural, "get", zone.key.namespace, zone.key.name)}
     for created in (each.record for each in effect.changes if each.old is None):
         needed.add(Permission(RECORD_SETS.group, RECORD_SETS.plural, "delete", created.key.namespace))
-    return all([await is_permitted(client, each) for each in sorted(needed)])
+    return all([await is_permitted(each) for each in sorted(needed)])

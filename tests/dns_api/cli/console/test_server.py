@@ -107,6 +107,7 @@ async def test_namespace_permissions_apply(
             assert (missing[0], "nothing named nope" in missing[1]) == (404, True)
             assert (await session.send(f"{zone}/history"))[0] == 403
             form = {"name": "www", "values": "192.0.2.7"}
+            form["confirm"] = form_value((await session.send(f"{zone}/record", form))[1], "confirm")
             methods.remove("POST")
             assert "Denied by RBAC" in (await session.send(f"{zone}/record", form))[1]
             methods.add("POST")
