@@ -131,7 +131,8 @@ def plan_include(
     exclusion = _Exclusion(target, source)
     settled = settled or SettledCopies()
     settings = (target.zone.spec, source.zone.key, source.zone.spec.provider, exclusion.is_default)
-    known, inputs = settled.inputs if settled.settings == settings else {}, {}
+    known = settled.inputs if settled.settings == settings else {}
+    inputs: dict[RecordKey, tuple[object, ...]] = {}
     desired: list[DerivedRecord] = []
     unchanged: set[RecordKey] = set()
     problems: list[str] = []
@@ -158,8 +159,8 @@ def plan_include(
             desired.append(_build_copy(target.zone, source.zone, spec, tenant, choice))
     copies = (each for key, group in local_records.copies.items() if key not in unchanged for each in group)
     plan = plan_derived(INCLUDED, desired, copies)
-    for outdated in (*(each.record for each in plan.writes), *plan.deletions):
-        inputs.pop((outdated.spec.name, outdated.spec.type), None)
+    for outdated in [each.record.spec for each in plan.writes] + [each.spec for each in plan.deletions]:
+        inputs.pop((outdated.name, outdated.type), None)
     settled.settings, settled.inputs = settings, inputs
     return replace(plan, problems=problems)
 
