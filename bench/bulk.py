@@ -24,7 +24,8 @@ from bench.report import Measurement, compare
 from bench.standalone_process import COMMAND, StandaloneProcess, run_standalone
 from bench.usage import cpu_s, wait_until_idle
 from dns_api.cli.main import main
-from tests.upgrade.previous import extract_previous_version
+from tools.process import ROOT
+from tools.revision import entry_of, unpack_revision
 
 PARTS: Final = ("previous", "unchanged", "add", "delete", "restore", "signed")
 PREVIOUS: Final = "19241d0f"
@@ -129,8 +130,8 @@ def _beside_import(name: str, used_s: float, import_s: float, at_most: float) ->
 
 def _time_previous_import(records: int) -> float:
     with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name:
-        previous = extract_previous_version(Path(name) / "source", PREVIOUS)
-        with _install(previous.entry) as installation:
+        unpack_revision(ROOT, PREVIOUS, folder := Path(name) / "source")
+        with _install(entry_of(folder)) as installation:
             return installation.time_import(records)
 
 

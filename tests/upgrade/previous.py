@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-import sys
 import tomllib
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -13,6 +12,7 @@ from pathlib import Path
 
 from tests.rules.source import ROOT
 from tests.support.requirements import find_program, require, skip_missing
+from tools.revision import entry_of, unpack_revision
 
 REVISION_VARIABLE = "DNS_API_UPGRADE_FROM"
 UNTAGGED_RELEASES = ("ea393167", "19241d0f")
@@ -26,9 +26,7 @@ class PreviousVersion:
 
     @property
     def entry(self) -> tuple[str, ...]:
-        """The equivalent of `dns-api`. -P keeps the current checkout off the path."""
-        # An editable installation would otherwise supply the current Rust extension.
-        return ("env", f"PYTHONPATH={self.root}", "DNS_API_PURE_PYTHON=1", sys.executable, "-P", "-m", "dns_api")
+        return entry_of(self.root)
 
     @property
     def version(self) -> tuple[int, ...]:
@@ -65,9 +63,8 @@ def extract_previous_version(
     revision = revision or list_upgrade_revisions(repository)[-1]
     if revision in UNTAGGED_RELEASES:
         require_commit(revision, repository)
-    archive = _git(repository, "archive", revision, *paths)
-    folder.mkdir()
-    subprocess.run(["tar", "--extract"], input=archive, cwd=folder, check=True)
+    require("git")
+    unpack_revision(repository, revision, folder, paths)
     return PreviousVersion(folder)
 
 
