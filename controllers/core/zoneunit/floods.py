@@ -1,8 +1,9 @@
-"""A pause of a zone's reconciles while its owner creates or deletes RecordSets in bulk.
+"""A pause of a zone's reconciles while its owner creates, edits or deletes RecordSets in bulk.
 
 Suppose that an import creates 3,000 RecordSets. A reconcile after every few of them would write the same ZoneUnit part
 several times, and the provider would publish the zone again each time. So once more than LONE_CHANGES have arrived
 without a gap, the zone is reconciled only every MAX_WAIT_S, and once more when the changes stop.
+An edit counts only if it continues the command or click that made the previous change. Any other edit must not wait.
 
 Only the Zone's own namespace can cause that pause. The changes of tenants are limited by `pacing`, and those of sources
 are collected by `bursts`.
@@ -15,6 +16,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final
 
+from controllers.api.action import read_stamp
 from controllers.api.derived import is_for_source
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL
@@ -35,6 +37,7 @@ class _Flood:
     reconciled: float
     changes: int = 0
     interrupted_until: float = -math.inf
+    action: str | None = None
 
 
 class Floods:
@@ -51,7 +54,10 @@ class Floods:
             return
         flood = self._floods.setdefault(zone, _Flood(latest=now, reconciled=now))
         is_created = old is None and not new.status.conditions
-        if not (is_created or new.deleting) or not _is_from_owner(zone, new):
+        stamp, earlier_action = read_stamp(new.meta.annotations), flood.action
+        flood.action = stamp.action if stamp and stamp.write == str(new.meta.generation) else None
+        continues_action = flood.action is not None and flood.action == earlier_action
+        if not (is_created or new.deleting or continues_action) or not _is_from_owner(zone, new):
             flood.interrupted_until = now + INTERRUPTION_S
             return
         if now >= flood.latest + GAP_S:

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from controllers.api.action import ACTION_ANNOTATION
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.core.zoneunit.floods import GAP_S, INTERRUPTION_S, LONE_CHANGES, MAX_WAIT_S, Floods
@@ -54,6 +55,20 @@ def test_only_a_bulk_write_of_the_owner_delays_a_zone(old: RecordSet | None, new
     zone.now += GAP_S
     zone.see(1, new, old)
     assert zone.delay_s() == 0
+
+
+def test_edits_of_one_action_are_a_flood_until_another_edit_arrives() -> None:
+    def edit(action: str, generation: int = 2) -> RecordSet:
+        return claim(generation=generation, annotations={ACTION_ANNOTATION: f"dns-api/{action * 12}/2"})
+
+    for other in (edit("b"), edit("a", generation=3), claim(generation=2)):
+        zone = Zone()
+        zone.see(1, edit("a"), claim())
+        zone.now += INTERRUPTION_S
+        zone.see(LONE_CHANGES + 1, edit("a"), claim())
+        assert zone.delay_s() == GAP_S
+        zone.see(1, other, claim())
+        assert zone.delay_s() == 0
 
 
 def reconciles_during(zone: Zone, duration_s: float) -> int:
