@@ -11,9 +11,17 @@ const idOf = (field) => (isSwitch(field) ? `${field.name}=${field.value}` : fiel
 
 export const readDraft = (form) => Object.fromEntries(fieldsOf(form).map((each) => [idOf(each), isSwitch(each) ? each.checked : each.value]));
 
+/** A field that the user has not edited must show what is stored now, because someone else may have changed it since. */
+function isUntouched(form, name, draft) {
+  const [field, was] = [fieldsOf(form).find((each) => each.name === name), draft[`was-${name}`]];
+  if (!field || was === undefined) return false;
+  return draft[idOf(field)] === (isSwitch(field) ? was === field.value : was);
+}
+
 export function writeDraft(form, draft) {
   const property = (field) => (isSwitch(field) ? "checked" : "value");
-  const changed = fieldsOf(form).filter((each) => idOf(each) in draft && each[property(each)] !== draft[idOf(each)]);
+  const kept = fieldsOf(form).filter((each) => idOf(each) in draft && !isUntouched(form, each.name.replace(/^was-/, ""), draft));
+  const changed = kept.filter((each) => each[property(each)] !== draft[idOf(each)]);
   for (const field of changed) {
     field[property(field)] = draft[idOf(field)];
     field.closest("details")?.setAttribute("open", "");

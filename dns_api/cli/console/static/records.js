@@ -105,7 +105,11 @@ async function finish(page, url, body) {
   target.closest("tr")?.scrollIntoView({ block: "nearest" });
 }
 
+/** How often the user has changed the selection. */
+let selectionEdits = 0;
+
 async function submit(form, button) {
+  const editsBefore = selectionEdits;
   const stop = startProgress(form, button);
   const body = new URLSearchParams(new FormData(form, button));
   body.set("view", currentView());
@@ -121,6 +125,7 @@ async function submit(form, button) {
   const { page, url, isRedirected } = await load(form.getAttribute("action"), body);
   stop();
   if (isRedirected) return finish(page, url, body);
+  if (form.id === "selection" && editsBefore !== selectionEdits) return submit(form, button);
   const error = page?.getElementById("selection-error");
   if (form.id === "selection") {
     $("#selection-error").replaceChildren(...(error?.childNodes ?? []));
@@ -133,9 +138,13 @@ async function submit(form, button) {
   else showFailure(page);
 }
 
-function cancel() {
+function leave() {
   close();
   if (history.state?.isPlan) history.replaceState(null, "");
+}
+
+function cancel() {
+  leave();
   const again = $$("a, button").find((each) => each.ariaLabel && each.ariaLabel === opener?.ariaLabel);
   (again ?? opener)?.focus();
 }
@@ -170,6 +179,12 @@ for (const type of ["input", "change"]) {
     store();
   });
 }
+
+// A plan for the earlier selection would still delete a record that the user has just unticked.
+document.addEventListener("selection-edited", () => {
+  selectionEdits += 1;
+  if (!rowId && $("#editor [name=selected]") && !isBusy()) leave();
+});
 
 // The browser's Back button leaves a plan, as the plan's own buttons do.
 addEventListener("popstate", () => {

@@ -29,23 +29,38 @@ function select(keys, isSelected) {
   show();
 }
 
-async function selectMatching(isSelected) {
-  const url = new URL(location);
+function readKeys(url) {
   url.searchParams.set("keys", "");
-  matching = await fetch(url).then((response) => response.json()).catch(() => boxes().map(keyOf));
+  return fetch(url).then((response) => response.json());
+}
+
+async function selectMatching(isSelected) {
+  matching = await readKeys(new URL(location)).catch(() => boxes().map(keyOf));
   select(matching, isSelected);
+}
+
+let unseen = "";
+/** A selected record that the table does not show may be on another page, but it may also be deleted or renamed. */
+async function forgetDeleted() {
+  const shown = new Set(boxes().map(keyOf));
+  const keys = [...selected].filter((key) => !shown.has(key));
+  if (unseen === (unseen = keys.join()) || !keys.length) return;
+  const existing = new Set(await readKeys(new URL(location.pathname, location)).catch(() => keys));
+  deselect(keys.filter((key) => !existing.has(key)));
 }
 
 /** Return the selected keys, once every click so far has been counted. */
 export const readSelection = () => pending.then(() => [...selected]);
 export const deselect = (keys) => select(keys, false);
 
+const announceChange = () => document.dispatchEvent(new Event("selection-edited"));
 let waiting = 0;
 addEventListener("change", ({ target }) => {
   if (!target.matches("[name=all], [name^='select:']")) return;
   const { checked } = target;
   if (target.name === "all") for (const box of boxes()) box.checked = checked;
   waiting += 1;
+  announceChange();
   // Clicks count in their order, although "Select all" must first ask for the keys on the other pages.
   pending = pending.then(async () => {
     await (target.name === "all" ? selectMatching(checked) : select([keyOf(target)], checked));
@@ -53,7 +68,7 @@ addEventListener("change", ({ target }) => {
   });
 });
 $("#search").addEventListener("input", () => (matching = []));
-$("#selection")?.addEventListener("reset", () => setTimeout(() => deselect([...selected])));
-document.addEventListener("swapped", () => waiting || show());
+$("#selection")?.addEventListener("reset", () => (announceChange(), setTimeout(() => deselect([...selected]))));
+document.addEventListener("swapped", () => waiting || (show(), forgetDeleted()));
 addEventListener("pageshow", show);
 show();

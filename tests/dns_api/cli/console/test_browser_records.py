@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 
 import pytest
-from playwright.async_api import Locator, expect
+from playwright.async_api import Locator, Route, expect
 
 from tests.dns_api.cli.command import Cli
 from tests.dns_api.cli.console.browser import (
@@ -277,6 +277,43 @@ async def test_selection_survives_paging_a_search_an_error_and_cancel(user: User
     await user.resolves("h2", "192.0.2.2")
     await expect(page.locator("#selection")).to_be_hidden()
     await expect(page.locator("[name=q]")).to_have_value("kept")
+
+
+async def test_plan_and_count_follow_the_selection(user: User, cli: Cli) -> None:
+    page = user.page
+    await load(user, cli, "$GENERATE 1-4 h$ 60 A 192.0.2.$\n")
+    await page.get_by_label("Select all 4 record sets").check()
+    await user.click("Delete selected")
+    await user.sees("4 record sets will change", "#editor")
+    await page.get_by_label("Select h1 A").uncheck()
+    await expect(page.locator("#editor")).to_have_count(0)
+    await run(cli, "record", "delete", f"h2.{user.domain}", "A", "--yes")
+    await user.sees("2 selected", "#selection")
+
+    async def untick_first(route: Route) -> None:
+        await page.get_by_label("Select h3 A").uncheck()
+        await route.continue_()
+
+    await page.route("**/selection", untick_first, times=1)
+    await user.click("Delete selected")
+    await user.sees("1 record set will change", "#editor")
+    await user.click("Delete")
+    await user.resolves("h4")
+    await user.resolves("h1", "192.0.2.1")
+    await user.resolves("h3", "192.0.2.3")
+
+
+async def test_unsaved_input_does_not_hide_a_later_change_of_another_field(user: User, cli: Cli) -> None:
+    await load(user, cli, "nas 60 A 192.0.2.1\n")
+    await user.click("Edit nas A")
+    await user.fill(comment="In the cellar", ttl="120")
+    await user.click("Cancel")
+    await run(cli, "record", "set", f"nas.{user.domain}", "A", "192.0.2.2", "--ttl", "180")
+    await user.click("Edit nas A")
+    await expect(user.page.locator("#comment")).to_have_value("In the cellar")
+    await expect(user.page.locator("#values")).to_have_value("192.0.2.2")
+    await user.click("Save")
+    await user.sees("Someone else has changed this field too", "#ttl-hint")
 
 
 @on_each_screen
