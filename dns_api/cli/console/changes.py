@@ -23,7 +23,7 @@ from dns_api.operations.input.classless import reverse_zones
 from dns_api.operations.input.values import (
     DEFAULT,
     InputError,
-    host_of_url,
+    domain_of_url,
     parse_domain,
 )
 from dns_api.operations.output.errors import CommandError, format_api_error, parse_causes
@@ -94,7 +94,7 @@ async def create_zone(request: Request) -> Page | Redirect:
 
 
 async def _create_zones(request: Request, namespace: str) -> Page | Redirect:
-    client, text = request.cluster.client, host_of_url(request.field("zone"))
+    client, text = request.cluster.client, domain_of_url(request.field("zone"))
     reverse = reverse_zones(text)
     domains = reverse if len(reverse) > 1 else [parse_domain(text)]
     zones = parse_each(StoredZone.parse, await Reader(client, namespace).list_visible(ZONES))

@@ -6,7 +6,7 @@ The form is a page of its own, which records.js shows inside the table. A link c
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 from urllib.parse import urlencode
@@ -33,6 +33,7 @@ from dns_api.cli.console.record_fields import (
 from dns_api.cli.console.review import Dialog, report, review_change
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.change.proposal import Proposal, join_proposals
+from dns_api.operations.change.records import Change
 from dns_api.operations.change.result import done
 from dns_api.operations.change.steps import propose_edit
 from dns_api.operations.input.values import ALIAS, EXAMPLES, InputError
@@ -206,7 +207,17 @@ def _propose_edit(
         for each in subject.stored:
             subject.editor(at_name).switch(each, disabled)  # Another record may have taken its place.
         changes = with_switch(changes, disabled=disabled)
-    return propose_edit(subject.zone, [each for each in changes if each.old != each.new], FIELD_MANAGER)
+    proposal = propose_edit(subject.zone, [each for each in changes if each.old != each.new], FIELD_MANAGER)
+    return proposal if subject.shown else replace(proposal, warnings=[*proposal.warnings, *_warn_of_unseen(changes)])
+
+
+def _warn_of_unseen(changes: Sequence[Change]) -> Iterator[str]:
+    """Yield what an added value replaces in its record set. The form for a new record has not shown any of that."""
+    for old, new in ((each.old, each.new) for each in changes if each.old and each.new):
+        if old.comment and old.comment != new.comment:
+            yield f'{old} has one comment for all of its values, so yours replaces "{old.comment}"'
+        if old.ttl_text != new.ttl_text:
+            yield f"{old} has one TTL for all of its values, so it changes from {old.ttl_text} to {new.ttl_text}"
 
 
 def _propose_rename(

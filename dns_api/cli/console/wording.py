@@ -20,6 +20,8 @@ _PLAIN_WORDS: Final = {
         r" with the new ZoneClass [\w./-]*\w": "",
         r" (with|to) ZoneClass ": r" \1 the shared settings ",
         r"^ZoneClass (.{1,320}) does not exist": r"The name \1 matches no shared settings",
+        r"^(Revision \d+), by dns-api-console: ": r"\1, made in the console: ",
+        r"^(Revision \d+, by )(?:token|sso):": r"\1",
         r"reload `dns-api up` with SIGHUP": "restart dns-api",
         r"and send SIGHUP": "and restart it",
         r",? regex used for validation is '[^']*'": "",

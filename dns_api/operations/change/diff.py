@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from controllers.api.condition import Reason
 from controllers.api.group import DISMISS_ANNOTATION, FALLBACK_ANNOTATION
@@ -75,9 +75,14 @@ def compare_changes(changes: Iterable[Change]) -> list[Row]:
     return _in_dns_order(rows)
 
 
-def compare_remarks(changes: Iterable[Change]) -> list[Row]:
-    """Return a row without values for each change that edits a comment or the setting for automatic PTR records."""
-    return _in_dns_order(Row(each.record.fqdn, each.record.type, (), (), list(_remarks(each))) for each in changes)
+def with_remarks(rows: Iterable[Row], changes: Iterable[Change]) -> list[Row]:
+    """Add what each change edits besides its values, such as a comment, to the row of its record set."""
+    merged = {(each.name, each.type): each for each in rows}
+    for change in changes:
+        key = (change.record.fqdn, change.record.type)
+        row = merged.get(key, Row(*key, (), ()))
+        merged[key] = replace(row, remarks=[*row.remarks, *_remarks(change)])
+    return _in_dns_order(merged.values())
 
 
 def compare_lines(before: Iterable[str], after: Iterable[str]) -> list[Row]:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from controllers.audit.records import parse_dismissed
 from dns_api.operations.change.record_edit import has_effect
 from dns_api.operations.change.records import Change
 from dns_api.operations.change.result import Deed, Verb
+from dns_api.operations.input.values import ALIAS
 from dns_api.operations.read.store import Record
+from dns_api.operations.records.aliases import with_other_half
 from lib.base.text import pluralize
 from lib.kube.objects import Manifest
 
@@ -20,10 +22,20 @@ def describe_changes(changes: Iterable[Change]) -> list[Deed]:
     for change in filter(has_effect, changes):
         by_verb[_verb_of(change)].append(change.record)
     return [
-        Deed(verb, str(records[0]) if len(records) == 1 else pluralize(len(records), "record set"))
+        Deed(verb, _name_records(records))
         for verb in (Verb.SAVE, Verb.DISABLE, Verb.DELETE)
         if (records := by_verb[verb])
     ]
+
+
+def _name_records(records: Sequence[Record]) -> str:
+    first, *others = records
+    if not others:
+        return str(first)
+    is_one_alias = all(each.fqdn == first.fqdn for each in others) and len(with_other_half(first, others)) == len(
+        records
+    )
+    return f"{first.fqdn} {ALIAS}" if is_one_alias else pluralize(len(records), "record set")
 
 
 def _verb_of(change: Change) -> Verb:

@@ -14,7 +14,7 @@ from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import parse_server
 from controllers.providers.shared.source_zone import SkipReason, SourceZone
 from dns_api.operations.change.builder import Apex, ImportTarget, ZoneImportError, read_apex, source_header
-from dns_api.operations.change.diff import Row, Section, compare_lines, compare_remarks
+from dns_api.operations.change.diff import Row, Section, compare_lines, with_remarks
 from dns_api.operations.change.manifests import FIELD_MANAGER
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.record_deeds import describe_changes
@@ -579,7 +579,7 @@ def _compare_served(
     for change in changes:
         before += change.old.format_lines() if change.old else ()
         after += change.new.format_lines() if change.new else ()
-    return compare_lines(before, after) + compare_remarks(changes)
+    return with_remarks(compare_lines(before, after), changes)
 
 
 def _sample_creations(changes: Sequence[Change]) -> list[Change]:

@@ -81,9 +81,15 @@ def host_of_url(text: str) -> str:
     return url["host"] if url["scheme"] or re.search(r"\.[^\W\d][\w-]*\.?$", url["host"]) else text
 
 
+def domain_of_url(text: str) -> str:
+    """Like `host_of_url`, but without a leading www, which is a name in the site's zone and not a zone of its own."""
+    host = host_of_url(text)
+    return text if host == text else re.sub(r"(?i)^www\.(?=[^.]+\.[^.])", "", host)
+
+
 def parse_domain(text: str) -> str:
-    """Return the domain of a zone. A network such as 192.0.2.0/24 becomes its reverse zone, and a URL its host."""
-    text = host_of_url(text)
+    """Return the domain of a zone. A network such as 192.0.2.0/24 becomes its reverse zone, and a URL its domain."""
+    text = domain_of_url(text)
     zones = reverse_zones(text)
     if len(zones) > 1:
         raise InputError("zone", f"{text} has {len(zones)} reverse zones; choose one from {zones[0]} to {zones[-1]}")

@@ -138,6 +138,7 @@ def _read_records(text: str, name: str, parse: Callable[[str], ZoneData], unpars
         source = _without_cli53_extensions(zone, unparsed)
     if zone.skipped:  # A stray dot, as in `www.`, or a mistake in $ORIGIN moves a record out of the zone.
         gap = f"{name} has {pluralize(len(zone.skipped), 'record set')} outside the zone"
+        source.outside = [(name_text(owner), type_name(code)) for owner, code in zone.skipped]
         source.skipped += _find_stray_values(zone, source)
     source.gap = gap
     if gap:

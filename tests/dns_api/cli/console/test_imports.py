@@ -9,6 +9,7 @@ import pytest
 
 from dns_api.operations.imports.formats.master_file import read_pasted_text
 from tests.dns_api.cli.console.roles import Site, site
+from tests.dns_api.cli.console.session import confirm
 
 __all__ = ["site"]
 
@@ -64,3 +65,17 @@ async def test_preview_of_foreign_text(
     owner = (await site.browse("?token=t"))[1]
     answered, page = await owner.send(f"/zones/{namespace}/zone/import", {"text": text})
     assert (answered, shown in page) == (status, True)
+
+
+async def test_result_names_the_records_outside_the_zone(site: Site, namespace: str, domain: str) -> None:
+    owner = (await site.browse("?token=t"))[1]
+    text = "nas 60 A 192.0.2.1\nprinter. 60 A 192.0.2.2"
+    page = await confirm(owner, f"/zones/{namespace}/zone/import", {"text": text})
+    assert f"Saved nas.{domain} A." in page
+    assert f"Left undone: printer. A is not in the zone {domain}" in page
+
+
+async def test_plan_shows_a_comment_in_the_row_of_its_record(site: Site, namespace: str, domain: str) -> None:
+    owner = (await site.browse("?token=t"))[1]
+    _, page = await owner.send(f"/zones/{namespace}/zone/import", {"text": "nas 60 A 192.0.2.1 ; in the attic"})
+    assert (page.count(f'<td class="name">nas.{domain} '), "<div>; in the attic</div>" in page) == (1, True)

@@ -236,6 +236,38 @@ async def test_owner_can_evict_and_lift(url: str, cli: Cli, namespace: str, serv
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    ("fields", "warning"),
+    [
+        ({"comment": "second"}, "so yours replaces &#34;first&#34;"),
+        ({"ttl": "1h"}, "changes from 300 to 3600"),
+        ({"comment": "first", "ttl": "5m"}, None),
+        ({}, None),
+    ],
+)
+async def test_added_value_replaces_no_comment_or_ttl_unseen(
+    url: str, cli: Cli, namespace: str, served_zone: str, fields: dict[str, str], warning: str | None
+) -> None:
+    await asyncio.to_thread(cli.ok, "record", "add", f"www.{served_zone}", "A", "192.0.2.1", "--comment", "first")
+    form = {"name": "www", "type": "A", "values": "192.0.2.2", "comment": "", **fields}
+    async with sign_in(url) as session:
+        _, page = await session.send(f"/zones/{namespace}/zone/record", form)
+    listed = await asyncio.to_thread(cli.ok, "record", "list", served_zone, "A")
+    assert (warning or "Saved www.") in page
+    assert ("192.0.2.2" in listed, "first" in listed) == (warning is None, True)
+
+
+@pytest.mark.slow
+async def test_result_names_an_alias_as_one_record(url: str, cli: Cli, namespace: str, served_zone: str) -> None:
+    await asyncio.to_thread(cli.ok, "record", "add", f"www.{served_zone}", "A", "192.0.2.1")
+    async with sign_in(url) as session:
+        page = await confirm(
+            session, f"/zones/{namespace}/zone/record", {"type": "ALIAS", "values": "www", "comment": ""}
+        )
+    assert f"Saved {served_zone} ALIAS." in page
+
+
+@pytest.mark.slow
 async def test_alias_comment_and_warnings(url: str, cli: Cli, namespace: str, served_zone: str) -> None:
     await asyncio.to_thread(cli.ok, "record", "add", f"www.{served_zone}", "A", "192.0.2.1")
     path = f"/zones/{namespace}/zone/record"
