@@ -35,11 +35,17 @@ _ZONE_PAGES: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Remedy:
-    """A button. Its page only shows a plan or a form. `needs` names a field of Permissions."""
+    """A button. Its page only shows a plan or a form.
+
+    Attributes:
+        needs: The name of a field of Permissions.
+        removes: The name and type of the record that it removes values from.
+    """
 
     label: str
     path: str
     needs: str = ""
+    removes: tuple[str, str] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,8 +107,9 @@ def find_remedy(text: str) -> Remedy | None:
         return None
     first, lookup = commands[0], f"/doctor?{urlencode({'fix': text})}"
     match first.words:
-        case ["record", "add" | "set" | "delete", _, _, *_] if "--zone" in first.flags:
-            return Remedy(_label_record_command(commands), lookup, "edit_records")
+        case ["record", "add" | "set" | "delete" as verb, name, kind, *_] if "--zone" in first.flags:
+            removes = (name, kind) if verb == "delete" else None
+            return Remedy(_label_record_command(commands), lookup, "edit_records", removes)
         case ["delete", "recordset", _] if "-n" in first.flags:
             return Remedy("Delete the record", lookup, "edit_records")
         case ["describe", "recordsets", _] if "-n" in first.flags:

@@ -114,6 +114,7 @@ def _show_plan(
     limits = [each.text for each in plan.concerns if each.is_about_review]
     warnings = [each for each in (*plan.warnings, *_warnings_in(notices)) if each not in limits]
     shown = {"plan": plan, "warnings": warnings, "limits": limits, "is_stale": is_stale, "readable": with_readable_text}
+    shown["unsaved"] = {(each.record.fqdn, each.record.type) for each in plan.proposal.changes if not each.old}
     return Page("plan", 409 if is_stale else None, zone=dialog.zone, dialog=dialog, errors=errors, **shown)
 
 

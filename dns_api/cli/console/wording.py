@@ -42,6 +42,7 @@ def prose(context: Context, text: str, buttons: bool = False) -> Markup:
     """Escape a message, and show the parts between backticks as code.
 
     A command that the console can carry out becomes a link or a button after the message, if the user may use that.
+    A plan sets `unsaved` to the names and types of the records that it would create, which cannot be removed yet.
     """
     root, may = context.get("root"), context.get("may")
     text = _DENIED.sub(lambda denial: reword_denial(denial[0]), str(text))
@@ -50,7 +51,8 @@ def prose(context: Context, text: str, buttons: bool = False) -> Markup:
     text, remedies = split_advice(text) if root else (text, [])
     parts = enumerate(text.split("`"))
     html = Markup().join(_CODE.format(part) if index % 2 else _mark_times(part) for index, part in parts)
-    usable = [each for each in remedies if not each.needs or getattr(may, each.needs, False)]
+    permitted = (each for each in remedies if not each.needs or getattr(may, each.needs, False))
+    usable = [each for each in permitted if each.removes not in context.get("unsaved", ())]
     links = Markup().join((_BUTTON if buttons else _LINK).format(root, each.path, each.label) for each in usable)
     return html + (Markup('<span class="row remedies">{}</span>').format(links) if buttons and links else links)
 

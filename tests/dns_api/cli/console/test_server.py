@@ -258,13 +258,22 @@ async def test_added_value_replaces_no_comment_or_ttl_unseen(
 
 
 @pytest.mark.slow
+async def test_plan_does_not_offer_to_remove_an_unsaved_record(url: str, namespace: str, served_zone: str) -> None:
+    async with sign_in(url) as session:
+        _, plan = await session.send(f"/zones/{namespace}/zone/record", {"name": "a", "type": "CNAME", "values": "b"})
+    assert (f">Add b.{served_zone} A<" in plan, ">Remove a." in plan) == (True, False)
+
+
+@pytest.mark.slow
 async def test_result_names_an_alias_as_one_record(url: str, cli: Cli, namespace: str, served_zone: str) -> None:
     await asyncio.to_thread(cli.ok, "record", "add", f"www.{served_zone}", "A", "192.0.2.1")
     async with sign_in(url) as session:
         page = await confirm(
             session, f"/zones/{namespace}/zone/record", {"type": "ALIAS", "values": "www", "comment": ""}
         )
+        undo = (await session.send(re.findall(r'(/zones/[^"]+/undo[^"]+)"', page)[0]))[1]
     assert f"Saved {served_zone} ALIAS." in page
+    assert ", made in the console: Created @ A" in undo
 
 
 @pytest.mark.slow
