@@ -26,6 +26,14 @@ def write_zone(path: Path) -> None:
     path.write_text("\n".join(lines) + "\n", encoding="ascii")
 
 
+def write_two_zones(directory: Path) -> None:
+    """Write a directory with the zone of `write_zone`, and the zone `other` below it, whose CNAMEs lead to the first."""
+    directory.mkdir()
+    write_zone(directory / f"{ORIGIN}.zone")
+    aliases = "".join(f"c{number} CNAME h{number}.{ORIGIN}.\n" for number in range(ALIASES))
+    (directory / f"other.{ORIGIN}.zone").write_text(_ZONE_HEADER.replace(ORIGIN, f"other.{ORIGIN}") + aliases)
+
+
 def write_large_zone(path: Path, records: int) -> None:
     """Write a zone file with A records named h0, h1 and so on."""
     with path.open("w", encoding="ascii") as file:

@@ -11,7 +11,9 @@ from itertools import cycle, islice
 from pathlib import Path
 from typing import Final
 
+import dns.flags
 import dns.message
+import dns.opcode
 from dns.rcode import NOERROR, NOTIMP, NXDOMAIN
 
 from bench.dns_zone import ADDRESSES, ALIASES, ORIGIN, WILDCARDS
@@ -35,18 +37,19 @@ class _Kind:
     expected: tuple[str, ...]
     qtype: int = rdtype.A
     rcode: int = NOERROR
-    opcode: int = 0
+    flags: int = 0
 
 
 _KINDS: Final = {
     "address": _Kind("h{}", ADDRESSES, ("A",)),
     "any": _Kind("h{}", ADDRESSES, (), rdtype.ANY),
     "cname": _Kind("c{}", ALIASES, ("CNAME", "A")),
+    "crossing": _Kind("c{}.other", ALIASES, ("CNAME", "A"), flags=dns.flags.RD),
     "dname": _Kind("x{1}.old{0}", WILDCARDS, ("DNAME", "CNAME", "A")),
     "wildcard": _Kind("x{1}.w{0}", WILDCARDS, ("A",)),
     "nodata": _Kind("h{}", ADDRESSES, ("SOA",), rdtype.MX),
     "nxdomain": _Kind("h{}x{}", ADDRESSES, ("SOA",), rcode=NXDOMAIN),
-    "opcode": _Kind("h{}", ADDRESSES, (), rcode=NOTIMP, opcode=2),
+    "opcode": _Kind("h{}", ADDRESSES, (), rcode=NOTIMP, flags=dns.opcode.to_flags(dns.opcode.STATUS)),
 }
 
 
@@ -88,7 +91,7 @@ class Traffic:
             if self.mixes_case:
                 name = WireName(b"".join(rng.choice((bytes((each,)), bytes((each,)).upper())) for each in name))
             has_answer = kind.rcode == NOERROR and "SOA" not in kind.expected
-            header = struct.pack("!6H", has_answer << 4 | kind.rcode, kind.opcode << 11, 1, 0, 0, 1)
+            header = struct.pack("!6H", has_answer << 4 | kind.rcode, kind.flags, 1, 0, 0, 1)
             yield kind, self.prefix + header + name + struct.pack("!HH", kind.qtype, 1) + opt
 
 

@@ -61,6 +61,7 @@ QUERIES: Final = {
     "log": Queries("`--query-log 10000`", flags=("--query-log", "10000")),
     "nxdomain": Queries("random names", Traffic(("nxdomain",))),
     "indirect": Queries("CNAME, wildcard and NODATA", Traffic(("cname", "wildcard", "nodata"))),
+    "crossing": Queries("CNAME to another zone", Traffic(("crossing",)), dns_zone.write_two_zones),
     "any": Queries("ANY", Traffic(("any",))),
     "dname": Queries("DNAME", Traffic(("dname",))),
     "ecs": Queries("client subnet", replace(NORMAL, options=CLIENT_SUBNET)),
@@ -72,6 +73,8 @@ QUERIES: Final = {
     "tcp": Queries("TCP, pipelined", mode="tcp"),
     "connect": Queries("TCP, one query per connection", mode="connect"),
 }
+_ONLY_PEERS: Final = {"proxy": KNOT, "crossing": NSD}
+"""The workloads that only one of the packaged peers supports."""
 CHARTED: Final = ("plain", "nsec", "nsec3", "tcp", "connect")
 FLOODS: Final = {
     **{name: QUERIES[name] for name in ("nxdomain", "any", "dname", "ecs", "nsec", "nsec3")},
@@ -124,8 +127,7 @@ class _Run:
 
     def query(self, name: str) -> Iterator[Measurement]:
         workload = QUERIES[name]
-        # Of the packaged peers, only Knot supports the PROXY protocol.
-        servers = [each for each in self._servers if name != "proxy" or each in (DNS_API, KNOT)]
+        servers = [each for each in self._servers if each in (DNS_API, _ONLY_PEERS.get(name, each))]
         queries = self._file(workload.traffic.write)
         ports = {each.name: self._serve(each, workload) for each in servers}
         bases = {}
