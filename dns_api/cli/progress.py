@@ -15,6 +15,8 @@ from dns_api.operations.output.progress import ProgressCallback
 from lib.base import system
 
 _LINE_PERIOD_S: Final = 5.0
+_MIN_LINE_TOTAL: Final = 10
+"""A smaller step gets no lines. Its time goes to waiting, of which a count such as 1 of 1 says nothing."""
 
 
 @contextmanager
@@ -49,7 +51,7 @@ def line_progress() -> ProgressCallback:
         now_s = system.monotonic()
         if description != step:  # Each step has its own speed.
             step, started_s, done_at_start = description, now_s, done
-        if now_s - last_s < _LINE_PERIOD_S:
+        if now_s - last_s < _LINE_PERIOD_S or total < _MIN_LINE_TOTAL:
             return
         last_s = now_s
         line = f"{description}: {done:,} of {total:,}"

@@ -89,7 +89,7 @@ async def export(request: Request) -> web.Response:
         manifests = [zone.manifest, *(each.manifest | kind for each in await request.cluster.records(zone))]
         notes = ["the SOA settings, and any records in namespaces that you cannot read"]
     try:
-        result = export_zone(manifests, ExportOptions(), int(system.time()))
+        result = export_zone(manifests, ExportOptions(is_stored=True), int(system.time()))
     except ZoneExportError as error:
         raise CommandError(str(error)) from error
     text = "".join(f"; skipped: {line}\n" for line in (*notes, *result.skipped)) + result.format_file()

@@ -5,8 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
+
+from pydantic import ValidationError
 
 from controllers.api.derived import EXPORT_MARK, SOURCE_MARK, find_derivation, has_endpoint_label
 from controllers.api.endpoint_group import source_endpoint
@@ -102,6 +104,16 @@ def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, n
 
     `now_s` is used as the serial if neither the options nor a HostedZone provide one.
     """
+    try:
+        return _export(manifests, options, now_s)
+    except ValidationError:
+        if not options.is_stored:
+            raise
+        # A RecordSet is malformed despite its status. The admission rules name it.
+        return _export(manifests, replace(options, is_stored=False), now_s)
+
+
+def _export(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, now_s: int) -> ZoneExport:
     zone = _select_zone(manifests, options)
     domain = Fqdn(_text(zone, "spec.domainName"))
     if problem := validate_domain_name(domain):

@@ -57,6 +57,7 @@ def test_object_names_in_manifests_are_escaped(cli: Cli) -> None:
 
 @pytest.mark.slow
 def test_records_their_owners_and_their_authors_are_escaped(cli: Cli, served_zone: str) -> None:
+    cli.ok("key", "create", "author", "--zone", served_zone)  # Without a key, the record would have no owner.
     author = {"dns.appthrust.io/update-key": HOSTILE + FORGED}
     manifest = record_set("txt", labels={"dns.appthrust.io/dynamic-update": "true"}, annotations=author)
     del manifest["spec"]["a"]

@@ -116,8 +116,8 @@ def test_record_add_stays_light_until_the_record_is_served(products: Products) -
         state = run("record", "add", "www.z.test", "A", "192.0.2.1", KUBECONFIG=str(up.kubeconfig))
     assert SLOW_IMPORTS.intersection(state["modules"]) == {"lib.kube.informer"}
     assert {"dns_api.operations.diagnose.health", "re2"}.intersection(state["modules"]) == set()
-    # Three to find the Zone, four other reads, the dry run, the write, and two lists and watches to wait for it.
-    assert 0 < state["requests"] <= 13
+    # Three to find the Zone, seven small reads, the dry run, the write, and two lists and watches to wait for it.
+    assert 0 < state["requests"] <= 16
 
 
 @pytest.mark.real_process

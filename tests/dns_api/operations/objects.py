@@ -152,7 +152,7 @@ def stored(api: FakeApi, kind: str) -> dict[str, Manifest]:
 def requests(api: FakeApi, *, dry_run: bool = False) -> list[str]:
     """Return the attempted writes in the form `DELETE zones/z`."""
     writes = [each for each in api.requests if each.method != "GET" and each.is_dry_run == dry_run]
-    writes = [each for each in writes if not each.path.endswith("/selfsubjectreviews")]  # A review stores nothing.
+    writes = [each for each in writes if not each.path.endswith("reviews")]  # A review stores nothing.
     return [f"{each.method} {each.path.partition('/namespaces/')[2].partition('/')[2]}" for each in writes]
 
 

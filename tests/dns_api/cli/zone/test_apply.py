@@ -96,7 +96,7 @@ def test_import_leaves_what_others_manage(cli: Cli, up: Up, served_zone: str, ru
     assert "managed by Flux" in result.stderr
     assert resolve(up, f"git.{served_zone}", "A") == resolve(up, f"kept.{served_zone}", "A") == ["60 192.0.2.1"]
     cli.ok("zone", "create", f"other-{served_zone}")
-    assert "is also used by" in run_import("", "--with-zone-class").stderr
+    assert "also used by Zone" in run_import("", "--with-zone-class").stderr
 
 
 def test_plans_show_the_address_of_a_name_server(cli: Cli, up: Up, domain: str) -> None:

@@ -128,8 +128,10 @@ OPERATIONS = {
     "import zone": Operation("create", "zone import {file} --origin z.test --apply --zone-class c"),
     "rollback": Operation("add edit remove", "zone rollback z --to 0", "/rollback", {"to": "0"}),
     "create": Operation("create", "zone create z.test --zone-class c", "//zones/new", {"zone": "z.test", "class": "c"}),
-    "delete zone": Operation("remove", "zone delete z --force", "/delete", exempt=UNPREDICTED),
-    "release": Operation("configure", "zone delete z --keep-records", "/release"),
+    "delete zone": Operation(
+        "remove", "zone delete z --force", "/delete", {"typed-name": "z.test"}, exempt=UNPREDICTED
+    ),
+    "release": Operation("configure", "zone delete z --keep-records", "/release", {"typed-name": "z.test"}),
     # The audit leaves out terminating and secondary zones.
     "undelete": Operation(
         "add", "zone undelete z", "/undelete", {}, "terminating", [*UNPREDICTED, checks.broken_records]
@@ -202,6 +204,9 @@ PUBLIC_VIEW = [
 ]
 GUARD = {"changeGuard": {"maxPercent": 1, "minRecords": 0}}
 OLD_KEYS = [build("UpdateKey", name, {"zoneRef": {"name": name}}) for name in ("z", "z.test")]
+WORKING_KEY = build(
+    "UpdateKey", "k", {"zoneRef": {"name": "z"}, "secretRef": {"name": "k"}, "names": ["*"], "types": ["*"]}
+)
 SITUATIONS = [
     Situation(
         "remove",
@@ -253,7 +258,15 @@ SITUATIONS = [
     Situation("edit", checks.unchecked_health, "counts as healthy", WWW | CHECKED, MOVED | CHECKED),
     Situation("edit", checks.managed_records, "managed by Flux", WWW, MOVED, GITOPS, is_for_manifests=False),
     Situation("remove", checks.managed_records, "managed by Flux", WWW, None, GITOPS, is_for_manifests=False),
-    Situation("edit", checks.managed_records, "managed by UpdateKey", WWW, MOVED, {"labels": {DYNAMIC_LABEL: "true"}}),
+    Situation(
+        "edit",
+        checks.managed_records,
+        "managed by UpdateKey",
+        WWW,
+        MOVED,
+        {"labels": {DYNAMIC_LABEL: "true"}},
+        [WORKING_KEY],
+    ),
     Situation(
         "create",
         checks.public_reverse_zones,
