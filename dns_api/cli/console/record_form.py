@@ -32,6 +32,7 @@ from dns_api.cli.console.record_fields import (
 )
 from dns_api.cli.console.review import Dialog, report, review_change
 from dns_api.cli.console.server import Page, Redirect, Request
+from dns_api.operations.change.aliases import with_other_half
 from dns_api.operations.change.proposal import Proposal, join_proposals
 from dns_api.operations.change.records import Change
 from dns_api.operations.change.result import done
@@ -43,7 +44,6 @@ from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import get_optional
 from dns_api.operations.read.store import Record, list_records
-from dns_api.operations.records.aliases import with_other_half
 from dns_api.operations.records.editor import ZoneEditor
 from dns_api.operations.records.lookup import propose_at_names
 from dns_api.operations.records.rename import propose_rename

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from controllers.api.action import read_stamp
 from dns_api.operations.change import diff
+from dns_api.operations.change.aliases import with_other_half
 from dns_api.operations.diagnose.health import Health
 from dns_api.operations.input.values import ALIAS, format_as_typed, unescape_letters
 from dns_api.operations.output.ordering import name_order, natural_order
@@ -17,7 +18,6 @@ from dns_api.operations.read.apex import ApexRecord
 from dns_api.operations.read.search import Query
 from dns_api.operations.read.store import ObjectStatus, Record
 from dns_api.operations.read.switches import describe_denied_checks
-from dns_api.operations.records.aliases import with_other_half
 from lib.zonemodel.records.txt import TEXT_TYPES
 
 _WORD: Final = re.compile("[A-Z]+[a-z]*")

@@ -6,12 +6,12 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 
 from controllers.audit.records import parse_dismissed
+from dns_api.operations.change.aliases import with_other_half
 from dns_api.operations.change.record_edit import has_effect
 from dns_api.operations.change.records import Change
 from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.input.values import ALIAS
 from dns_api.operations.read.store import Record
-from dns_api.operations.records.aliases import with_other_half
 from lib.base.text import pluralize
 from lib.kube.objects import Manifest
 
