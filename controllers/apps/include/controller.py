@@ -134,8 +134,10 @@ class IncludeReconciler:
 
     def _zones_affected_by(self, key: ObjectKey) -> list[ObjectKey]:
         """Return the Zones whose copies depend on the records of a Zone."""
-        affected = list(self._context.zones.keys_by_index(INCLUDED_INDEX, key))
         zone = self._context.zones.get(key)
+        # The copies of a terminating Zone stay as they are, so its thousands of deletions need no plans.
+        is_followed = zone is None or not zone.deleting
+        affected = list(self._context.zones.keys_by_index(INCLUDED_INDEX, key)) if is_followed else []
         if zone is not None and zone.spec.include is not None:
             affected.append(key)
         return affected

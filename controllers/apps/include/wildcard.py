@@ -15,7 +15,7 @@ from typing import Final
 from controllers.api.derived import INCLUDED, WILDCARD, derivation_of, tenant_of
 from controllers.api.include import overrides
 from controllers.api.record_set import RecordSet, accepted_reason
-from controllers.api.zone_unit import find_missing_part
+from controllers.api.zone_unit import UnitRecordSet, find_missing_part, items_of
 from controllers.apps.include.plan import Original, ZoneState, accepted_spec, translate
 from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
 from controllers.apps.shared.names import hashed_name
@@ -110,11 +110,15 @@ class _OwnRecords:
         names: set[str] = {each for each in servers if each is not None}
         wildcards: dict[RecordKey, Original] = {}
         cuts = set()
-        for unit in target.units:
-            for item in unit.spec.record_sets:
-                claim = target.record_sets.get(item.key)
-                if item.deletion_requested or (claim is not None and derivation_of(claim) in (INCLUDED, WILDCARD)):
-                    continue
+
+        def is_own(item: UnitRecordSet) -> bool:
+            claim = target.record_sets.get(item.key)
+            return not item.deletion_requested and (claim is None or derivation_of(claim) not in (INCLUDED, WILDCARD))
+
+        # The other names matter only below a wildcard, and most zones have none of their own.
+        has_wildcard = any(_is_wildcard(item.name) and is_own(item) for item in items_of(target.units))
+        for unit in target.units if has_wildcard else ():
+            for item in filter(is_own, unit.spec.record_sets):
                 names.add(item.name)
                 if item.type in _CUT_TYPES:
                     cuts.add(item.name)

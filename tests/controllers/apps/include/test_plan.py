@@ -319,6 +319,9 @@ def test_only_relevant_changes_requeue_a_zone(zones: Zones) -> None:
     original = zones.original()
     assert requeued(original, zones.original()) == []
     assert requeued(original, zones.original(state=DENIED)) == requeued(None, zones.member("own")) == [INSIDE]
+    zones.zone(**DELETING)
+    assert (requeued(None, original), requeued(None, zones.member("own"))) == ([], [INSIDE])
+    zones.zone()
     zones.zone("inside")
     assert requeued(None, zones.member("own")) == requeued(None, original) == []
     assert requeued(None, zones.copy()) == [INSIDE]
