@@ -259,6 +259,7 @@ def test_rollback_with_a_full_history(view: View, monkeypatch: pytest.MonkeyPatc
     assert token
     assert console.open("/rollback", form | {"confirm": token[1]}, is_post=True).startswith("Warning: Rollback of")
     view.wait_for("www", "192.0.2.1")
+    cluster.world.sleep(60)  # Until Route 53 confirms the change, a repeated rollback offers to wait for it.
     with pytest.raises(CommandError, match=f"namespace {SHOP} is not rolled back"):
         console.open("/rollback", form)
     assert "is incomplete" in cluster.cli.run("zone", "rollback", view.domain, f"--to={good}", "-n", PLATFORM).stderr
