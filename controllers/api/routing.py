@@ -57,8 +57,12 @@ def member_list(description: str) -> Any:
     return Field(min_length=1, max_length=MAX_MEMBERS, description=description, json_schema_extra=schema)
 
 
-class UnlistedValueError(ValueError):
-    """The RecordSet lists an address or CNAME target that no member of its routing policy has."""
+class UnmatchedValueError(ValueError):
+    """An address or CNAME target is only in the RecordSet's own values, or only in a member of its routing policy."""
+
+    def __init__(self, message: str, value: str) -> None:
+        super().__init__(message)
+        self.value = value
 
 
 class StrictModel(Model):
@@ -318,10 +322,11 @@ def check_members(
     listed = {value for _, values in members for value in values}
     for value in body:
         if value not in listed:
-            raise UnlistedValueError(f"{path}: no member has the value {value}; add one, or remove the value")
+            raise UnmatchedValueError(f"{path}: no member has the value {value}; add one, or remove the value", value)
     unknown = sorted(listed.difference(body))
     if unknown and record_type is not RecordType.CNAME:
-        raise ValueError(f"{path}: {unknown[0]} must also be listed in spec.{record_type.field}.addresses")
+        problem = f"{path}: {unknown[0]} must also be listed in spec.{record_type.field}.addresses"
+        raise UnmatchedValueError(problem, unknown[0])
 
 
 @dataclass(frozen=True, slots=True)

@@ -30,13 +30,14 @@ _AT_APEX: Final = {
 
 def explain_rejection(error: Invalid, record: Record) -> InputError:
     """Turn the API server's rejection of a RecordSet into an error that names the record and, if possible, a fix."""
-    reasons = [_explain_cause(each.field, each.message, record) for each in parse_causes(error)]
+    reasons = [explain_cause(each.field, each.message, record) for each in parse_causes(error)]
     field = reasons[0][0] if reasons else ""
     text = "; ".join(dict.fromkeys(text for _, text in reasons)) or error.message
     return InputError(field, f"cannot save {record}: {text}")
 
 
-def _explain_cause(path: str, message: str, record: Record) -> tuple[str, str]:
+def explain_cause(path: str, message: str, record: Record) -> tuple[str, str]:
+    """Return the input field and the words for one error about the field `path` of a RecordSet."""
     if path == "spec.name" and record.name == APEX and record.type in _AT_APEX:
         return "name", _AT_APEX[record.type]
     # A Provider's rule is reported for the whole spec, but the rule's own message can name a field.

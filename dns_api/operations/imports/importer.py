@@ -42,6 +42,7 @@ from dns_api.operations.change.builder import (
     read_apex,
 )
 from dns_api.operations.change.occlusion import OcclusionIndex
+from dns_api.operations.change.rejection import explain_cause
 from dns_api.operations.imports.lost_dots import find_lost_dots, find_meant_sets
 from dns_api.operations.input.routing import routing_of
 from dns_api.operations.output.escaping import escape_line
@@ -345,7 +346,8 @@ class _Importer:
             reason = _skip_reason(errors[0], owner, kind) if rrset.rdatas else SkipReason.ALIAS
             if routing_of(fields):
                 reason = SkipReason.ROUTING
-            self._skip(owner, kind, reason, str(errors[0]))
+            _, detail = explain_cause(errors[0].field, errors[0].message, Record(manifest, self._domain))
+            self._skip(owner, kind, reason, detail)
         elif self._is_in_place and (error := self._style.find_error(to_unit_item(manifest), self._domain)):
             self._skip(owner, kind, SkipReason.ROUTING if routing_of(fields) else SkipReason.VALUE, f"spec.{error}")
         else:

@@ -11,7 +11,7 @@ from controllers.api.routing import (
     ROUTING,
     HealthCheck,
     HealthState,
-    UnlistedValueError,
+    UnmatchedValueError,
     WeightedRouting,
     body_values,
     build_policy,
@@ -94,9 +94,13 @@ def edit_routing(kind: RecordType, old: Spec | None, body: Spec, edit: RoutingEd
         routing = {name: each for name, each in (routing | _edited_fields(kind, routing, edit)).items() if each}
         if _is_portable(routing):  # The provider checks the rest.
             build_policy(kind, bodies, parse_routing(WeightedRouting, routing))
+    except UnmatchedValueError as error:
+        if error.value in values:
+            raise InputError("weights", f"{error.value} has no weight", "give each value a weight") from error
+        problem = f"{error.value} has a weight but is not one of the values"
+        raise InputError("weights", problem, "remove its weight, or add the value") from error
     except ValueError as error:
-        hint = "; give each value a weight" if isinstance(error, UnlistedValueError) else ""
-        raise InputError("routing", f"{str(error).removeprefix('options.').partition('; ')[0]}{hint}") from error
+        raise InputError("routing", str(error).removeprefix("options.").partition("; ")[0]) from error
     return routing
 
 

@@ -303,6 +303,17 @@ async def test_plan_and_count_follow_the_selection(user: User, cli: Cli) -> None
     await user.resolves("h3", "192.0.2.3")
 
 
+async def test_error_in_a_folded_field_is_shown(user: User, cli: Cli) -> None:
+    await run(cli, "record", "add", f"www.{user.domain}", "A", "192.0.2.1", "--weight", "192.0.2.1=5")
+    await user.click("Add record")
+    await user.fill(name="www", values="192.0.2.2")
+    await user.click("Save")
+    await user.sees("192.0.2.2 has no weight", "#weights-hint:visible")
+    await user.fill(name="new", backup="nowhere")
+    await user.click("Save")
+    await user.sees("nowhere", "#backup-hint:visible")
+
+
 async def test_unsaved_input_does_not_hide_a_later_change_of_another_field(user: User, cli: Cli) -> None:
     await load(user, cli, "nas 60 A 192.0.2.1\n")
     await user.click("Edit nas A")

@@ -52,6 +52,15 @@ async def test_invalid_input_in_any_field(site: Site, namespace: str, domain: st
     assert found == [], "\n".join(map(str, found))
 
 
+async def test_records_that_an_import_leaves_out(site: Site, namespace: str, domain: str) -> None:
+    session = (await site.browse("?token=t"))[1]
+    text = "@ 60 CNAME example.net.\nshop 60 CNAME example.net.\nshop 60 TXT kept\n"
+    page = (await session.send(f"/zones/{namespace}/zone/import", {"text": text}))[1]
+    assert "<p>shop CNAME: " in page
+    assert "or use the type ALIAS" in page
+    assert find_jargon(page) == []
+
+
 async def test_life_of_a_zone(site: Site, namespace: str, domain: str) -> None:
     session, path = (await site.browse("?token=t"))[1], f"/zones/{namespace}/new-{domain}"
     pages = [(await session.send("/zones/new", {"zone": f"new-{domain}", "namespace": namespace, "dnssec": "on"}))[1]]

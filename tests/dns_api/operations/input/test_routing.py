@@ -90,7 +90,8 @@ def test_verify_expects_a_drained_member_only_if_all_are(weights: tuple[int, int
 @pytest.mark.parametrize(
     ("edit", "addresses", "message"),
     [
-        (NO_EDIT, (ONE, TWO, "192.0.2.3"), "give each value a weight"),
+        (NO_EDIT, (ONE, TWO, "192.0.2.3"), "^192.0.2.3 has no weight; give each value a weight"),
+        (RoutingEdit(weights=[f"{ONE}=1", f"{TWO}=1"]), (ONE,), f"^{TWO} has a weight but is not one of the values"),
         (RoutingEdit("www"), (), "invalid health check"),
         (RoutingEdit(backup=["::1"]), (), "IPv4 address"),
         (RoutingEdit(weights=[ONE]), (), "VALUE=WEIGHT"),
