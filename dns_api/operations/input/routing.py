@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
@@ -126,21 +126,30 @@ def _is_portable(routing: Mapping[str, Any]) -> bool:
     return all(policy == "weighted" and member.keys() <= portable for policy, member in members_of(routing))
 
 
+@contextmanager
+def _blaming(field: str, prefix: str = "") -> Iterator[None]:
+    """Turn a ValueError into an error about one input field, so that a form can show it there."""
+    try:
+        yield
+    except ValueError as error:
+        raise InputError(field, f"{prefix}{error}") from error
+
+
 def _edited_fields(kind: RecordType, routing: Mapping[str, Any], edit: RoutingEdit) -> dict[str, Any]:
     fields: dict[str, Any] = {}
     if edit.health_check == OFF:
         fields |= {"healthCheck": None, "backup": None}
     elif edit.health_check is not None:
-        try:
+        with _blaming("health_check", "invalid health check: "):
             fields["healthCheck"] = dump_compact(parse_health_check(edit.health_check))
-        except ValueError as error:
-            raise InputError("health_check", f"invalid health check: {error}") from error
     if edit.backup is not None:
-        fields["backup"] = [_parse_value(kind, each, "backup") for each in edit.backup if each != OFF]
+        with _blaming("backup"):
+            fields["backup"] = [_parse_value(kind, each, "backup") for each in edit.backup if each != OFF]
     if edit.weights is not None:
         members = [] if OFF in edit.weights else list(routing.get("weighted") or ())
         for text in edit.weights:
-            members = members if text == OFF else _with_weight(kind, members, text)
+            with _blaming("weights"):
+                members = members if text == OFF else _with_weight(kind, members, text)
         fields["weighted"] = members
     return fields
 

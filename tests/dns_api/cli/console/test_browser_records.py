@@ -311,7 +311,7 @@ async def test_error_in_a_folded_field_is_shown(user: User, cli: Cli) -> None:
     await user.sees("192.0.2.2 has no weight", "#weights-hint:visible")
     await user.fill(name="new", backup="nowhere")
     await user.click("Save")
-    await user.sees("nowhere", "#backup-hint:visible")
+    await user.sees("IPv4 address", "#backup-hint:visible")
 
 
 async def test_unsaved_input_does_not_hide_a_later_change_of_another_field(user: User, cli: Cli) -> None:

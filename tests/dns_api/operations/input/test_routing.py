@@ -101,8 +101,10 @@ def test_verify_expects_a_drained_member_only_if_all_are(weights: tuple[int, int
     ],
 )
 def test_invalid_edits(edit: RoutingEdit, addresses: tuple[str, ...], message: str) -> None:
-    with pytest.raises(InputError, match=message):
+    with pytest.raises(InputError, match=message) as raised:
         edited(edit, *addresses)
+    typed = {"health_check": edit.health_check, "backup": edit.backup, "routing": edit.replacement}
+    assert raised.value.field == next(filter(typed.get, typed), "weights")
 
 
 @pytest.mark.parametrize("routing", [ROUTING, {"latency": [{"id": "eu", "region": "eu-west-1"}]}, {}])
