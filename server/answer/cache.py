@@ -7,17 +7,20 @@ from __future__ import annotations
 
 from typing import Final
 
+from lib.zonemodel.name import WireName
+
 MAX_CACHE_BYTES: Final = 32 << 20
 
 _ENTRY_OVERHEAD_BYTES: Final = 300
 """The memory of an entry's tuple, of the headers of its byte strings, and of its slot in a dictionary that just grew."""
 
-CachedResponse = tuple[int, bytes, bytes, int, list[int], int]
+CachedResponse = tuple[int, bytes, bytes, int, WireName, int]
 """A response without the parts that differ between two queries with the same key.
 
 The items are the size of the query, the response's header after the ID, its bytes from the root label of the QNAME up to
-the EDNS options, the size of those options, the query counters of the zone, and the index of the QTYPE's counter.
-Python unpacks only a plain tuple without a loop, so this is not a named tuple.
+the EDNS options, the size of those options, the apex of the zone, and the index of the QTYPE's counter.
+Python unpacks only a plain tuple without a loop, so this is not a named tuple. Because it contains no container,
+the garbage collector does not scan it again.
 """
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Final
 
 from lib.zonemodel import rdtype
@@ -10,6 +10,7 @@ from server.protocol.edns import OptionHandler
 from server.protocol.wire import (
     HEADER_BYTES,
     NOTIFY,
+    QUERY,
     Edns,
     MalformedQueryError,
     Question,
@@ -39,10 +40,7 @@ class Query:
     padded: bool = False
     tsig_offset: int | None = None
     malformed: bool = False
-    opcode: int = field(init=False)
-
-    def __post_init__(self) -> None:
-        self.opcode = opcode(self.packet)
+    opcode: int = QUERY
 
     @property
     def request_options(self) -> bytes:
@@ -71,5 +69,5 @@ def parse_query(packet: bytes, client: str, transport: Transport, option_handler
         if edns is not None and edns.version == 0 and edns.options:
             options, padded = option_handler.process(edns.options, client, transport)
     except (MalformedQueryError, ValueError):
-        return Query(packet, client, transport, question, edns, malformed=True)
-    return Query(packet, client, transport, question, edns, options, padded, tsig_offset)
+        return Query(packet, client, transport, question, edns, malformed=True, opcode=opcode(packet))
+    return Query(packet, client, transport, question, edns, options, padded, tsig_offset, False, opcode(packet))

@@ -124,14 +124,15 @@ class Responder:
         name_end = packet.find(0, HEADER_BYTES)
         name, options_start = packet[HEADER_BYTES:name_end], name_end + _ROOT_TO_OPTIONS_BYTES
         key = b"".join((_KEY_PREFIXES[transport], packet[2:HEADER_BYTES], name.lower(), packet[name_end:options_start]))
-        if self._generation != self._catalog.generation:
+        catalog = self._catalog
+        if self._generation != catalog.generation:
             # A change in one zone can affect the answers of others: through a CNAME, a DS record or a new zone cut.
-            self._generation = self._catalog.generation
+            self._generation = catalog.generation
             self._cache.clear()
         entry = self._cache.recent.get(key) or self._cache.revive(key)
         if entry is None:
             return self._respond_anew(packet, client, transport, key)
-        query_bytes, header, records, options_bytes, counts, counter = entry
+        query_bytes, header, records, options_bytes, apex, counter = entry
         options, padded = b"", False
         if query_bytes > options_start:
             try:
@@ -141,7 +142,7 @@ class Responder:
         # The size of the response's options can decide which records fit.
         if len(packet) != query_bytes or len(options) != options_bytes:
             return self._respond_anew(packet, client, transport, key)
-        counts[counter] += 1
+        catalog.query_counts[apex][counter] += 1
         reply = b"".join((packet[:2], header, name, records, options))
         if padded or self._policy.rotate_addresses:
             return self._finish(reply, name_end + _ROOT_TO_RECORDS_BYTES, _OPT_BYTES + options_bytes, padded)
@@ -221,7 +222,7 @@ class Responder:
             options_bytes = len(query.response_options)
             records = reply[question.end - _ROOT_TO_RECORDS_BYTES : len(reply) - options_bytes]
             header = _shared(reply[2:HEADER_BYTES])
-            self._cache.put(key, (len(query.packet), header, records, options_bytes, counts, counter))
+            self._cache.put(key, (len(query.packet), header, records, options_bytes, zone.index.origin, counter))
         return self._finish(reply, question.end, len(opt), query.padded)
 
     def _compute_answer(self, query: Query, question: Question, zone: Zone, max_octets: int) -> Answer:

@@ -92,6 +92,8 @@ def max_response_bytes(payload_bytes: int | None, max_bytes: int, *, over_tcp: b
         return MAX_TCP_BYTES
     if payload_bytes is None:
         return MAX_NON_EDNS_BYTES
+    if payload_bytes >= max_bytes:
+        return max_bytes
     return min(max(payload_bytes, MAX_NON_EDNS_BYTES), max_bytes)
 
 
@@ -103,7 +105,7 @@ def build_response(packet: bytes, end: int, answer: Answer, variant: int, opt: b
     body = answer.body
     remaining = limit_bytes - end - len(opt)
     if len(body) <= remaining:
-        return packet[:2] + answer.headers[variant] + packet[_NAME_START:end] + body + opt
+        return b"".join((packet[:2], answer.headers[variant], packet[_NAME_START:end], body, opt))
     for trim in answer.trims:
         if trim.size <= remaining:
             return packet[:2] + trim.headers[variant] + packet[_NAME_START:end] + body[: trim.size] + opt

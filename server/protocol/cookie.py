@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Sequence
-from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
@@ -25,7 +24,6 @@ _MAX_AGE_S: Final = 3600
 _MAX_CLOCK_SKEW_S: Final = 300
 _RENEW_AFTER_S: Final = 1800
 _TIMESTAMP_MODULUS: Final = 1 << 32
-_CACHED_ANSWERS: Final = 1024
 
 
 class CookieSecretError(Exception):
@@ -40,17 +38,14 @@ class ServerCookies:
     """
 
     def __init__(self, keys: Sequence[bytes] = (), now_s: Callable[[], float] = system.time) -> None:
-        self._now_s = now_s
+        self.now_s = now_s
         self._keys: tuple[bytes, ...] = ()
         self._subscribers: list[Callable[[tuple[bytes, ...]], None]] = []
-        # A resolver sends the same cookie with every query, and the answer stays the same for a second.
-        self._answer_at = lru_cache(_CACHED_ANSWERS)(self._compute_answer)
         self.set_secrets(keys)
 
     def set_secrets(self, keys: Sequence[bytes]) -> None:
         """Replace the secrets (RFC 9018 section 5)."""
         self._keys = tuple(keys) or (system.token_bytes(SECRET_BYTES),)
-        self._answer_at.cache_clear()
         for callback in self._subscribers:
             callback(self._keys)
 
@@ -67,12 +62,9 @@ class ServerCookies:
         size = len(cookie)
         if size != CLIENT_BYTES and not 16 <= size <= 40:
             return None  # RFC 7873 section 5.2.2
-        return self._answer_at(cookie, client, int(self._now_s()))
-
-    def _compute_answer(self, cookie: bytes, client: str, now: int) -> bytes:
+        now = int(self.now_s())
         address = pack_address(client)
-        has_server_cookie = len(cookie) == CLIENT_BYTES + _SERVER_BYTES
-        if has_server_cookie and (now - _timestamp(cookie)) % _TIMESTAMP_MODULUS <= _RENEW_AFTER_S:
+        if size == CLIENT_BYTES + _SERVER_BYTES and (now - _timestamp(cookie)) % _TIMESTAMP_MODULUS <= _RENEW_AFTER_S:
             expected = siphash(self._keys[0], cookie[:16] + address).to_bytes(8, "little")
             if secrets.compare_digest(expected, cookie[16:]):
                 return cookie
@@ -84,7 +76,7 @@ class ServerCookies:
         if len(cookie) != CLIENT_BYTES + _SERVER_BYTES or cookie[8] != _VERSION[0]:
             return False
         # Timestamps use serial number arithmetic (RFC 1982).
-        age_s = (int(self._now_s()) - _timestamp(cookie) + _MAX_CLOCK_SKEW_S) % _TIMESTAMP_MODULUS
+        age_s = (int(self.now_s()) - _timestamp(cookie) + _MAX_CLOCK_SKEW_S) % _TIMESTAMP_MODULUS
         if age_s > _MAX_AGE_S + _MAX_CLOCK_SKEW_S:
             return False
         hashed = cookie[:16] + pack_address(client)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterator
 from enum import IntEnum
+from functools import lru_cache
 from typing import Final
 
 from server.protocol.cookie import ServerCookies
@@ -59,6 +60,8 @@ _OPTION_HEADER: Final = struct.Struct("!HH")
 _COOKIE_HEADER: Final = encode_option(COOKIE, bytes(24))[:OPTION_HEADER_BYTES]
 _KEEPALIVE_UNITS_PER_S: Final = 10
 _MAX_KEEPALIVE: Final = 0xFFFF
+_CACHED_RESULTS: Final = 1024
+_MAX_CACHED_OPTION_BYTES: Final = 128
 
 
 class OptionHandler:
@@ -68,17 +71,24 @@ class OptionHandler:
         self.cookies = cookies or ServerCookies()
         self._nsid = encode_option(NSID, nsid) if nsid else b""
         self._keepalive = _keepalive_option(idle_s)
+        # A resolver sends the same cookie with every query, and the response's options stay the same for a second.
+        self._build_once = lru_cache(_CACHED_RESULTS)(self._build)
+        self.cookies.subscribe(lambda _: self._build_once.cache_clear())
 
     def disable_keepalive(self) -> None:
         """Advertise a timeout of 0, which asks clients to close their connections (RFC 7828 section 3.3.2)."""
         self._keepalive = _keepalive_option(0)
+        self._build_once.cache_clear()
 
     def process(self, options: bytes, client: str, transport: Transport) -> tuple[bytes, bool]:
         """Return the response options and whether the response must be padded.
 
-        Parsing is inlined because resolvers send a cookie with every query. Raises ValueError (FORMERR) for a
-        truncated option or an invalid cookie length.
+        Raises ValueError (FORMERR) for a truncated option or an invalid cookie length.
         """
+        build = self._build_once if len(options) <= _MAX_CACHED_OPTION_BYTES else self._build
+        return build(options, client, transport, self.cookies.now_s() // 1)
+
+    def _build(self, options: bytes, client: str, transport: Transport, _second: float) -> tuple[bytes, bool]:
         encoded, padded, cookie = b"", False, False
         position, end = 0, len(options)
         while (data_offset := position + OPTION_HEADER_BYTES) <= end:

@@ -124,10 +124,8 @@ def read_rcode(reply: bytes) -> int:
 def read_question(packet: bytes) -> Question:
     """Parse the first question. Raises MalformedQueryError if it is invalid or its name is compressed."""
     end = _skip_labels(packet, HEADER_BYTES)
-    if end >= len(packet) or packet[end - 1]:
-        raise MalformedQueryError("truncated or compressed QNAME")
-    if end + 4 > len(packet):
-        raise MalformedQueryError("truncated question")
+    if end + 4 > len(packet) or packet[end - 1]:
+        raise MalformedQueryError("truncated question or compressed QNAME")
     name = WireName(packet[HEADER_BYTES:end].lower())
     qtype, qclass = _QUESTION_TAIL.unpack_from(packet, end)
     return Question(name, qtype, qclass, end + 4)
@@ -178,12 +176,14 @@ def _skip_name(packet: bytes, position: int) -> int:
 
 def _skip_labels(packet: bytes, position: int) -> int:
     """Return the offset after the root label, or after the first octet of a pointer."""
-    limit = min(len(packet), position + MAX_NAME_OCTETS)
-    while position < limit:
-        length = packet[position]
-        if length == 0 or length >= 0xC0:
-            return position + 1
-        if length > MAX_LABEL_OCTETS:
-            raise MalformedQueryError("unknown label type")
-        position += length + 1
-    raise MalformedQueryError("truncated or too long name")
+    start = position
+    try:
+        while 0 < (length := packet[position]) <= MAX_LABEL_OCTETS and position - start < MAX_NAME_OCTETS:
+            position += length + 1
+    except IndexError:
+        raise MalformedQueryError("truncated name") from None
+    if position - start >= MAX_NAME_OCTETS:
+        raise MalformedQueryError("name is too long")
+    if 0 < length < 0xC0:
+        raise MalformedQueryError("unknown label type")
+    return position + 1

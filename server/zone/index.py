@@ -130,7 +130,7 @@ class ZoneIndex(ABC):
     def closest_encloser(self, name: WireName) -> WireName:
         """Return the nearest existing ancestor of `name`, which must be below the apex."""
         name = parent(name)
-        while self.child_count(name) is None:
+        while not self.exists(name):
             name = parent(name)
         return name
 
@@ -164,6 +164,9 @@ class PythonIndex(ZoneIndex):
 
     def child_count(self, name: WireName) -> int | None:
         return self.children.get(name)
+
+    def exists(self, name: WireName) -> bool:
+        return name in self.children
 
     def chain_length(self, parameters: bytes) -> int:
         return len(self.chains.get(parameters, ()))
