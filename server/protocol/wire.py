@@ -6,6 +6,7 @@ import struct
 from collections.abc import AsyncGenerator, Callable
 from dataclasses import dataclass
 from enum import IntEnum
+from functools import lru_cache
 from typing import Final
 
 from lib.zonemodel import rdtype
@@ -54,6 +55,8 @@ OPCODE_MASK: Final = 0x78
 
 _ONE_ADDITIONAL: Final = bytes(5) + b"\x01"
 _OPT_START: Final = b"\x00" + rdtype.OPT.to_bytes(2, "big")
+_BARE_OPT_BYTES: Final = 11
+_COUNTS_OFFSET: Final = 6
 _RECORD_COUNTS: Final = struct.Struct("!6x3H")
 _RECORD_HEAD: Final = struct.Struct("!HHxBBxH")
 """The fields after a record's owner. For OPT, they are the type, payload size, version, flags and RDATA size."""
@@ -137,6 +140,18 @@ def read_meta_records(packet: bytes, position: int) -> MetaRecords:
     Raises MalformedQueryError for truncated records, trailing data, a duplicate or misplaced OPT record (RFC 6891
     section 6.1.1), or a TSIG record that is not last (RFC 8945 section 5.1).
     """
+    if len(packet) == position + _BARE_OPT_BYTES and packet.startswith(_OPT_START, position):
+        return _read_bare_opt(packet[_COUNTS_OFFSET:HEADER_BYTES], packet[position:])
+    return _walk_records(packet, position)
+
+
+@lru_cache(maxsize=256)
+def _read_bare_opt(counts: bytes, opt: bytes) -> MetaRecords:
+    """Read an OPT record without options. Clients send only a few different ones, so callers share the result."""
+    return _walk_records(bytes(_COUNTS_OFFSET) + counts + opt, HEADER_BYTES)
+
+
+def _walk_records(packet: bytes, position: int) -> MetaRecords:
     edns: Edns | None = None
     tsig_offset: int | None = None
     answers, authorities, additionals = _RECORD_COUNTS.unpack_from(packet)

@@ -21,6 +21,9 @@ _OWNER_POINTER: Final = b"\xc0\x0c"
 _RECORD_HEAD: Final = struct.Struct("!HHI")
 _MAX_POINTER_OFFSET: Final = 0x3FFF
 _MAX_MESSAGE_OCTETS: Final = 65535
+_ADDRESS_TYPES: Final = (rdtype.A, rdtype.AAAA)
+_MAX_SHARED_ADDRESSES: Final = 8
+"""This many addresses fit into any response, and bound the memory of `_encode_addresses`."""
 
 _MAX_POINTER_HOPS: Final = 8
 """Limit on chained compression pointers, because parsers reject long chains (RFC 9267 section 2)."""
@@ -181,6 +184,10 @@ def encode_reply(reply: LookupResult, qname: WireName, max_octets: int = _MAX_ME
         soa = reply.authority[0]
         if qname != soa.owner and soa.rdatas[0].find(qname) < 0:
             return _encode_denial(flags, soa, parent(qname), len(qname))
+    elif len(reply.answer) == 1 and not (reply.authority or reply.additional or reply.variant_signatures):
+        rrset = reply.answer[0]
+        if rrset.owner == qname and rrset.rdtype in _ADDRESS_TYPES and len(rrset.rdatas) <= _MAX_SHARED_ADDRESSES:
+            return _encode_addresses(flags, rrset.rdtype, rrset.ttl_s, rrset.rdatas)
     encoder = AnswerEncoder(qname, len(qname), max_octets)
     answers = encoder.add_all(reply.answer, qname)
     authorities = encoder.add_all(reply.authority, qname) if reply.authority else 0
@@ -205,6 +212,18 @@ def _encode_denial(flags: int, soa: RRset, qname_parent: WireName, qname_octets:
     encoder = AnswerEncoder(qname_parent, qname_octets, _MAX_MESSAGE_OCTETS)
     authorities = encoder.add(soa, b"")
     return Answer(encode_headers(flags, 0, authorities, 0), bytes(encoder.body))
+
+
+@lru_cache(maxsize=4096)
+def _encode_addresses(flags: int, type_: int, ttl_s: int, rdatas: tuple[bytes, ...]) -> Answer:
+    """Encode an answer that has only the addresses of the QNAME.
+
+    Such an answer does not depend on the name, so all names below a wildcard share it. Callers must not change it.
+    """
+    owner = WireName(b"\0")
+    encoder = AnswerEncoder(owner, len(owner), _MAX_MESSAGE_OCTETS)
+    answers = encoder.add(RRset(owner, type_, ttl_s, rdatas), owner)
+    return Answer(encode_headers(flags, answers, 0, 0), bytes(encoder.body))
 
 
 def _name_end(rdata: bytes, position: int) -> int:

@@ -156,6 +156,18 @@ def test_memory_stays_below_the_limit(catalog):
     assert limit_bytes / 2 < peak_bytes < limit_bytes
 
 
+def test_names_below_a_wildcard_share_its_encoded_addresses(catalog, monkeypatch):
+    catalog.replace(zone("*.w A 192.0.2.7\n*.w A 192.0.2.8\n*.v 61 A 192.0.2.7\n*.v 61 A 192.0.2.8"))
+    encoders = Mock(wraps=encode.AnswerEncoder)
+    monkeypatch.setattr(encode, "AnswerEncoder", encoders)
+    respond = Responder(catalog, AnswerPolicy()).respond
+    for name, ttl_s in (("a.w", 60), ("longer.w", 60), ("b.c.w", 60), ("a.v", 61), ("b.v", 61)):
+        (rrset,) = dns.message.from_wire(respond(query(f"{name}.a.test"), CLIENT)).answer
+        assert (str(rrset.name), rrset.ttl) == (f"{name}.a.test.", ttl_s)
+        assert sorted(map(str, rrset)) == ["192.0.2.7", "192.0.2.8"]
+    assert encoders.call_count <= 2
+
+
 def test_denials_share_the_encoded_soa_unless_it_contains_their_name(catalog, monkeypatch):
     catalog.replace(zone("", soa="ns1 host.ns2"))
     encoders = Mock(wraps=encode.AnswerEncoder)
