@@ -80,7 +80,7 @@ from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition, first_rejection
 from controllers.core.zoneunit.conversion import conversion_requests
 from controllers.core.zoneunit.deletion import can_undelete
-from controllers.core.zoneunit.floods import Floods
+from controllers.core.zoneunit.floods import LONE_CHANGES, Floods
 from controllers.core.zoneunit.guard import BatchWindow, GuardedChangeSet
 from controllers.core.zoneunit.hold import POLL_S
 from controllers.core.zoneunit.pacing import SHARE_OBJECTS, StatusShares, find_backlog, postpone_excess
@@ -314,9 +314,10 @@ class CoreReconciler:
             # The Zone exists but cannot be parsed, so it must not be composed as if it were missing. Poll, because the
             # informer may send no event when such a Zone is deleted.
             return Requeue(POLL_S)
-        if delay_s := self._floods.delay_s(key):
+        zone, cache = zones.get(key), self._caches[key]
+        is_emptying = zone is not None and zone.deleting and len(cache.pending) > LONE_CHANGES
+        if delay_s := self._floods.delay_s(key, is_emptying=is_emptying):
             return Requeue(delay_s)
-        cache = self._caches[key]
         cache.progress.forget_sent()
         cache.resume(is_quiet=self._unreported.remaining_s)
         # No other task may run between reading the inputs and `_overlaps.writing`. Otherwise, a Zone with an

@@ -27,6 +27,8 @@ LONE_CHANGES: Final = 64
 GAP_S: Final = 0.25
 """A flood has ended if no further change arrives for this long."""
 MAX_WAIT_S: Final = 3.0
+MAX_EMPTYING_WAIT_S: Final = 15.0
+"""The limit for a large, terminating zone. Nobody needs its intermediate versions, each of which would be signed."""
 INTERRUPTION_S: Final = 1.0
 """After any other change of a RecordSet, no reconcile waits for this long. That change then gets its status too."""
 
@@ -64,13 +66,17 @@ class Floods:
             flood.changes, flood.reconciled = 0, now
         flood.changes, flood.latest = flood.changes + 1, now
 
-    def delay_s(self, zone: ObjectKey) -> float:
-        """Return how long a reconcile must wait. If that is 0, the reconcile counts as started."""
+    def delay_s(self, zone: ObjectKey, *, is_emptying: bool = False) -> float:
+        """Return how long a reconcile must wait. If that is 0, the reconcile counts as started.
+
+        `is_emptying` says that the Zone is terminating and has more than LONE_CHANGES RecordSets. Each reconcile then
+        visits all of them, so the pause begins with the first deletion.
+        """
         flood, now = self._floods.get(zone), self._clock()
         if flood is None:
             return 0.0
-        due = min(flood.reconciled + MAX_WAIT_S, flood.latest + GAP_S)
-        if flood.changes > LONE_CHANGES and flood.interrupted_until <= now < due:
+        due = min(flood.reconciled + (MAX_EMPTYING_WAIT_S if is_emptying else MAX_WAIT_S), flood.latest + GAP_S)
+        if (is_emptying or flood.changes > LONE_CHANGES) and flood.interrupted_until <= now < due:
             return due - now
         flood.reconciled = now
         return 0.0

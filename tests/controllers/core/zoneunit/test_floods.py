@@ -9,7 +9,14 @@ import pytest
 from controllers.api.action import ACTION_ANNOTATION
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.update_key import DYNAMIC_LABEL
-from controllers.core.zoneunit.floods import GAP_S, INTERRUPTION_S, LONE_CHANGES, MAX_WAIT_S, Floods
+from controllers.core.zoneunit.floods import (
+    GAP_S,
+    INTERRUPTION_S,
+    LONE_CHANGES,
+    MAX_EMPTYING_WAIT_S,
+    MAX_WAIT_S,
+    Floods,
+)
 from lib.kube.informer import Change
 from lib.kube.objects import ObjectKey
 
@@ -92,3 +99,14 @@ def test_another_change_does_not_wait_for_a_flood() -> None:
     zone.see(1, claim(namespace="shop"))
     assert reconciles_during(zone, INTERRUPTION_S) == 7
     assert reconciles_during(zone, MAX_WAIT_S / 2) == 0
+
+
+def test_large_terminating_zone_waits_from_the_first_deletion_until_the_last() -> None:
+    zone = Zone()
+    deleted = claim(generation=2, deletionTimestamp="2026-01-01T00:00:00Z")
+    while zone.now < MAX_EMPTYING_WAIT_S:
+        zone.see(1, deleted, claim())
+        assert 0 < zone.floods.delay_s(ZONE, is_emptying=True) <= GAP_S
+        zone.now += GAP_S / 2
+    zone.see(1, deleted, claim())
+    assert zone.floods.delay_s(ZONE, is_emptying=True) == 0
