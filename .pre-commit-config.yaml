@@ -14,7 +14,7 @@ repos:
         types_or: [python, pyi]
       - id: rustfmt
         name: rustfmt
-        entry: rustfmt --edition 2021
+        entry: rustfmt --edition 2024
         language: system
         types: [rust]
         require_serial: true

@@ -33,5 +33,5 @@ with TemporaryDirectory(prefix="dns-api-build-") as build_directory:
     setup(
         distclass=SingleNameDistribution,
         cmdclass={"install_lib": NestedInstall},
-        options={"build": {"build_base": build_directory}, "bdist_wheel": {"py_limited_api": "cp311"}},
+        options={"build": {"build_base": build_directory}, "bdist_wheel": {"py_limited_api": "cp314"}},
     )

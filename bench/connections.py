@@ -122,7 +122,7 @@ def _is_answered(port: int) -> bool:
     query = dns.message.make_query(f"h1.{ORIGIN}", "A")
     try:
         return bool(dns.query.tls(query, _HOST, _TIMEOUT_S, port, ssl_context=_client_context()).answer)
-    except (OSError, EOFError, dns.exception.Timeout):
+    except OSError, EOFError, dns.exception.Timeout:
         return False
 
 

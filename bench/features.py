@@ -222,7 +222,7 @@ def measure(records: int = 200, seed: int | None = None, titles: Sequence[str] =
     print(f"  seed {seed}", flush=True)
     features = [each for each in FEATURES if each.is_required or any(fnmatch(each.title, glob) for glob in titles)]
     usual, large = (_run_all(features, size, seed) for size in (records, FACTOR * records))
-    results = map(_compare, features, usual, large)
+    results = map(_compare, features, usual, large, strict=True)
     yield from sorted(results, key=lambda each: each.value, reverse=True)
 
 

@@ -8,7 +8,7 @@ import time
 import tracemalloc
 import zlib
 from collections.abc import Callable, Iterator
-from typing import Final, TypeVar
+from typing import Final
 
 from bench.report import Measurement, median
 from lib.zonemodel.name import Fqdn
@@ -32,8 +32,6 @@ RUNS: Final = 5
 LIMIT_S: Final = 1.0
 LIMIT_MB: Final = 100.0
 CHANGES: Final = 200
-
-T = TypeVar("T")
 
 
 def measure() -> Iterator[Measurement]:
@@ -137,7 +135,7 @@ def _measure_seconds(operation: Callable[[], object]) -> float:
     return median(times)
 
 
-def _measure_peak_mb(operation: Callable[[], T]) -> float:
+def _measure_peak_mb[T](operation: Callable[[], T]) -> float:
     """Return the peak Python memory allocated by the operation, including its result."""
     tracemalloc.start()
     try:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, closing, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import structlog
 
@@ -59,8 +59,6 @@ from lib.kube.informer import Informer
 from lib.kube.leader_election import LeaderElector
 from lib.kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 
-T = TypeVar("T")
-
 
 class CachedReader:
     """An object reader for admission that falls back to the API server on a cache miss.
@@ -85,7 +83,7 @@ class CachedReader:
         except KubeError as error:
             raise LookupUnavailableError(f"Namespace {namespace} cannot be read: {error}") from error
 
-    async def _read(
+    async def _read[T](
         self, informer: Informer[T], ref: ResourceRef, key: ObjectKey, parse: Callable[[Mapping[str, Any]], T]
     ) -> T | None:
         cached = informer.get(key)

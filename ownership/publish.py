@@ -310,7 +310,7 @@ class Publisher:
             for first in range(0, len(edits), PAGES_PER_REQUEST):
                 if not await self._backend.edit_txts(edits[first : first + PAGES_PER_REQUEST]):
                     return False
-        except (ConflictError, OutcomeUnknownError):
+        except ConflictError, OutcomeUnknownError:
             return False
         return True
 

@@ -49,7 +49,7 @@ class JoinCode(Model):
         try:
             code = cls.model_validate_json(urlsafe_b64decode(f"{text.strip()}=="))
             code.client_config()
-        except (ValueError, ssl.SSLError):
+        except ValueError, ssl.SSLError:
             raise ValueError("is incomplete; copy all of it, or get a new one with `dns-api name-server add`") from None
         return code
 

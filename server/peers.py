@@ -97,7 +97,7 @@ async def _is_synced(address: Address) -> bool:
             with closing(writer):
                 writer.write(len(_QUERY).to_bytes(2, "big") + _QUERY)
                 reply = await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
-    except (OSError, EOFError):
+    except OSError, EOFError:
         return False
     # Without EDNS, the response ends with the text of its only record.
     return reply.endswith(SYNCED.encode())

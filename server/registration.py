@@ -107,7 +107,7 @@ async def _is_embedded_api(client: Client) -> bool:
     while True:
         try:
             return str((await client.get_raw("/version")).get("gitVersion")).endswith("+dns-api")
-        except (Forbidden, NotFound, ResourceNotServed):
+        except Forbidden, NotFound, ResourceNotServed:
             return False
         except KubeError:  # The HostedZone watch reports the outage.
             await asyncio.sleep(REFRESH_S)

@@ -6,14 +6,13 @@ import asyncio
 import gc
 import multiprocessing.forkserver
 import os
-import ssl
 import sys
 import tempfile
 import uuid
 from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import ExitStack, closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 from unittest.mock import patch
 
 import pytest
@@ -225,20 +224,6 @@ def pytest_sessionfinish() -> None:
     """Reap the fork server of tools/fork.py, so that `time` includes the CPU time of its children."""
     if not multiprocessing.active_children():
         multiprocessing.forkserver._forkserver._stop()  # type: ignore[attr-defined]
-
-
-@pytest.fixture(autouse=True, scope="session")
-def _strict_tls_defaults() -> Iterator[None]:
-    """Use the strict certificate validation default of Python 3.13, which the images ship, on every version."""
-    create = ssl.create_default_context
-
-    def create_strict(*args: Any, **kwargs: Any) -> ssl.SSLContext:
-        context = create(*args, **kwargs)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT
-        return context
-
-    with patch.object(ssl, "create_default_context", create_strict):
-        yield
 
 
 @pytest.fixture(autouse=True, scope="session")

@@ -1,6 +1,6 @@
 """Install the pinned Kubernetes and lint binaries from conda-forge: `make tools`.
 
-The packages go to `.tools` in the checkout. Their binaries are linked into each Python environment, where tests and
+The packages go to `.tools` in the checkout. Their binaries are linked into the Python environment, where tests and
 benchmarks look for them. To use other builds, set `DNS_API_TOOLS` to a directory: each binary in it replaces the
 pinned binary of the same name. `DNS_API_CONDA_CHANNEL` can give the URL of a mirror.
 """
@@ -28,8 +28,8 @@ PACKAGES: Final = {
 }
 """The conda-forge package that provides each binary."""
 RELEASE_PACKAGES: Final = ("crane==0.21.6", PACKAGES["helm"])
-PYTHON: Final = "python==3.13.16 *_cp313"
-"""The interpreter for the tests. Its minor version must match BASE_IMAGE in the Dockerfile."""
+PYTHON: Final = "python==3.14.8 *_cp314"
+"""The interpreter of the base image that tools/build-images bootstraps. Its minor version must match .python-version."""
 CHANNEL: Final = os.environ.get("DNS_API_CONDA_CHANNEL", "conda-forge")
 CONNECT_TIMEOUT_S: Final = 5
 
@@ -82,13 +82,13 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bin_dirs", nargs="*", type=Path, help="Directories to link the binaries into.")
     parser.add_argument("--only", action="append", choices=PACKAGES, help="Install this binary instead of all.")
-    parser.add_argument("--python", type=Path, metavar="PREFIX", help="Install the tests' interpreter there.")
+    parser.add_argument("--python", type=Path, metavar="PREFIX", help="Install the images' version of Python there.")
     parser.add_argument("--release", type=Path, metavar="PREFIX", help="Install the tools of tools/release there.")
     args = parser.parse_args()
     if args.release:
         download_or_exit(RELEASE_PACKAGES, args.release.absolute(), "A release needs these exact versions.")
     if args.python:
-        download_or_exit([PYTHON], args.python.absolute(), "To test with your own Python, set TEST_ENV=.venv.")
+        download_or_exit([PYTHON], args.python.absolute(), "To use a base image from a registry, set BASE_IMAGE.")
     override = os.environ.get("DNS_API_TOOLS")
     for bin_dir in args.bin_dirs:
         install(PREFIX, bin_dir, Path(override).expanduser() if override else None, args.only or tuple(PACKAGES))

@@ -17,23 +17,15 @@ concurrency:
 jobs:
   # Together, these jobs are `.ci/run full`. tests/tools/test_ci_script.py checks that none is missing.
   test:
-    name: ${{ matrix.stage }} (${{ matrix.test-env }})
+    name: ${{ matrix.stage }}
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     strategy:
       fail-fast: false
       matrix:
-        stage: [fast, pure, slow 1/8, slow 2/8, slow 3/8, slow 4/8, slow 5/8, slow 6/8, slow 7/8, slow 8/8]
-        # The Python version of the images, and the oldest supported one. A pull request runs only the fast tests on both.
-        test-env: ${{ fromJSON(github.event_name == 'pull_request' && '[".venv/image-python"]' || '[".venv/image-python", ".venv"]') }}
-        include:
-          - {stage: fast, test-env: .venv}
-          - {stage: lint, test-env: .venv}
-          - {stage: kube, test-env: .venv}
-          - {stage: bare, test-env: .venv}
+        stage: [fast, lint, kube, pure, bare, slow 1/8, slow 2/8, slow 3/8, slow 4/8, slow 5/8, slow 6/8, slow 7/8, slow 8/8]
     env:
       STAGE: ${{ matrix.stage }}
-      TEST_ENV: ${{ matrix.test-env }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -41,7 +33,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       # The environments are rebuilt from these caches, so a stale one cannot change what is tested.
       - uses: actions/cache@v4
         with:
@@ -55,7 +47,7 @@ jobs:
           key: ${{ env.CACHE }}-${{ hashFiles('constraints.txt', 'tools/conda_tools.py', '*/*/Cargo.lock') }}
           restore-keys: ${{ env.CACHE }}-
         env:
-          CACHE: ${{ startsWith(matrix.stage, 'slow') && 'slow' || matrix.stage }}-${{ matrix.test-env == '.venv' && 'host' || 'image' }}
+          CACHE: ${{ startsWith(matrix.stage, 'slow') && 'slow' || matrix.stage }}
       - name: Allow unprivileged user namespaces, which tools/with-netns needs
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: Install the pinned Rust version, so that the lints of a new release cannot fail this job
@@ -72,7 +64,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: make test-wheel TEST_ENV=.venv
+      - run: make test-wheel
 
   pods:
     if: github.event_name != 'pull_request'

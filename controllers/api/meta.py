@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import cached_property, lru_cache
-from typing import Annotated, Any, Final, Generic, TypeVar
+from typing import Annotated, Any, Final
 
 from pydantic import Field
 
@@ -14,12 +14,9 @@ from lib.base.model import Model
 from lib.kube.objects import ObjectKey, ObjectMeta
 from lib.zonemodel.records.model import ATOMIC_LIST
 
-SpecT = TypeVar("SpecT", bound=Model)
-StatusT = TypeVar("StatusT", bound=Model)
-
 
 @dataclass(frozen=True, slots=True)
-class ApiObject(Generic[SpecT, StatusT]):
+class ApiObject[SpecT: Model, StatusT: Model]:
     """A parsed Kubernetes object."""
 
     meta: ObjectMeta
@@ -35,7 +32,7 @@ class ApiObject(Generic[SpecT, StatusT]):
         return self.meta.deletion_timestamp is not None
 
 
-def make_parser(
+def make_parser[SpecT: Model, StatusT: Model](
     spec_type: type[SpecT], status_type: type[StatusT], *, all_annotations: bool = False
 ) -> Callable[[Mapping[str, Any]], ApiObject[SpecT, StatusT]]:
     """Return a parser for the API JSON of one kind. The parser raises ValueError for malformed objects."""

@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from ipaddress import IPv4Address, IPv6Address
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final
 
 from pydantic import ConfigDict, Field, ValidationError
 
@@ -238,10 +238,7 @@ def read_health(data: Mapping[str, Any] | None) -> tuple[ValueHealth, ...]:
         return ()
 
 
-RoutingT = TypeVar("RoutingT", bound=Routing)
-
-
-def parse_routing(model: type[RoutingT], payload: object) -> RoutingT:
+def parse_routing[RoutingT: Routing](model: type[RoutingT], payload: object) -> RoutingT:
     """Parse the value of `options.routing`. Raises ValueError with the path of an invalid field, relative to spec."""
     try:
         return model.model_validate(payload)

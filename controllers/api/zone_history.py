@@ -474,7 +474,7 @@ def _rank(newest_first: Iterable[_Entry], measure: _Measure) -> list[_Candidate]
     candidates: list[_Candidate] = []
     for entries in shares.values():
         costs = measure(entries)
-        candidates += map(_Candidate, entries, costs, accumulate(costs))
+        candidates += map(_Candidate, entries, costs, accumulate(costs), strict=False)
     return sorted(candidates, key=lambda each: (-each.usage, each.entry.number))
 
 

@@ -33,7 +33,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from ipaddress import ip_address
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from controllers.api.delegation import PUBLIC_SERVERS_FIELD, read_glue
 from controllers.api.meta import FullRef
@@ -51,7 +51,6 @@ if TYPE_CHECKING:
     from controllers.api.zone_class import ZoneClass
     from controllers.api.zone_unit import ZoneUnitSpec
 
-T = TypeVar("T")
 _LOCAL_DOMAINS: Final = frozenset({"localhost", "local", "home.arpa", "internal", "lan", "home", "corp"})
 """Domains that the Internet does not resolve: those of RFC 6761, 6762 and 8375, and the usual names of private networks."""
 
@@ -413,7 +412,7 @@ def view_of_delegation(child: Zone) -> str | None:
     return child.spec.delegation.server_group if child.spec.delegation is not None else None
 
 
-def nearest_above(
+def nearest_above[T](
     domain: str, zones_at: Callable[[str], Iterable[T]], group_of: Callable[[T], str | None]
 ) -> Iterator[T]:
     """Yield the parent Zones of a domain, nearest first.
@@ -429,7 +428,7 @@ def nearest_above(
         nearer_groups.update(map(group_of, found))
 
 
-def select_delegating(
+def select_delegating[T](
     parents: Collection[T], servers_of: Callable[[T], Servers], child: Servers, views: Collection[str | None]
 ) -> list[T]:
     """Return the `parents` that would get NS records for a child Zone if the child sets `spec.delegation`.
@@ -444,7 +443,7 @@ def select_delegating(
     ]
 
 
-def select_on_path(
+def select_on_path[T](
     parents: Collection[T], group_of: Callable[[T], str | None], group: str | None, views: Collection[str | None]
 ) -> list[T]:
     """Return the `parents` through which the clients of a child Zone's server group, `group`, resolve the child.

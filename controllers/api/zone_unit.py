@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import StrEnum
 from functools import cached_property
-from typing import Annotated, Any, Final, Protocol, TypeVar
+from typing import Annotated, Any, Final, Protocol
 
 from pydantic import Field
 
@@ -702,10 +702,7 @@ class _Keyed(Protocol):
     def key(self) -> ObjectKey: ...
 
 
-ItemT = TypeVar("ItemT", bound=_Keyed)
-
-
-def _reuse_unchanged(old: Sequence[ItemT], new: Sequence[ItemT]) -> tuple[ItemT, ...]:
+def _reuse_unchanged[ItemT: _Keyed](old: Sequence[ItemT], new: Sequence[ItemT]) -> tuple[ItemT, ...]:
     """Return `new`, but with the object from `old` for each item that is unchanged."""
     before = {item.key: item for item in old}
     return tuple(cached if (cached := before.get(item.key)) is not None and cached == item else item for item in new)

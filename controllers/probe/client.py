@@ -201,7 +201,7 @@ class NetworkDnsClient:
             return await self._query_with_fallback(server, query, timeout_s)
         except OSError:  # Includes TimeoutError.
             return TIMED_OUT
-        except (dns.exception.DNSException, EOFError):
+        except dns.exception.DNSException, EOFError:
             return MALFORMED
 
     async def _query_with_fallback(
@@ -232,7 +232,7 @@ async def _query_udp(server: Address, query: dns.message.Message) -> dns.message
             except dns.message.Truncated as error:
                 if query.is_response(error.kwargs["message"]):
                     raise
-            except (dns.exception.DNSException, ValueError):
+            except dns.exception.DNSException, ValueError:
                 pass
             await asyncio.sleep(0)  # `receive` does not yield while datagrams are queued.
 

@@ -303,7 +303,7 @@ def system_resolvers() -> tuple[Address, ...]:
     """Return the host's configured resolvers, if any."""
     try:
         found = dns.resolver.Resolver(os.environ.get("DNS_API_RESOLV_CONF") or "/etc/resolv.conf")
-    except (dns.exception.DNSException, OSError):
+    except dns.exception.DNSException, OSError:
         return ()
     return tuple(Address(str(each), found.port) for each in found.nameservers if isinstance(each, str))
 

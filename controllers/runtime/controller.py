@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Hashable, Iterable
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import partial
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Protocol
 
 import structlog
 
@@ -32,7 +32,6 @@ from lib.kube.workqueue import DEFAULT_BACKOFF, WorkQueue
 
 _log = structlog.get_logger(__name__)
 
-K = TypeVar("K", bound=Hashable)
 
 BATCH_DELAY_S: Final = 0.05
 """The pause between two reconciles of a busy zone. It is short, because an edit can wait for it in each controller."""
@@ -56,7 +55,7 @@ class Requeue:
 
 
 @dataclass(frozen=True, slots=True)
-class Blocked(Generic[K]):
+class Blocked[K: Hashable]:
     """A key whose reconciles keep failing for lack of access to the API, so that no status can report it.
 
     `duration_s` ends at the latest failure. The backoff after it must not make a short outage look long.
@@ -68,7 +67,7 @@ class Blocked(Generic[K]):
     duration_s: float
 
 
-def _longest_duration_s(blocked: dict[K, Blocked[K]]) -> float:
+def _longest_duration_s[K: Hashable](blocked: dict[K, Blocked[K]]) -> float:
     return max((each.duration_s for each in tuple(blocked.values())), default=0.0)
 
 
@@ -101,7 +100,7 @@ def earlier_errors() -> UnexpectedErrors:
     return _EARLIER_ERRORS.get()
 
 
-class Controller(Generic[K]):
+class Controller[K: Hashable]:
     """A worker pool that calls `reconcile(key)` for each queued key, never concurrently for the same key.
 
     One namespace can occupy `workers` workers. A few more serve the other namespaces meanwhile.
@@ -283,18 +282,14 @@ class Controller(Generic[K]):
             self._on_blocked(self._blocked[key])
 
 
-T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
-
-
-class EventSource(Protocol[T_co]):
+class EventSource[T](Protocol):
     """An informer or a channel."""
 
-    def subscribe(self, handler: Callable[[T_co], None]) -> Callable[[], None]:
+    def subscribe(self, handler: Callable[[T], None]) -> Callable[[], None]:
         """Call `handler` for every event, and return the function that unsubscribes it."""
 
 
-class Channel(Generic[T]):
+class Channel[T]:
     """A source of events that originate in this process rather than in the API server."""
 
     def __init__(self) -> None:
@@ -315,7 +310,7 @@ class Watches:
     def __init__(self) -> None:
         self._unsubscribes: list[Callable[[], None]] = []
 
-    def watch(
+    def watch[T, K: Hashable](
         self,
         source: EventSource[T],
         keys: Callable[[T], Iterable[K]],
@@ -334,7 +329,7 @@ class Watches:
 
         self._unsubscribes.append(source.subscribe(handle))
 
-    def on_delete(self, informer: Informer[T], handler: Callable[[ObjectKey], None]) -> None:
+    def on_delete[T](self, informer: Informer[T], handler: Callable[[ObjectKey], None]) -> None:
         """Call `handler` with the key of every object that is removed from the informer's cache."""
         self._unsubscribes.append(
             informer.subscribe(lambda change: handler(change.key) if change.new is None else None)
@@ -351,16 +346,16 @@ def same_cost(_: object) -> int:
     return 1
 
 
-def own_key(change: Change[T]) -> tuple[ObjectKey]:
+def own_key[T](change: Change[T]) -> tuple[ObjectKey]:
     """Map a change to the key of the changed object."""
     return (change.key,)
 
 
-def old_and_new(change: Change[T]) -> list[T]:
+def old_and_new[T](change: Change[T]) -> list[T]:
     """Return the versions of the object before and after the change, omitting one that does not exist."""
     return [obj for obj in (change.old, change.new) if obj is not None]
 
 
-def has_changed(change: Change[T], read: Callable[[T], object]) -> bool:
+def has_changed[T](change: Change[T], read: Callable[[T], object]) -> bool:
     """Return whether an event creates or deletes an object, or changes the fields that `read` returns."""
     return change.old is None or change.new is None or read(change.old) != read(change.new)

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Coroutine, Generator, Hashable, Iterable, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from lib.base import system
 from lib.base.fairness import next_stage
@@ -30,7 +30,7 @@ class Patch:
     incremental: bool = True
 
 
-PatchSequence = Generator[Patch, str, None]
+PatchSequence = Generator[Patch, str]
 """Patches to send in order. Each `yield` returns the object's new resourceVersion or raises the request's KubeError."""
 
 
@@ -121,13 +121,11 @@ async def run_concurrently(writes: Iterable[Coroutine[Any, Any, None]]) -> None:
         raise errors[min(errors)]
 
 
-K = TypeVar("K", bound=Hashable)
-
 REJECTION_TTL_S: Final = 300.0
 MIN_RETRY_S: Final = 1.0
 
 
-class RejectionCache(Generic[K]):
+class RejectionCache[K: Hashable]:
     """A cache of rejected writes, which avoids resending them. `cache_key` must cover every input of the write."""
 
     def __init__(self, clock: Callable[[], float] = system.monotonic) -> None:

@@ -244,7 +244,7 @@ async def _locate_keys(
     """Return a zone's domain and Secret. The Secret outlives the Zone, so `name` can also be the domain of a deleted one."""
     try:
         zone = await _get_zone(client, name, namespace, flags)
-    except (CommandError, NotFound):
+    except CommandError, NotFound:
         domain = name.lower().removesuffix(".")
         return domain, ObjectKey(key_namespace, secret_name(namespace, domain))
     domain = zone.domain

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import is_dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING, Annotated, Any, Final, TypeVar, get_type_hints
+from typing import TYPE_CHECKING, Annotated, Any, Final, get_type_hints
 
 import orjson
 import typer
@@ -25,7 +25,6 @@ from lib.base.address import split_host_port
 if TYPE_CHECKING:
     from pydantic import ValidationError
 
-_Result = TypeVar("_Result")
 _EXPECTED_VALUES: Final = {
     "int_parsing": "an integer",
     "float_parsing": "a number",
@@ -188,7 +187,7 @@ def _normalize_bool_flag(arg: str, flags: dict[str, str]) -> str:
     raise typer.BadParameter(f"must be true or false, got {value!r}", param_hint=name)
 
 
-def with_option_groups(command: Callable[..., _Result]) -> Callable[..., _Result]:
+def with_option_groups[Result](command: Callable[..., Result]) -> Callable[..., Result]:
     """Wrap a command so that the fields of its dataclass parameters become options.
 
     Raises ValueError if two dataclasses share a field name.
@@ -203,7 +202,7 @@ def with_option_groups(command: Callable[..., _Result]) -> Callable[..., _Result
         parameters += _expand_parameter(parameter.name, kind, parameter.default)
 
     @functools.wraps(command)
-    def wrapper(**kwargs: Any) -> _Result:
+    def wrapper(**kwargs: Any) -> Result:
         for name, kind in groups.items():
             kwargs[name] = _pop_value(name, kind, kwargs)
         return command(**kwargs)

@@ -6,7 +6,7 @@ import functools
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stdout
-from typing import Any, Final, ParamSpec
+from typing import Any, Final
 
 import typer
 
@@ -18,18 +18,17 @@ from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.manifests import dump_yaml
 from lib.kube.objects import Manifest
 
-_P = ParamSpec("_P")
 STRUCTURED: Final[tuple[str, ...]] = (OutputFormat.JSON, OutputFormat.YAML)
 
 
-def writes(command: Callable[_P, None]) -> Callable[_P, None]:
+def writes[**P](command: Callable[P, None]) -> Callable[P, None]:
     """Mark a command that writes. If an error ends it before it calls `finish`, -o still prints a result.
 
     The command's format is its parameter `output`, or that field of one of its option groups.
     """
 
     @functools.wraps(command)
-    def wrapper(*args: _P.args, **kwargs: _P.kwargs) -> None:
+    def wrapper(*args: P.args, **kwargs: P.kwargs) -> None:
         holders: list[Any] = [each for each in kwargs.values() if hasattr(each, "output")]
         output: Any = holders[0].output if holders else kwargs["output"]
         with reporting_failure(output, is_comment=any(hasattr(each, "print_manifests") for each in holders)):

@@ -317,7 +317,7 @@ class _Planner:
         subject = f"the settings of {', '.join(each.domain for each in users.values())}"
         try:
             zone_class = await self._client.get(ZONE_CLASSES, **key._asdict())
-        except (Forbidden, NotFound):
+        except Forbidden, NotFound:
             self._warnings.append(f"{subject} are not checked, because you cannot read them")
             return
         spec = normalize(zone_class["spec"])

@@ -115,7 +115,7 @@ def parse_secret(secret: Mapping[str, Any]) -> Token | None:
         )
         zone_namespace, _, zone_name = zone.partition("/")
         binding = Binding(Role(role), namespace, ObjectKey(zone_namespace, zone_name) if zone else None)
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None
     # An empty namespace would stand for all of them.
     if not namespace or namespace in RESERVED_NAMESPACES or not metadata["name"].startswith(_SECRET_PREFIX):

@@ -5,13 +5,11 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections.abc import Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 import uvloop
 
 from lib.base.address import is_address
-
-T = TypeVar("T")
 
 
 class EventLoop(uvloop.Loop):
@@ -37,7 +35,7 @@ class EventLoop(uvloop.Loop):
         return await super().getaddrinfo(host, port, family=family, type=type, proto=proto, flags=flags)
 
 
-def run_event_loop(main: Coroutine[Any, Any, T]) -> T:
+def run_event_loop[T](main: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine on a new EventLoop, and return its result."""
     with asyncio.Runner(loop_factory=EventLoop) as runner:
         return runner.run(main)

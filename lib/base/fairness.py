@@ -6,12 +6,10 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Iterable
 from contextlib import asynccontextmanager
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 from weakref import WeakValueDictionary
 
 from lib.base import system
-
-T = TypeVar("T")
 
 TIME_SLICE_S: Final = 0.01
 EXPENSIVE_TURN_S: Final = 0.02
@@ -42,7 +40,7 @@ class TimeSlice:
         self._ends_at = system.monotonic() + TIME_SLICE_S
         return True
 
-    async def collect(self, results: Iterable[T]) -> list[T]:
+    async def collect[T](self, results: Iterable[T]) -> list[T]:
         """Return the results of a lazy computation. Other tasks can run after each, so they must not change its inputs."""
         collected = []
         for result in results:

@@ -3,22 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import ItemsView, Iterable, Iterator, Mapping, MutableMapping, ValuesView
-from typing import Any, Final, Generic, NamedTuple, TypeVar
-
-K = TypeVar("K")
-V = TypeVar("V")
+from typing import Any, Final, NamedTuple
 
 MAX_OVERLAY_ENTRIES: Final = 256
 
 
-class _Layers(NamedTuple, Generic[K, V]):
+class _Layers[K, V](NamedTuple):
     """Shared entries, which are never modified, and one dict's changes to them. None marks a removal."""
 
     base: dict[K, V]
     overlay: dict[K, V | None]
 
 
-class OverlayDict(MutableMapping[K, V]):
+class OverlayDict[K, V](MutableMapping[K, V]):
     """A modifiable copy of `source`. Values must not be None.
 
     If `source` is an OverlayDict too, its entries are copied only when many changes have accumulated, or when something
@@ -89,7 +86,7 @@ class OverlayDict(MutableMapping[K, V]):
         return merged
 
 
-def keys_to_compare(old: Mapping[K, V], new: Mapping[K, V]) -> Iterable[K]:
+def keys_to_compare[K, V](old: Mapping[K, V], new: Mapping[K, V]) -> Iterable[K]:
     """Return the keys of `old` that `new` may lack or have another value for. They are few if the two share their entries."""
     if isinstance(old, OverlayDict) and isinstance(new, OverlayDict):
         before, after = old._layers, new._layers
@@ -98,7 +95,7 @@ def keys_to_compare(old: Mapping[K, V], new: Mapping[K, V]) -> Iterable[K]:
     return old
 
 
-class _Items(ItemsView[K, V]):
+class _Items[K, V](ItemsView[K, V]):
     """A live view that does not look up every key, unlike the default."""
 
     _mapping: OverlayDict[K, V]
@@ -107,7 +104,7 @@ class _Items(ItemsView[K, V]):
         return iter(self._mapping._flatten().items())
 
 
-class _Values(ValuesView[V]):
+class _Values[V](ValuesView[V]):
     _mapping: OverlayDict[Any, V]
 
     def __iter__(self) -> Iterator[V]:

@@ -7,16 +7,13 @@ import math
 from collections import deque
 from collections.abc import Awaitable, Callable, Hashable, Sequence
 from dataclasses import dataclass
-from typing import Final, TypeVar
+from typing import Final
 from weakref import WeakValueDictionary
 
 from lib.base import system
 from lib.base.fairness import next_stage
 
 PRUNE_THRESHOLD: Final = 1024
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,7 +162,7 @@ class KeyedRateLimiter:
         await self.for_key(key).acquire()
 
 
-async def map_concurrently(work: Callable[[T], Awaitable[R]], items: Sequence[T], limit: int) -> list[R]:
+async def map_concurrently[T, R](work: Callable[[T], Awaitable[R]], items: Sequence[T], limit: int) -> list[R]:
     """Process items with up to `limit` workers and return the results in order.
 
     An error stops its worker. When all workers have finished, the error of the earliest item is raised.

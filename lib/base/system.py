@@ -14,13 +14,12 @@ import time as _time
 import uuid
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
     from lib.base.child import Child
     from lib.base.datagrams import Datagrams
 
-T = TypeVar("T")
 
 _BOOT_CLOCK: Final[int] = getattr(_time, "CLOCK_BOOTTIME", _time.CLOCK_MONOTONIC)
 
@@ -57,7 +56,7 @@ class System:
 
         return ChildProcess(module)
 
-    def run(self, main: Coroutine[Any, Any, T]) -> T:
+    def run[T](self, main: Coroutine[Any, Any, T]) -> T:
         from lib.base.event_loop import run_event_loop  # Imported lazily to keep CLI startup fast.
 
         return run_event_loop(main)
@@ -148,7 +147,7 @@ def start_child(module: str) -> Child:
     return _current.start_child(module)
 
 
-def run(main: Coroutine[Any, Any, T]) -> T:
+def run[T](main: Coroutine[Any, Any, T]) -> T:
     """Run a short-lived command on a new event loop, and return its result."""
     return _current.run(main)
 

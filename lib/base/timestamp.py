@@ -17,7 +17,7 @@ def parse_http_date(text: str) -> datetime | None:
     """Parse an HTTP date (RFC 9110 section 5.6.7) into an aware datetime, or return None if it is invalid."""
     try:
         timestamp = parsedate_to_datetime(text)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     return timestamp if timestamp.tzinfo else timestamp.replace(tzinfo=UTC)  # "-0000" parses as naive but means UTC.
 

@@ -157,7 +157,7 @@ def _read_id_token(provider: Mapping[str, Any]) -> str:
         token = str(provider["config"]["id-token"])
         claims = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))
         is_current = system.time() < claims["exp"]
-    except (LookupError, TypeError, ValueError):
+    except LookupError, TypeError, ValueError:
         is_current = False
     if not is_current:
         fix = "renew it with the tool that you sign in with, or use a credential plugin"

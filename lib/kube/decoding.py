@@ -25,8 +25,7 @@ _SHORT_BYTES: Final = 4096
 _ENVELOPE_DEPTH: Final = 8
 """More levels than a list, watch event, Table or AdmissionReview puts around an object."""
 _IDENTITY_FIELDS: Final = ("namespace", "name", "uid", "resourceVersion")
-# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
-_NEXT_BRACKET: Final = re.compile(rb'(?:[^"\[\]{}]++|"(?:[^"\\]++|\\.|(?!))*+"|(?!))*+([\[\]{}])')
+_NEXT_BRACKET: Final = re.compile(rb'(?:[^"\[\]{}]++|"(?:[^"\\]++|\\.)*+")*+([\[\]{}])')
 
 
 class UnreadableObject(dict[str, Any]):

@@ -6,9 +6,7 @@ import asyncio
 import types
 from collections.abc import Callable, Coroutine, Generator
 from contextvars import ContextVar
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 _LEADER_CHECK: ContextVar[Callable[[], bool] | None] = ContextVar("leader_check", default=None)
 
@@ -34,7 +32,7 @@ def assert_leading() -> None:
 
 
 @types.coroutine
-def fenced(work: Coroutine[Any, Any, T]) -> Generator[Any, None, T]:
+def fenced[T](work: Coroutine[Any, Any, T]) -> Generator[Any, None, T]:
     """Await `work`, and cancel it instead of starting or resuming it if leadership was lost.
 
     The Lease can expire during any wait, such as for a rate limiter or a connection. Checking after each one means

@@ -170,7 +170,7 @@ class HttpTransport(Transport):
             response = await self._session.request(
                 method, url, headers=all_headers, data=data, ssl=tls, timeout=timeout, **self._options
             )
-        except (aiohttp.ClientError, OSError):
+        except aiohttp.ClientError, OSError:
             REQUEST_COUNTS[NO_RESPONSE_CODE, method] += 1
             raise
         REQUEST_COUNTS[str(response.status), method] += 1

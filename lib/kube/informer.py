@@ -13,7 +13,7 @@ from contextlib import aclosing
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from itertools import cycle
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from lib.base import system
 from lib.base.fairness import TimeSlice
@@ -24,9 +24,7 @@ from lib.kube.errors import Forbidden, Gone, KubeError, NotFound, ResourceNotSer
 from lib.kube.objects import ObjectKey, ResourceRef
 from lib.kube.own_writes import UnseenWrites, Write
 
-T = TypeVar("T")
-
-IndexFunction = Callable[[T], Iterable[Hashable]]
+type IndexFunction[T] = Callable[[T], Iterable[Hashable]]
 
 
 class ObjectVersion(NamedTuple):
@@ -43,7 +41,7 @@ class ObjectVersion(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Change(Generic[T]):
+class Change[T]:
     """A cache update. `old` is None for an addition, and `new` is None for a deletion."""
 
     key: ObjectKey
@@ -52,7 +50,7 @@ class Change(Generic[T]):
 
 
 @dataclass(frozen=True, slots=True)
-class CacheEntry(Generic[T]):
+class CacheEntry[T]:
     """A decoded object, the version it was decoded from, and its values in each index."""
 
     value: T
@@ -60,7 +58,7 @@ class CacheEntry(Generic[T]):
     index_values: tuple[tuple[Hashable, ...], ...]
 
 
-class Indexer(Generic[T]):
+class Indexer[T]:
     """An object store with secondary indexes."""
 
     def __init__(self) -> None:
@@ -151,7 +149,7 @@ class Indexer(Generic[T]):
                     del index[value]
 
 
-EventHandler = Callable[[Change[T]], None]
+type EventHandler[T] = Callable[[Change[T]], None]
 
 _BACKOFF: Final = Backoff(first_s=0.1, base_s=0.2, cap_s=10.0)
 _MAX_BATCH: Final = 32
@@ -180,7 +178,7 @@ def is_older(version: str, other: str) -> bool:
     return version.isdecimal() and other.isdecimal() and int(version) < int(other)
 
 
-class ObjectCache(Generic[T]):
+class ObjectCache[T]:
     """Objects that can be looked up and subscribed to. A subclass keeps them current."""
 
     def __init__(self, resource: str) -> None:
@@ -244,7 +242,7 @@ class ObjectCache(Generic[T]):
             self._log.exception("event handler failed", key=str(change.key))
 
 
-class Informer(ObjectCache[T]):
+class Informer[T](ObjectCache[T]):
     """A cache of one resource type that stores the result of `decode` for each object.
 
     Changes to a key are delivered in order but may be coalesced. Handlers run in the watch loop and must not

@@ -232,7 +232,7 @@ class LeaderElector:
                 written = await self._client.create(LEASES, self._build_acquired_lease(None))
             else:
                 written = await self._client.update(LEASES, self._build_acquired_lease(lease))
-        except (AlreadyExists, Conflict):
+        except AlreadyExists, Conflict:
             return _AcquireResult.CONFLICT  # Lost a race with another writer.
         self._observed = _ObservedLease(written, started_at)
         self._renewed_at = started_at

@@ -147,7 +147,7 @@ _MAX_SHARED_FINALIZERS: Final = 2
 
 @lru_cache(maxsize=1024)
 def share_text(text: str) -> str:
-    """Return one copy of a short string that many objects have. `sys.intern` would never free it in Python 3.12."""
+    """Return one copy of a short string that many objects have."""
     return text
 
 

@@ -7,11 +7,9 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from http import HTTPStatus
-from typing import Final, TypeVar
+from typing import Final
 
 from lib.kube.errors import RetryableError, TooManyRequests
-
-T = TypeVar("T")
 
 MAX_RETRIES: Final = 10
 """The same as in client-go."""
@@ -30,7 +28,7 @@ def without_retries() -> Iterator[None]:
         _ENABLED.reset(token)
 
 
-async def retry_throttled(method: str, send: Callable[[], Awaitable[T]]) -> T:
+async def retry_throttled[T](method: str, send: Callable[[], Awaitable[T]]) -> T:
     """Call `send` until it is not throttled, waiting for each Retry-After. Beyond the limits, raise its last error."""
     waited_s = 0.0
     for _ in range(MAX_RETRIES if _ENABLED.get() else 0):

@@ -14,8 +14,7 @@ from lib.kube.names import validate_label_value, validate_qualified_name
 
 _SET: Final = re.compile(r"(?P<key>\S+)\s+(?P<operator>in|notin)\s*\((?P<values>[^()]*)\)")
 _EQUALITY: Final = re.compile(r"(?P<key>[^=!]++)(?P<operator>==|!=|=)\s*+(?P<value>[^=!]*+)")
-# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
-_TERM: Final = re.compile(r"((?:\([^()]*+\)|[^,]|(?!))*+),")
+_TERM: Final = re.compile(r"((?:\([^()]*+\)|[^,])*+),")
 
 
 class Operator(Enum):

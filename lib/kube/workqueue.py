@@ -8,7 +8,7 @@ import math
 from collections import Counter, OrderedDict, deque
 from collections.abc import Awaitable, Callable, Hashable
 from itertools import count
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 import structlog
 
@@ -19,7 +19,6 @@ from lib.kube.objects import ObjectKey
 
 _log = structlog.get_logger(__name__)
 
-K = TypeVar("K", bound=Hashable)
 
 DEFAULT_BACKOFF: Final = Backoff(first_s=0.2, base_s=1.0, cap_s=300.0)
 _POOL_BACKOFF: Final = Backoff(first_s=0.1, base_s=0.5, cap_s=60.0)
@@ -31,7 +30,7 @@ def _namespace_of(key: Hashable) -> str:
     return key.namespace if isinstance(key, ObjectKey) else ""
 
 
-class WorkQueue(Generic[K]):
+class WorkQueue[K: Hashable]:
     """A FIFO queue of keys in which each key is processed by at most one worker at a time.
 
     A key that is added during processing is requeued by `done`. If a key is scheduled twice, the earlier time
@@ -218,7 +217,7 @@ class WorkQueue(Generic[K]):
             self._schedule_timer()
 
 
-class WorkerPool(WorkQueue[K]):
+class WorkerPool[K: Hashable](WorkQueue[K]):
     """A work queue that calls `handler` for each key and retries failures with backoff.
 
     A call sees the API writes of the previous one for its key (see `lib.kube.own_writes`).

@@ -68,6 +68,6 @@ def parse_query(packet: bytes, client: str, transport: Transport, option_handler
             edns, tsig_offset = records.edns, records.tsig_offset
         if edns is not None and edns.version == 0 and edns.options:
             options, padded = option_handler.process(edns.options, client, transport)
-    except (MalformedQueryError, ValueError):
+    except MalformedQueryError, ValueError:
         return Query(packet, client, transport, question, edns, malformed=True, opcode=opcode(packet))
     return Query(packet, client, transport, question, edns, options, padded, tsig_offset, False, opcode(packet))

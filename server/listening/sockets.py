@@ -103,7 +103,7 @@ def send_queue_bytes(sock: socket.socket) -> int:
     """Return the unsent and unacknowledged bytes in the kernel, or 0 if it does not report them (SIOCOUTQ in tcp(7))."""
     try:
         (size_bytes,) = struct.unpack("i", fcntl.ioctl(sock.fileno(), termios.TIOCOUTQ, bytes(4)))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
     return int(size_bytes)
 

@@ -7,7 +7,7 @@ import socket
 import ssl
 from collections.abc import Callable, Coroutine
 from contextlib import aclosing
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 
 import structlog
 
@@ -43,8 +43,6 @@ _DRAIN_IDLE_TIMEOUT_S: Final = 0.1
 """Idle timeout during shutdown."""
 
 log = structlog.get_logger(__name__)
-
-T = TypeVar("T")
 
 
 class Connection(asyncio.Protocol):
@@ -283,7 +281,7 @@ class Connection(asyncio.Protocol):
         if not self._transport.is_closing():
             self._answer_buffered()
 
-    def _call_safely(self, message: bytes, function: Callable[..., T], *arguments: object) -> T | None:
+    def _call_safely[T](self, message: bytes, function: Callable[..., T], *arguments: object) -> T | None:
         """Call `function`; if it raises, log the query and return None. Safe to call from any thread."""
         try:
             return function(*arguments)

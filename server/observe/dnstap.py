@@ -185,7 +185,7 @@ class DnstapSender(Observer):
             log.info("Connected to the dnstap collector.", path=str(self._path))
             self._sender = sender
             await self._send_loop(sender)
-        except (OSError, EOFError, FrameStreamError):
+        except OSError, EOFError, FrameStreamError:
             self._sender = None
             writer.close()
             raise

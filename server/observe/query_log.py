@@ -113,7 +113,7 @@ def query_fields(exchange: Exchange) -> dict[str, Any]:
 def _question_fields(query: bytes) -> dict[str, str]:
     try:
         question = read_question(query)
-    except (MalformedQueryError, IndexError):
+    except MalformedQueryError, IndexError:
         return {"name": "", "type": "", "class": ""}
     return {
         "name": format_name(question.name),

@@ -120,13 +120,13 @@ class NativeCatalog(Catalog):
 
     def sync_counters(self) -> None:
         out_of_zone, zones = self.native.take_query_counts()
-        self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, out_of_zone)
+        self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, out_of_zone, strict=True)
         for apex, counts in zones:
-            self.query_counts[apex][:] = map(add, self.query_counts[apex], counts)
+            self.query_counts[apex][:] = map(add, self.query_counts[apex], counts, strict=True)
 
     def remove(self, apex: WireName) -> None:
         if counts := self.native.remove(apex):
-            self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, counts)
+            self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, counts, strict=True)
         self._weights.pop(apex, None)
         super().remove(apex)
 

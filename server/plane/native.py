@@ -174,9 +174,9 @@ class NativeUdpListener(UdpListener):
         counters = self._context.counters
         counts = self._worker.take_counts()
         by_rcode = counts.by_rcode
-        counters.udp[: len(by_rcode)] = map(add, counters.udp, by_rcode)
+        counters.udp[: len(by_rcode)] = map(add, counters.udp, by_rcode, strict=False)
         histogram = counters.durations[Transport.UDP]
-        histogram.buckets[:] = map(add, histogram.buckets, counts.duration_buckets)
+        histogram.buckets[:] = map(add, histogram.buckets, counts.duration_buckets, strict=False)
         histogram.sum_s += counts.busy_ns / _NS_PER_S
         counters.dropped += counts.dropped
         counters.udp_errors += counts.errors

@@ -201,5 +201,5 @@ class KeyStore:
     def _file_stamps(self) -> object:
         try:
             return [(path, path.stat().st_mtime_ns, path.stat().st_size) for path in list_key_files(self._paths)]
-        except (OSError, KeyFileError):
+        except OSError, KeyFileError:
             return None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Final, TypeVar
+from typing import Final
 
 import structlog
 
@@ -16,8 +16,6 @@ from server.zone.catalog import Catalog
 _CACHE_SIZE: Final = 10_000
 
 log = structlog.get_logger(__name__)
-Raw = TypeVar("Raw")
-Parsed = TypeVar("Parsed")
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +55,7 @@ def _parse_policy(allow: tuple[str, ...], notify: tuple[str, ...]) -> TransferPo
     )
 
 
-def _try_parse(text: str, parse: Callable[[Raw], Parsed], value: Raw) -> Parsed | None:
+def _try_parse[Raw, Parsed](text: str, parse: Callable[[Raw], Parsed], value: Raw) -> Parsed | None:
     try:
         return parse(value)
     except ValueError as error:

@@ -76,7 +76,7 @@ class Catalog:
         self.transfers.pop(apex, None)
         self.namespaces.pop(apex, None)
         if (counts := self.query_counts.pop(apex, None)) is not None:
-            self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, counts)
+            self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, counts, strict=True)
             self._notify_handlers(apex, before, None)
 
     @contextmanager

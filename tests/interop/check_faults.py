@@ -139,7 +139,7 @@ class Site:
     def resolves(self, name: str, kind: str) -> bool:
         try:
             reply = RESOLVER.query(name, kind, flags=dns.flags.RD)
-        except (dns.exception.Timeout, OSError):
+        except dns.exception.Timeout, OSError:
             return False
         return any(each.rdtype.name == kind for each in reply.answer)
 

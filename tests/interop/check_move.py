@@ -110,7 +110,7 @@ def ask(server: DnsClient, name: str, kind: str = "A") -> str:
     """Return the values, or else the response code. An answer of the resolver counts only if it was validated."""
     try:
         reply = server.query(name, kind, flags=dns.flags.RD, want_dnssec=True)
-    except (OSError, dns.exception.Timeout):
+    except OSError, dns.exception.Timeout:
         return "no response"
     if server is RESOLVER and not reply.flags & dns.flags.AD:
         return f"{reply.rcode().name}, not validated"

@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Coroutine, Generator, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Any, TypeVar
+from typing import Any
 
 from lib.zonemodel.name import Fqdn
 from ownership.backends.protocol import TxtRecord
@@ -16,7 +16,6 @@ from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.errors import ConflictError, OutcomeUnknownError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name, state_hash, state_names
 
-T = TypeVar("T")
 ZONE = Fqdn("example.com")
 
 
@@ -31,7 +30,7 @@ class CallOutcome(Enum):
 
 
 @types.coroutine
-def yield_control() -> Generator[None, None, None]:
+def yield_control() -> Generator[None]:
     """Suspend the coroutine so that the test can run other work or abandon it."""
     yield
 
@@ -102,7 +101,7 @@ class FakeBackend:
     def _texts(self, names: Collection[Fqdn]) -> list[TxtRecord]:
         return [TxtRecord(name, value) for name in names for value in self.content.texts.get(name, ())]
 
-    async def _read(self, read: Callable[[], T]) -> T:
+    async def _read[T](self, read: Callable[[], T]) -> T:
         await yield_control()
         self.content.apply_delayed_writes()
         found = read()
@@ -130,7 +129,7 @@ class FakeBackend:
         return self.outcome(self.content.calls - 1)
 
 
-def run(coroutine: Coroutine[Any, Any, T]) -> T:
+def run[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine to completion without an event loop."""
     while True:
         try:

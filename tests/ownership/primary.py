@@ -82,7 +82,7 @@ class LossyProxy:
                     writer.write(len(reply).to_bytes(2, "big") + reply)
                     await writer.drain()
             self.lost += dropped is not None
-        except (OSError, EOFError):
+        except OSError, EOFError:
             pass
         finally:
             writer.close()

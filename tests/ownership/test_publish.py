@@ -294,7 +294,7 @@ def test_randomly_interleaved_owners_lose_no_entries(
             writers[at] = Publisher(shared, owners[at]).publish(second[at])
         try:
             writers[at].send(None)
-        except (StopIteration, OwnershipError):
+        except StopIteration, OwnershipError:
             writers[at].close()
             writers[at] = Publisher(shared, owners[at]).publish(second[at])
     for at, owner in enumerate(owners):
@@ -435,7 +435,7 @@ def test_publish_detects_concurrent_writer_with_same_owner_id() -> None:
         except HistoryChangedError:
             noticed += 1
             assert published_entries(zone) == replica
-        except (BackendError, AmbiguousError):
+        except BackendError, AmbiguousError:
             pass
         steps += 1
     assert noticed > 4

@@ -26,7 +26,7 @@ def first_serial(harness: Harness, newest: int) -> int:
     while time.monotonic() < deadline:
         try:
             reply = dns.query.udp(query, harness.server.host, REPLY_S, harness.server.port)
-        except (dns.exception.Timeout, ConnectionRefusedError):
+        except dns.exception.Timeout, ConnectionRefusedError:
             continue
         assert reply.rcode() == dns.rcode.NOERROR, reply
         serial = int(reply.answer[0][0].serial)

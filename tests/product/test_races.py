@@ -62,7 +62,7 @@ async def test_namespace_deletion_completes_during_writes(harness: Harness) -> N
     async def write(each: Claim) -> None:
         try:
             await harness.apply(each.manifest())
-        except (Forbidden, NotFound):  # The namespace is terminating or deleted.
+        except Forbidden, NotFound:  # The namespace is terminating or deleted.
             return
 
     async with asyncio.TaskGroup() as tasks:

@@ -60,7 +60,7 @@ class Scenario:
         """Return the zone's records without the SOA, or nothing if the transfer fails."""
         try:
             messages = list(dns.query.xfr(HOST, self.harness.domain, port=port or self.product.dns.port, lifetime=5))
-        except (dns.exception.DNSException, OSError, EOFError):
+        except dns.exception.DNSException, OSError, EOFError:
             return set()
         lines = (line for message in messages for rrset in message.answer for line in rrset.to_text().splitlines())
         return {line for line in lines if " SOA " not in line}

@@ -35,7 +35,7 @@ def parser(parse, *arguments):
     def accepts(text):
         try:
             parse(text, *arguments)
-        except (ValueError, typer.BadParameter, TransferError, CommandError):
+        except ValueError, typer.BadParameter, TransferError, CommandError:
             return False
         return True
 

@@ -98,12 +98,6 @@ def test_tests_start_only_programs_that_they_can_skip_without() -> None:
     assert violations == []
 
 
-def test_possessive_groups_work_on_the_python_of_debian_12() -> None:
-    """Before 3.11.5, such a group gives back the input of a failed repetition only if it ends with `|(?!)`."""
-    unguarded = re.compile(r"(?<!\|\(\?!\))(?<!\()\)[*+]\+")
-    assert [str(each.path) for each in sources() if "re.compile" in each.text and unguarded.search(each.text)] == []
-
-
 def test_every_http_server_uses_the_shared_listener() -> None:
     runner = re.compile(r"\b(AppRunner|ServerRunner|run_app|start_http_server)\(")
     users = [each.path for each in sources() if runner.search(each.text)]

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import uvloop
 
@@ -18,8 +18,6 @@ from server.config import Address, ServerConfig, ZoneFile
 from tests.server.async_server import ANY_PORT
 from tests.server.client import DnsClient
 from tools.polling import wait_until
-
-T = TypeVar("T")
 
 TIMEOUT_S = 60.0
 ZONES = Path(__file__).parent / "zones"
@@ -45,7 +43,7 @@ class ThreadedServer:
     def reload(self) -> None:
         asyncio.run_coroutine_threadsafe(self.server.reload(), self.loop).result(TIMEOUT_S)
 
-    def read(self, value: Callable[[], T]) -> T:
+    def read[T](self, value: Callable[[], T]) -> T:
         """Call a function on the server's event loop and return its result."""
 
         async def step() -> T:

@@ -367,7 +367,7 @@ class UpdatePath(Path):
         update = Updater(DNS_PORT, site.domain, key).build(*lines)
         try:
             return DnsClient(ADDRESSES[servers[0]], DNS_PORT).send(update, tcp=True).rcode().name == "NOERROR"
-        except (OSError, EOFError, dns.exception.DNSException):
+        except OSError, EOFError, dns.exception.DNSException:
             return False
 
     def _create_key(self, site: Site, change: Change) -> bool:
@@ -400,7 +400,7 @@ class DyndnsPath(UpdatePath):
         try:
             async with asyncio.timeout(60), aiohttp.request("GET", url, params=query, headers=headers) as response:
                 return (await response.text()).startswith(("good", "nochg"))
-        except (OSError, aiohttp.ClientError):
+        except OSError, aiohttp.ClientError:
             return False
 
 
@@ -426,7 +426,7 @@ class PowerDnsPath(UpdatePath):
         try:
             async with asyncio.timeout(60), aiohttp.request(method, url, json=body, headers=headers) as response:
                 return response.status, await response.text()
-        except (OSError, aiohttp.ClientError):
+        except OSError, aiohttp.ClientError:
             return 0, ""
 
 

@@ -22,7 +22,7 @@ from ipaddress import ip_address
 from math import inf
 from pathlib import Path
 from random import Random
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 from unittest.mock import patch
 
 import structlog
@@ -31,8 +31,6 @@ from lib.base import system
 from server.plane.factory import PURE_PYTHON_ENV
 from tests.simulator.loop import SimulatedLoop
 from tests.simulator.network import BlockingSocket, Network, VirtualDatagrams, VirtualSocket
-
-T = TypeVar("T")
 
 EPOCH_S: Final = 1_767_225_600.0
 """The Unix time at which the monotonic clock is zero: 2026-01-01."""
@@ -95,10 +93,10 @@ class Process:
             return "::1"
         return LOOPBACK if ip_address(destination).is_loopback else self.address
 
-    def start_task(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def start_task[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         return self.loop.create_task(work, context=contextvars.Context())
 
-    def run(self, work: Coroutine[Any, Any, T], timeout_s: float = inf) -> T:
+    def run[T](self, work: Coroutine[Any, Any, T], timeout_s: float = inf) -> T:
         """Run the world until `work` has finished in this process, and return its result."""
         task = self.start_task(work)
         assert self.world.run_until(task.done, timeout_s), f"{work} did not finish within {timeout_s:g} s"
@@ -260,7 +258,7 @@ class World(system.System):
     def start_child(self, module: str) -> SimulatedChild:
         return SimulatedChild(self.current, module)
 
-    def run(self, main: Coroutine[Any, Any, T]) -> T:
+    def run[T](self, main: Coroutine[Any, Any, T]) -> T:
         """Run a command in a process of its own."""
         process = self.spawn("command", main)
         assert process.main is not None

@@ -19,9 +19,9 @@ use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
-use rustix::event::{poll, PollFd, PollFlags};
-use rustix::net::{self, sockopt, AddressFamily, MMsgHdr, SendAncillaryBuffer, SendFlags, SocketType};
-use udp::{Batch, BATCH_SIZE};
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::net::{self, AddressFamily, MMsgHdr, SendAncillaryBuffer, SendFlags, SocketType, sockopt};
+use udp::{BATCH_SIZE, Batch};
 
 const CAPACITY: usize = 4096;
 const SOCKETS: usize = 16;

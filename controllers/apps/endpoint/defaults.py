@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, TypeVar
+from typing import Any
 
 from controllers.api.endpoint import EndpointOptions, EndpointTarget, HostnameSpec, RoutingSet, TargetType
 from controllers.api.proxy import has_service_label
@@ -10,8 +10,6 @@ from controllers.api.zone import Zone
 from controllers.api.zone_sources import ALL_SOURCES, NO_DEFAULTS, AddressFamily, SourceDefaults, is_private_address
 from controllers.apps.endpoint.routing import has_own_options
 from lib.base.address import is_address
-
-Settings = TypeVar("Settings", EndpointOptions, RoutingSet)
 
 
 def defaults_of(zone: Zone) -> SourceDefaults:
@@ -62,7 +60,7 @@ def fill_options(options: EndpointOptions, **values: Any) -> EndpointOptions:
     return _fill(options, values).model_copy(update={"routing": routing})
 
 
-def _fill(settings: Settings, values: dict[str, Any]) -> Settings:
+def _fill[Settings: (EndpointOptions, RoutingSet)](settings: Settings, values: dict[str, Any]) -> Settings:
     return settings.model_copy(update={name: each for name, each in values.items() if getattr(settings, name) is None})
 
 

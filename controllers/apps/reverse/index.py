@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import ip_address
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from controllers.api.proxy import is_proxied, leaves_proxy_open
 from controllers.api.routing import ROUTING
@@ -18,10 +18,6 @@ from lib.zonemodel.records import RecordType
 from lib.zonemodel.reverse import reverse_owner
 
 _CUT_TYPES: Final = (RecordType.NS, RecordType.DNAME)
-
-K = TypeVar("K")
-S = TypeVar("S")
-V = TypeVar("V")
 
 
 class AddressRecord(NamedTuple):
@@ -188,7 +184,7 @@ def _is_at_server(zone: ForwardZone, item: UnitRecordSet) -> bool:
     return any(server.name == item.name for server in zone.servers)
 
 
-def _store(index: dict[K, dict[S, V]], key: K, slot: S, value: V | None) -> None:
+def _store[K, S, V](index: dict[K, dict[S, V]], key: K, slot: S, value: V | None) -> None:
     """Set or remove an entry, without leaving an empty dictionary behind."""
     entries = index.setdefault(key, {})
     if value is None:

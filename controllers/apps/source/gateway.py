@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
 from controllers.apps.source.controller import MapFunc, Source, attach_sources, keep_while_unknown
@@ -44,8 +44,6 @@ _OLDER_VERSIONS: Final = {
     UDP_ROUTES: ("v1alpha2",),
 }
 """The versions to try if a route's CRD does not serve v1."""
-
-P = TypeVar("P", Gateway, ListenerSet)
 
 
 class _MalformedError(Exception):
@@ -149,7 +147,7 @@ class RoutePlanner:
             yield from routes.keys_by_index(_LISTENER_SET_INDEX, key)
 
 
-def _get_parent(informer: Informer[P], key: ObjectKey) -> P | None:
+def _get_parent[P: (Gateway, ListenerSet)](informer: Informer[P], key: ObjectKey) -> P | None:
     """Return a cached Gateway or ListenerSet, or None if it is missing or terminating. Raises _MalformedError."""
     found = informer.get(key)
     if found is None and key in informer.undecodable:
@@ -161,7 +159,7 @@ def _map_listener_set(routes: Informer[Route], change: Change[ListenerSet]) -> I
     return routes.keys_by_index(_LISTENER_SET_INDEX, change.key) if _affects_routes(change) else ()
 
 
-def _affects_routes(change: Change[P]) -> bool:
+def _affects_routes[P: (Gateway, ListenerSet)](change: Change[P]) -> bool:
     """Return whether an event changes any field of a Gateway or ListenerSet that the planning of routes reads.
 
     A Gateway's status changes whenever a route is attached. Such an event must not reconcile all the other routes.

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import structlog
 
@@ -51,7 +51,6 @@ from lib.kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 
 _log = structlog.get_logger(__name__)
 
-M = TypeVar("M", bound=Model)
 
 ISTIO_GROUP: Final = "networking.istio.io"
 NO_TARGETS_GRACE_S: Final = 300.0
@@ -412,7 +411,7 @@ def _build_spec(hostnames: list[HostnameSpec]) -> EndpointRecordSetSpec:
     )
 
 
-def _most_common(groups: Sequence[tuple[M, ...]]) -> tuple[M, ...]:
+def _most_common[M: Model](groups: Sequence[tuple[M, ...]]) -> tuple[M, ...]:
     # Try the first group before counting all groups. Usually all hostnames share the same Python objects, and comparing
     # those is much faster than hashing them.
     if 2 * groups.count(groups[0]) >= len(groups):

@@ -43,7 +43,7 @@ def read_notes(annotations: Mapping[str, str]) -> Notes:
     """Return the notes of a RecordSet. Malformed ones count as absent."""
     try:
         notes = _NOTES.validate_json(annotations[NOTES_ANNOTATION])
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         notes = _NONE
     description = annotations.get(DESCRIPTION, "")
     # Anyone who can edit the RecordSet can write a time that no response could encode.

@@ -11,7 +11,7 @@ import re
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from urllib.parse import parse_qsl, unquote
 
 import dns.name
@@ -32,8 +32,6 @@ from lib.base import system
 from lib.base.fairness import TIME_SLICE_S, FairScheduler
 from lib.base.text import format_list
 from lib.zonemodel.name import APEX
-
-T = TypeVar("T")
 
 API_PATH: Final = "/api"
 KEY_HEADER: Final = "X-API-Key"
@@ -141,7 +139,7 @@ class ApiCall:
     def view(self) -> ZoneView:
         return ZoneView(self.context, Scope.of(self.key))
 
-    async def collect(self, steps: Iterator[T]) -> list[T]:
+    async def collect[T](self, steps: Iterator[T]) -> list[T]:
         """Run a lazy computation in turns with those of other keys and namespaces. Each step must be of bounded cost."""
         results: list[T] = []
         while True:

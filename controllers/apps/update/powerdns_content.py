@@ -22,9 +22,8 @@ from lib.zonemodel.records.txt import encode_text
 _TEXT_TYPES: Final = (RdataType.TXT, RdataType.SPF)
 _ADDRESS_FORMATTERS: Final = {RdataType.A.value: dns.ipv4.inet_ntoa, RdataType.AAAA.value: dns.ipv6.inet_ntoa}
 """`format_rdata` parses its result again, which would be most of the cost of reading a zone."""
-# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
-_STRING: Final = r'"((?:[^"\\]|\\[0-9]{3}|\\[^0-9]|(?!))*+)"'
-_STRINGS: Final = re.compile(rf"(?:\s*+{_STRING}|(?!))++\s*+")
+_STRING: Final = r'"((?:[^"\\]|\\[0-9]{3}|\\[^0-9])*+)"'
+_STRINGS: Final = re.compile(rf"(?:\s*+{_STRING})++\s*+")
 _ESCAPE: Final = re.compile(rb"\\(?:([0-9]{3})|(.))", re.DOTALL)
 _PLAIN_PARAMETER: Final = re.compile(r' (mandatory|alpn|port|ipv4hint|ipv6hint)="([\w.,:/-]+)"')
 _LOC_DEFAULTS: Final = "1.00m 10000.00m 10.00m"

@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
-class SharedCall(Generic[T]):
+class SharedCall[T]:
     """Calls that run one at a time. Callers share the next one, so nobody gets a result that is older than its request."""
 
     def __init__(self) -> None:

@@ -274,7 +274,7 @@ def _validate_path(path: Field) -> Iterator[FieldError]:
 def _is_ca_bundle(text: str) -> bool:
     try:
         decoded = base64.b64decode(text, validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return False
     return b"-----BEGIN CERTIFICATE-----" in decoded
 

@@ -283,7 +283,7 @@ class ConversionClient:
         service, timeout_s = request.service, request.webhook.timeout_seconds
         try:
             context = _ssl_context(request.webhook.client_config.ca_bundle)
-        except (ValueError, ssl.SSLError):
+        except ValueError, ssl.SSLError:
             return ConversionUnavailable("the webhook's caBundle contains no valid certificates")
         service_label = f"Service {service.namespace}/{service.name}"
         try:

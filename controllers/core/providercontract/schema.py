@@ -435,7 +435,7 @@ def validate_schema(schema: Field) -> Iterator[FieldError]:
     try:
         check_size(schema.value)
         violations = find_violations(_META_VALIDATOR, schema.value, MAX_SCHEMA_ERRORS)
-    except (SizeError, WorkLimitError):
+    except SizeError, WorkLimitError:
         yield FieldError(
             schema.path,
             "a very large schema",

@@ -96,7 +96,7 @@ def build_ds(parent: Parent, records: Iterable[str], ns_ttl_s: int | None) -> Re
     """Return the spec of the parent's DS RecordSet, or None if one of the DS `records` is malformed."""
     try:
         body = decode_rrset(RecordType.DS, [parse_rdata(rdtype.DS, each) for each in records])
-    except (ValueError, dns.exception.DNSException):
+    except ValueError, dns.exception.DNSException:
         return None
     return _build_spec(parent, parent.name, RecordType.DS, min(ns_ttl_s or MAX_DS_TTL_S, MAX_DS_TTL_S), body)
 

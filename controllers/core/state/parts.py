@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from controllers.api.condition import ConditionResult
 from controllers.api.endpoint_group import HTTP_ANNOTATION
@@ -36,7 +36,6 @@ from lib.base.overlay import OverlayDict
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.records import RecordBodies, RecordType
 
-T = TypeVar("T")
 ClaimResult = ConditionResult | UnitRecordSet
 """The result of evaluating a RecordSet: the condition that says why it is not accepted, or else its ZoneUnit item."""
 
@@ -155,7 +154,7 @@ class MergedZoneUnit:
         return result is not None and result.confirms_deletion(self.items[key])
 
 
-def _exchange(
+def _exchange[T](
     current: Mapping[ObjectKey, T], old: Mapping[ObjectKey, T], new: Mapping[ObjectKey, T]
 ) -> Mapping[ObjectKey, T]:
     """Return `current` with the entries of `old` removed and the entries of `new` added. `current` is not modified."""

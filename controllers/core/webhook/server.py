@@ -96,7 +96,7 @@ class ServingCertificate:
         try:
             extensions = x509.load_pem_x509_certificate(read_pem(self._certificate)).extensions
             names = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-        except (OSError, ValueError, x509.ExtensionNotFound):
+        except OSError, ValueError, x509.ExtensionNotFound:
             return []
         return [*names.get_values_for_type(x509.DNSName), *map(str, names.get_values_for_type(x509.IPAddress))]
 

@@ -359,7 +359,7 @@ def _cache_keys_match(first: CacheKey, other: CacheKey) -> bool:
 
     ConditionResults are compared by value, because every reconcile creates them again.
     """
-    return len(first) == len(other) and all(map(_key_parts_match, first, other))
+    return len(first) == len(other) and all(map(_key_parts_match, first, other, strict=True))
 
 
 def _key_parts_match(first: object, other: object) -> bool:

@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from controllers.api.condition import (
     ACCEPTED,
@@ -220,7 +220,6 @@ REPLACEMENT_GRACE: Final = timedelta(seconds=30)
 
 Claim = Zone | RecordSet | RecordWithdrawal
 ClaimStatus = ZoneStatus | RecordSetStatus | RecordWithdrawalStatus
-_InZone = TypeVar("_InZone", RecordSet, RecordWithdrawal)
 
 
 @dataclass(frozen=True, slots=True)
@@ -763,7 +762,7 @@ def _may_check_later(inputs: ZoneInputs) -> bool:
     return inputs.change_guard is None
 
 
-def keys_for_claim(change: Change[_InZone]) -> Iterator[ObjectKey]:
+def keys_for_claim[InZone: (RecordSet, RecordWithdrawal)](change: Change[InZone]) -> Iterator[ObjectKey]:
     yield from {zone_key_of(claim) for claim in old_and_new(change)}
 
 

@@ -342,7 +342,7 @@ class ZoneUnitWriter:
                 break
             try:
                 await self._write(writes, fallback)
-            except (TooLarge, Invalid):
+            except TooLarge, Invalid:
                 continue
             return replace(failure, stored=fallback)
         return failure

@@ -167,7 +167,7 @@ def _create_http_client(url: httpx.URL) -> httpx.AsyncClient | None:
         # httpx's own selection raises an exception for some entries of NO_PROXY, such as fd00::/8.
         proxy = select_proxy(str(url), None, os.environ)
         return cloudflare.DefaultAsyncHttpxClient(verify=verify, trust_env=False, proxy=proxy)
-    except (ConfigError, httpx.InvalidURL, ValueError):
+    except ConfigError, httpx.InvalidURL, ValueError:
         return None
 
 
@@ -200,7 +200,7 @@ class CloudflareClient:
         except AccessDeniedError as rejection:
             try:
                 accounts = await self.list_accounts(known_account_id)
-            except (AccessDeniedError, RejectedError):
+            except AccessDeniedError, RejectedError:
                 raise rejection from None
             if len(accounts) != 1:
                 raise

@@ -294,7 +294,7 @@ def _parse_rdata(record_type: str, raw: Mapping[str, Any]) -> tuple[bytes, ...]:
     codec = CODECS.get(record_type)
     try:
         return codec.parse(raw) if codec else ()
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return ()
 
 

@@ -6,7 +6,7 @@ import asyncio
 import socket
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
-from typing import Final, TypeVar, assert_never
+from typing import Final, assert_never
 
 import dns.rcode
 import dns.tsig
@@ -34,7 +34,6 @@ TRANSFER_TIMEOUT_S: Final = 120.0
 MAX_TRANSFER_RECORDS: Final = 250_000
 MAX_TRANSFER_BYTES: Final = 128 << 20
 
-T = TypeVar("T")
 _MAX_MESSAGE_BYTES: Final = 65535
 _FAILED_PREREQUISITES: Final = frozenset({dns.rcode.YXDOMAIN, dns.rcode.YXRRSET, dns.rcode.NXRRSET, dns.rcode.NXDOMAIN})
 _UPDATE_CAUSES: Final = {  # RFC 2136 section 2.2
@@ -141,7 +140,7 @@ class PrimaryClient:
             "secret, and that the server has this zone and allows the key to transfer and update it."
         )
 
-    async def _request(
+    async def _request[T](
         self, operation: str, send: Callable[[Client], Awaitable[T]], no_response: type[ProviderError] = ProviderError
     ) -> T:
         """Call `send` for the first address that accepts a connection."""

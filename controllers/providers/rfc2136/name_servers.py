@@ -77,7 +77,7 @@ class SignedDnsClient:
         try:
             async with asyncio.timeout(timeout_s):
                 reply = await Client(server.host, server.port, self._key, system).exchange(request.to_wire())
-        except (PrimaryError, TimeoutError):
+        except PrimaryError, TimeoutError:
             reply = None
         if reply is None or reply.tsig_offset is None:
             self._unusable.add(server)

@@ -9,7 +9,7 @@ from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Itera
 from concurrent.futures import Executor
 from contextlib import aclosing
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import structlog
 
@@ -65,8 +65,6 @@ _OFTEN_DENIED: Final = frozenset(
 )
 """Operations that a working role may lack, so a denial is no reason to assume the roles again."""
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 _log = structlog.get_logger(__name__)
 
@@ -82,14 +80,14 @@ class HostedZone:
     name_servers: tuple[str, ...] = ()
 
 
-def _translate_parse_errors(method: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+def _translate_parse_errors[**P, T](method: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[Any, Any, T]]:
     """Treat a malformed response as a failure with an unknown outcome."""
 
     @functools.wraps(method)
     async def wrapper(*args: P.args, **kwargs: P.kwargs) -> T:
         try:
             return await method(*args, **kwargs)
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             raise ServiceUnavailableError(INVALID_RESPONSE, outcome_unknown=True) from None
 
     return wrapper
@@ -135,7 +133,7 @@ class Route53Api:
         except PermissionDeniedError:
             return await self._list_zones_in_name_order()
 
-    async def _iterate_zones(self) -> AsyncGenerator[HostedZone, None]:
+    async def _iterate_zones(self) -> AsyncGenerator[HostedZone]:
         cursor: dict[str, str] = {}
         guard = _PaginationGuard("hosted zones")
         while True:

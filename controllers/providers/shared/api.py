@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final
 
 from pydantic import ConfigDict, Field, ValidationError
 
 from controllers.api.condition import Condition, Conditions, ConditionStatus, current_condition
-from controllers.api.meta import ApiObject, ProviderRef, SpecT
+from controllers.api.meta import ApiObject, ProviderRef
 from controllers.api.zone_class import ZoneClass
 from lib.base.model import Model
 from lib.kube.objects import ObjectKey
@@ -63,9 +63,6 @@ class IdentityStatus(Model):
     ] = None
 
 
-IdentityStatusT = TypeVar("IdentityStatusT", bound=IdentityStatus)
-
-
 def identity_key(zone_class: ZoneClass) -> ObjectKey | None:
     """Return the key of the identity that a ZoneClass references, if any."""
     ref = zone_class.spec.identity_ref
@@ -107,7 +104,7 @@ RECORD_DELETION_ERROR: Final = (
 )
 
 
-def is_ready(identity: ApiObject[SpecT, IdentityStatusT]) -> bool:
+def is_ready[SpecT: Model, IdentityStatusT: IdentityStatus](identity: ApiObject[SpecT, IdentityStatusT]) -> bool:
     """Return whether the identity is Ready at its current generation."""
     ready = current_condition(identity, READY)
     return ready is not None and ready.status is ConditionStatus.TRUE
@@ -119,10 +116,7 @@ class Payload(Model):
     model_config = ConfigDict(extra="forbid")
 
 
-P = TypeVar("P", bound=Payload)
-
-
-def parse_payload(model: type[P], payload: Mapping[str, Any] | None, field: str) -> P | str:
+def parse_payload[P: Payload](model: type[P], payload: Mapping[str, Any] | None, field: str) -> P | str:
     """Parse a provider-specific payload into `model`, or return a message that lists its schema errors.
 
     `field` is the path of the payload, such as `spec.parameters`. The paths in the message start with it.

@@ -5,20 +5,18 @@ from __future__ import annotations
 from collections.abc import Hashable
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from controllers.providers.shared.context import ControllerContext
 from controllers.runtime.controller import Requeue
 from lib.base.timestamp import format_time
 from lib.kube.objects import ObjectKey
 
-R = TypeVar("R")
-
 MIN_REQUEUE_S: Final = 0.05
 
 
 @dataclass(slots=True)
-class CredentialCheck(Generic[R]):
+class CredentialCheck[R]:
     """The result of checking an identity's credential, and the time of the next check.
 
     `checked_at` and `due` are monotonic seconds, for scheduling. `last_check_time` and `next_check_time` are the same
@@ -34,7 +32,7 @@ class CredentialCheck(Generic[R]):
     next_check_time: str | None
 
 
-class CredentialSchedule(Generic[R]):
+class CredentialSchedule[R]:
     """The last credential check of each identity, so that a reconcile need not call the DNS service every time.
 
     The methods take `inputs`, a value that identifies what was checked, such as the identity's UID and generation. A

@@ -27,7 +27,7 @@ def read_secret_text(secret: Mapping[str, Any], key: str) -> str | None:
         return None
     try:
         return base64.b64decode(encoded, validate=True).decode("ascii").strip()
-    except (binascii.Error, UnicodeDecodeError):
+    except binascii.Error, UnicodeDecodeError:
         return ""
 
 

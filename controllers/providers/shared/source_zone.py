@@ -212,7 +212,7 @@ class SourceZone:
             return text
         try:
             return self.relative(self.parse_owner(text))
-        except (ValueError, dns.exception.DNSException):
+        except ValueError, dns.exception.DNSException:
             return text
 
 

@@ -14,7 +14,7 @@ import operator
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from controllers.api.condition import (
     ACCEPTED,
@@ -305,7 +305,7 @@ class _PartStatusBuilder:
         added = [entry for key, entry in entries.items() if key not in existing]
         ordered = (*kept, *added)
         # `build` compares the tuples with `is` to detect a change. So keep the old tuple if no entry has changed.
-        unchanged = len(ordered) == len(self._entries) and all(map(operator.is_, ordered, self._entries))
+        unchanged = len(ordered) == len(self._entries) and all(map(operator.is_, ordered, self._entries, strict=True))
         if not unchanged:
             self._entries = ordered
 
@@ -526,8 +526,6 @@ def _merge_state(old: UnitProviderStatus | None, state: ProviderFields | None) -
     return UnitProviderStatus(state=dict(state)) if state else None
 
 
-EntryT = TypeVar("EntryT", UnitRecordSetStatus, UnitWithdrawalStatus)
-
 RECORD_SETS_PATH: Final = "/status/recordSets"
 WITHDRAWALS_PATH: Final = "/status/withdrawals"
 EMPTY_STATUS: Final = ZoneUnitStatus()
@@ -546,7 +544,7 @@ def build_status_patch(old: ZoneUnitStatus, new: ZoneUnitStatus) -> list[PatchOp
     return operations
 
 
-def _diff_entries(
+def _diff_entries[EntryT: (UnitRecordSetStatus, UnitWithdrawalStatus)](
     path: str,
     old: Sequence[EntryT],
     new: Sequence[EntryT],

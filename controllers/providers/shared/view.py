@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from controllers.api.condition import Reason, condition_false, condition_unknown
 from controllers.api.group import WRITE_IN_PROGRESS
@@ -18,7 +18,6 @@ from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import ZONE_INDEX, ControllerContext
 from controllers.providers.shared.status import ZoneUnitItem
 from controllers.providers.shared.zoneclass_rules import (
-    P,
     ZoneClassEvaluation,
     ZoneClassRule,
     evaluate_zone_class,
@@ -140,7 +139,7 @@ def is_managed_unit(unit: ZoneUnit, zone_class: ZoneClass | None, binding: Provi
     return is_managed_class(zone_class, binding)
 
 
-def evaluate_unit_class(
+def evaluate_unit_class[P](
     view: ZoneUnitView,
     main: ZoneUnit,
     binding: ProviderBinding,
@@ -171,10 +170,7 @@ def evaluate_unit_class(
     )
 
 
-ItemT = TypeVar("ItemT", bound=ZoneUnitItem)
-
-
-class ItemCache(Generic[ItemT]):
+class ItemCache[ItemT: ZoneUnitItem]:
     """A cache of one zone's items in the provider's own representation. Only changed items are converted again."""
 
     def __init__(self, convert: Callable[[UnitRecordSet, Fqdn], ItemT]) -> None:

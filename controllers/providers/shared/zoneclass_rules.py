@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from controllers.api.condition import (
     ACCEPTED,
@@ -27,14 +26,12 @@ from controllers.providers.shared.reporter import replace_status
 from controllers.runtime.writes import PatchSequence
 from lib.kube.objects import ObjectKey
 
-P = TypeVar("P")
-
-ZoneClassRule = Callable[[ZoneClass], P | ConditionResult]
+type ZoneClassRule[P] = Callable[[ZoneClass], P | ConditionResult]
 """A provider's check of a ZoneClass in the storage version. Returns the parsed parameters, or a rejecting condition."""
 
 
 @dataclass(frozen=True, slots=True)
-class ZoneClassEvaluation(Generic[P]):
+class ZoneClassEvaluation[P]:
     """The Accepted condition of a ZoneClass and, if it is accepted, its parsed parameters."""
 
     condition: ConditionResult
@@ -45,7 +42,7 @@ def is_managed_class(zone_class: ZoneClass, binding: ProviderBinding) -> bool:
     return zone_class.spec.controller_name == binding.controller_name
 
 
-def evaluate_zone_class(
+def evaluate_zone_class[P](
     zone_class: ConvertedClass, provider: Provider | None, binding: ProviderBinding, rule: ZoneClassRule[P]
 ) -> ZoneClassEvaluation[P]:
     """Decide whether a ZoneClass is accepted: first with the checks for all providers, then with the provider's `rule`.
@@ -61,7 +58,7 @@ def evaluate_zone_class(
     return ZoneClassEvaluation(result) if isinstance(result, ConditionResult) else ZoneClassEvaluation(ACCEPTED, result)
 
 
-def zone_class_patches(context: ControllerContext, key: ObjectKey, rule: ZoneClassRule[P]) -> list[PatchSequence]:
+def zone_class_patches[P](context: ControllerContext, key: ObjectKey, rule: ZoneClassRule[P]) -> list[PatchSequence]:
     """Return the patch that updates a ZoneClass's Accepted condition, or nothing for another controller's class."""
     zone_class = context.informers.zone_classes.get(key)
     if zone_class is None or zone_class.deleting or not is_managed_class(zone_class, context.binding):

@@ -6,7 +6,7 @@ import asyncio
 import json
 from collections.abc import Sequence
 from http import HTTPStatus
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import aiohttp
 from pydantic import TypeAdapter, ValidationError
@@ -33,7 +33,6 @@ _FAILURES: Final = frozenset(
     }
 )
 """The statuses that one record set can cause."""
-T = TypeVar("T")
 
 
 class NoResponseError(ProviderError):
@@ -103,7 +102,7 @@ class WebhookClient:
                     raise NoResponseError(f"The response of webhook endpoint {self.endpoint.name} exceeds {limit}.")
             return response.status, bytes(body)
 
-    async def _parse(self, adapter: TypeAdapter[T], body: bytes) -> T:
+    async def _parse[T](self, adapter: TypeAdapter[T], body: bytes) -> T:
         try:
             return await asyncio.to_thread(adapter.validate_json, body)
         except ValidationError as error:

@@ -33,7 +33,7 @@ from dns_api.operations.read.objects import StoredZone, parse_conditions
 from dns_api.operations.read.orphans import tracked_places
 from dns_api.operations.read.pause import read_pause
 from dns_api.operations.read.published import secondary_status
-from dns_api.operations.read.reader import Reader, Result
+from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.selection import ListRequest, in_zones
 from dns_api.operations.read.store import ObjectStatus, Record, list_records, summarize_status
 from dns_api.operations.read.switches import describe_denied_checks, find_disabled_providers
@@ -87,7 +87,7 @@ class Cluster(Reader):
         self._copy: dict[tuple[str, int, int], list[ApexRecord]] = {}
         self._watches: dict[ListRequest, tuple[Informer[Manifest], asyncio.Task[KubeError | None]]] = {}
 
-    async def compute(self, work: Callable[[], Result]) -> Result:
+    async def compute[Result](self, work: Callable[[], Result]) -> Result:
         return await asyncio.to_thread(work)
 
     def _prefers_full_list(self, full: ListRequest, requests: Sequence[ListRequest]) -> bool:

@@ -240,7 +240,7 @@ async def _delete_stage(client: Client, request: DeleteRequest, stage: Sequence[
     result = StageResult()
     try:
         await map_concurrently(partial(_delete_one, client, request, result), stage, MAX_CONCURRENT_DELETES)
-    except (KubeError, asyncio.CancelledError):
+    except KubeError, asyncio.CancelledError:
         result.print_accepted(
             stage, is_dry_run=request.dry_run
         )  # The command ends here, but these deletions have happened.

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Annotated, Final, TypeVar
+from typing import Annotated, Final
 
 import dns.tsig
 import typer
@@ -58,8 +58,6 @@ from ownership.naming import OwnerID, marker_name, parse_owner_id, parse_writer_
 from ownership.release import ReleaseResult, Selection, preview_release, release
 from ownership.state import ZoneState, read_state
 
-T = TypeVar("T")
-
 _OUTAGES: Final = (UnavailableError, OutcomeUnknownError)
 BACKEND_FLAGS: Final = ", ".join(("--server", "--zone-file", *REMOTE_FLAGS))
 
@@ -91,7 +89,7 @@ class BackendOptions:
     timeout: Annotated[float, typer.Option(min=0.01, help="Timeout for each DNS request, in seconds.")] = 5.0
 
 
-def with_backend(options: BackendOptions, work: Callable[[Backend], Awaitable[T]]) -> T:
+def with_backend[T](options: BackendOptions, work: Callable[[Backend], Awaitable[T]]) -> T:
     """Open the selected backend, run `work` and return its result.
 
     Raises typer.BadParameter for invalid flags, and UnavailableError if the zone file cannot be read.

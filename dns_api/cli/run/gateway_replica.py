@@ -11,7 +11,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing, suppress
 from functools import partial
 from http import HTTPStatus
-from typing import Final, TypeVar
+from typing import Final
 
 from controllers.apps.update.dyndns import AddressRequest, Code, HostResult
 from controllers.apps.update.dyndns_server import DyndnsConfig, Relay
@@ -25,7 +25,6 @@ from lib.zonemodel.hosted_zone import GROUP_PREAMBLE
 from server.answer.gateway_client import CONNECT_TIMEOUT_S, LEADER_WAIT_S, RETRY_DELAY_S, send_once, until_answered
 from server.protocol.address import Address
 
-T = TypeVar("T")
 _NO_LEADER: Final = "No gateway is the leader."
 
 
@@ -85,7 +84,7 @@ class GatewayReplica:
             self.log_rejection(request.client, _NO_LEADER, "powerdns")
         return response or ApiResponse.error(HTTPStatus.SERVICE_UNAVAILABLE, _NO_LEADER)
 
-    async def _call_leader(self, call: Callable[[UpdateGateway | Relay], Awaitable[T]]) -> T | None:
+    async def _call_leader[T](self, call: Callable[[UpdateGateway | Relay], Awaitable[T]]) -> T | None:
         """Repeat an HTTP request until a leader answers, or return None. Both protocols replace whole RRsets, so that is safe."""
         assert self._dyndns is not None
         deadline = system.monotonic() + LEADER_WAIT_S

@@ -7,7 +7,7 @@ import inspect
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from operator import getitem
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final
 
 import typer
 
@@ -38,25 +38,24 @@ UP_DEFAULT_PROVIDERS: Final = frozenset(each.name for each in REGISTRATIONS if n
 A provider with an optional SDK is left off. Such an SDK is large, and that of Route 53 would use the machine's own AWS credentials.
 """
 
-_Result = TypeVar("_Result")
 ProviderFactory = Callable[[str], tuple[EnabledProvider, ...]]
 """Builds the enabled providers for a manager namespace, or prints an error and exits."""
 OptionFactory = Callable[[ProviderRegistration], Iterator[inspect.Parameter]]
 
 
-def with_manager_options(command: Callable[..., _Result]) -> Callable[..., _Result]:
+def with_manager_options[Result](command: Callable[..., Result]) -> Callable[..., Result]:
     """Return the command with the options of `dns-api manager` in place of its `providers` and `apps` parameters."""
     return _with_options(command, _manager_options, DEFAULT_SOURCES)
 
 
-def with_up_options(command: Callable[..., _Result]) -> Callable[..., _Result]:
+def with_up_options[Result](command: Callable[..., Result]) -> Callable[..., Result]:
     """Return the command with the options of `dns-api up` in place of its `providers` and `apps` parameters."""
     return _with_options(command, _up_options, DEFAULT_SOURCES | {"ingress"})
 
 
-def _with_options(
-    command: Callable[..., _Result], build_options: OptionFactory, sources: frozenset[str]
-) -> Callable[..., _Result]:
+def _with_options[Result](
+    command: Callable[..., Result], build_options: OptionFactory, sources: frozenset[str]
+) -> Callable[..., Result]:
     own = inspect.signature(command, eval_str=True).parameters
     options = [option for each in REGISTRATIONS for option in build_options(each)]
     options += _app_options(sources)
@@ -69,7 +68,7 @@ def _with_options(
     ]
 
     @functools.wraps(command)
-    def with_providers(**kwargs: Any) -> _Result:
+    def with_providers(**kwargs: Any) -> Result:
         values = {each.name: kwargs.pop(each.name) for each in options}
         if "apps" in own:
             kwargs["apps"] = _build_apps_config(values)

@@ -39,5 +39,5 @@ def find_own_id(source: SourceZone, kubeconfig: Path | None, context: str | None
 
     try:
         return system.run(ask())
-    except (ConfigError, KubeError, TimeoutError):
+    except ConfigError, KubeError, TimeoutError:
         return None

@@ -127,7 +127,7 @@ def parse_expiry(text: str) -> str:
         else:
             parsed = datetime.fromisoformat(text)
             expiry = parsed.astimezone(UTC) if parsed.tzinfo else parsed.replace(tzinfo=UTC)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         fix = "use a duration such as 12h or 90d, or a date such as 2030-01-31"
         raise InputError("expires", f"the expiry {text!r} is invalid", fix) from None
     if expiry <= now:

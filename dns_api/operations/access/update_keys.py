@@ -108,7 +108,7 @@ async def create_key(client: Client, request: KeyRequest) -> CreatedKey:
         warnings += await _describe_ungranted_types(client, key)
         warnings += await describe_locked_records(client, key)
     warnings += await find_key_warnings(client, http=request.dyndns or request.powerdns)
-    main, *parts = map(ZoneKey, keys, domains)
+    main, *parts = map(ZoneKey, keys, domains, strict=False)
     password, api_password = entries.get("password", ""), entries.get("api-password", "")
     url = (await read_switches(client)).client_url
     return CreatedKey(Credentials(main, tuple(parts), entries["secret"], password, api_password, url), warnings)
@@ -233,7 +233,7 @@ async def _describe_ungranted_types(client: Client, key: UpdateKey) -> list[str]
         return []
     try:
         zone = await fetch_zone(client, zone_key)
-    except (Forbidden, NotFound):
+    except Forbidden, NotFound:
         return []
     records = (record for grant in zone.spec.allowed_record_sets for record in grant.granted)
     granted = {each for record in records for each in record.types}
@@ -250,7 +250,7 @@ async def list_covered_records(client: Client, key: UpdateKey) -> list[Record]:
     try:
         zone = await Reader(client, namespace).read_zone(key.spec.zone_ref.resolve_key(namespace))
         records = await list_records(client, [zone], namespace)
-    except (Forbidden, NotFound):
+    except Forbidden, NotFound:
         return []
     return [
         each for each in records if key.spec.allows(each.name, each.type) and each.status is not ObjectStatus.DELETING

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from dns_api.operations.output.progress import ProgressCallback
 from lib.base.ratelimit import map_concurrently
 
 MAX_CONCURRENT_WRITES: Final = 32
-
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
 
 class BulkWriter:
@@ -25,7 +22,9 @@ class BulkWriter:
         self._description, self._total, self._on_progress = description, total, on_progress
         self._done = 0
 
-    async def write(self, work: Callable[[Item], Awaitable[Result]], items: Sequence[Item]) -> list[Result]:
+    async def write[Item, Result](
+        self, work: Callable[[Item], Awaitable[Result]], items: Sequence[Item]
+    ) -> list[Result]:
         """Call `work` for several items at a time. Results and errors are as for `map_concurrently`."""
 
         async def write_one(item: Item) -> Result:
@@ -37,7 +36,7 @@ class BulkWriter:
         return await map_concurrently(write_one, items, MAX_CONCURRENT_WRITES)
 
 
-async def write_all(
+async def write_all[Item, Result](
     work: Callable[[Item], Awaitable[Result]], items: Sequence[Item], description: str, on_progress: ProgressCallback
 ) -> list[Result]:
     """Write the items of a phase in any order, and return the results in the order of `items`."""

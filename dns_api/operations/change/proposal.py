@@ -9,7 +9,6 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import TypeVar
 
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_tree import Servers
@@ -22,7 +21,6 @@ from dns_api.operations.read.objects import StoredZone
 from lib.kube.client import Client
 from lib.kube.objects import Manifest
 
-_S = TypeVar("_S", bound="Step")
 Wait = Callable[[float], Awaitable[None]]
 """A function that waits until a write is in effect.
 
@@ -196,7 +194,7 @@ class Proposal:
     def manifests(self) -> list[Manifest]:
         return [manifest for step in self.steps for manifest in step.manifests()]
 
-    def steps_of(self, kind: type[_S]) -> list[_S]:
+    def steps_of[S: Step](self, kind: type[S]) -> list[S]:
         return [step for step in self.steps if isinstance(step, kind)]
 
 

@@ -288,7 +288,7 @@ async def _delete_predecessors(
         if unmet := await wait_for(client, RECORD_SETS, manifests, _can_take_over, REPLACEMENT_TIMEOUT_S):
             raise CommandError(f"the existing records are kept because of {unmet[0]}")
         await deleter.write(delete, deletions)
-    except (CommandError, KubeError):
+    except CommandError, KubeError:
         # Delete the new RecordSets whose predecessors still exist. Otherwise, such a RecordSet would take over the name
         # unexpectedly, whenever someone deletes the old records.
         successors = [Change(each, None) for each in waiting if each.fqdn not in freed]

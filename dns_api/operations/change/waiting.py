@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import Final
 
 from controllers.api.group import ZONES
 from controllers.api.zone import BlockCause
@@ -27,10 +27,9 @@ from lib.kube.objects import Manifest
 
 PROGRESS_DELAY_S: Final = 3
 _SETTLE_S: Final = 5
-_T = TypeVar("_T")
 
 
-async def with_progress(waiting: Awaitable[_T]) -> _T:
+async def with_progress[T](waiting: Awaitable[T]) -> T:
     notice = "waiting for the provider; Ctrl-C stops waiting but keeps the change"
     timer = asyncio.get_running_loop().call_later(PROGRESS_DELAY_S, inform, notice)
     try:
@@ -111,7 +110,7 @@ async def wait_unless_blocked(
         raise wait_error(problems, discarded=bool(discarded))
 
 
-async def unless_blocked(client: Client, zone: StoredZone, waiting: Awaitable[_T], timeout_s: float) -> _T:
+async def unless_blocked[T](client: Client, zone: StoredZone, waiting: Awaitable[T], timeout_s: float) -> T:
     """Return the result of `waiting`, but stop early if the Zone reports a change that a user must confirm.
 
     Raises NotInEffectError in that case, with the command that confirms the change.

@@ -91,7 +91,7 @@ async def list_record_edits(reader: Reader, writes: Sequence[Write], status: str
     """Return the rows of a result for the RecordSets among `writes`. Without its Zone, a RecordSet has no full name."""
     try:
         effects = await _read_effects(reader, writes)
-    except (KubeError, CommandError, ValueError, KeyError):
+    except KubeError, CommandError, ValueError, KeyError:
         return []
     return [RecordEdit(effect.zone, each, status) for effect in effects for each in effect.changes]
 

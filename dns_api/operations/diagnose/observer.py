@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 import dns.flags
 import dns.message
@@ -44,7 +44,6 @@ from lib.zonemodel.name import ancestors
 MAX_PARENT_SERVERS: Final = 3
 _KNOWN_DIGEST_TYPES: Final = ("1", "2", "4")
 """A resolver treats a zone as unsigned if it knows none of the digest types (RFC 6840 section 5.2)."""
-T = TypeVar("T")
 
 
 async def is_confined(reader: Reader) -> bool:
@@ -52,7 +51,7 @@ async def is_confined(reader: Reader) -> bool:
     return reader.is_remote and not await reader.can_list_all(ZONES)
 
 
-class _Once(Generic[T]):
+class _Once[T]:
     """Results that concurrent tasks share. If the task that fetches one is cancelled, the next fetches it."""
 
     def __init__(self) -> None:

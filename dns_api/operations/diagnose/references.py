@@ -59,7 +59,7 @@ def read_entries(manifests: Iterable[Manifest], domains: Mapping[tuple[str, str]
             zone = zone_ref_key(manifest)
             name = owner_fqdn(manifest["spec"]["name"], domains[zone])
             entry = Entry(name, zone, manifest, _read_targets(manifest, domains[zone]))
-        except (KeyError, ValueError):  # It is in no audited zone, or has bypassed admission.
+        except KeyError, ValueError:  # It is in no audited zone, or has bypassed admission.
             continue
         yield entry
 

@@ -521,7 +521,7 @@ async def survey(
         return first
     await asyncio.sleep(RECHECK_DELAY_S)
     second = _mark_stale(await asyncio.gather(*map(ask_again, first)), trusts_direct=trusts_direct)
-    return list(map(_excuse_lag, first, second))
+    return list(map(_excuse_lag, first, second, strict=False))
 
 
 def _mark_stale(states: Sequence[ServerState], *, trusts_direct: bool) -> list[ServerState]:

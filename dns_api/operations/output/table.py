@@ -39,7 +39,7 @@ class TableWriter:
             self.widths += [0] * (len(row) - len(self.widths))
             for index, cell in enumerate(row):
                 self.widths[index] = max(self.widths[index], len(cell))
-        return [_GAP.join(map(str.ljust, row, self.widths)).rstrip() for row in rows]
+        return [_GAP.join(map(str.ljust, row, self.widths, strict=False)).rstrip() for row in rows]
 
 
 @dataclass(frozen=True, slots=True)

@@ -78,7 +78,7 @@ def _is_whole_record_set(document: Document) -> bool:
         return False
     try:
         parsed = parse_record_set(document.content)
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         return False
     # The parser accepts malformed record values, but the names that such values point to cannot be determined.
     if parsed.spec.invalid_fields:
@@ -114,7 +114,7 @@ def _crd_kinds(document: Document) -> list[tuple[str, str]]:
         return []
     try:
         return [(f"{spec['group']}/{each['name']}", str(spec["names"]["kind"])) for each in spec["versions"]]
-    except (LookupError, TypeError):
+    except LookupError, TypeError:
         return []
 
 

@@ -41,7 +41,7 @@ async def read_standby_class(client: Client, zone: StoredZone) -> ZoneClass | No
 async def _read_class(client: Client, key: ObjectKey) -> ZoneClass | None:
     try:
         return parse_required(parse_zone_class, await client.get(ZONE_CLASSES, **key._asdict()))
-    except (Forbidden, NotFound):
+    except Forbidden, NotFound:
         return None
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from pydantic import ValidationError
 
@@ -20,8 +20,6 @@ from dns_api.operations.output.notices import warn
 from dns_api.operations.read.conditions import get_conditions
 from lib.kube.objects import Manifest, ObjectKey, ObjectMeta
 from lib.zonemodel.name import Fqdn
-
-T = TypeVar("T")
 
 
 def parse_meta(manifest: Mapping[str, Any]) -> ObjectMeta:
@@ -181,7 +179,7 @@ class Malformed:
         return f"{self.kind} {self.key} is malformed ({self.problem}); correct its manifest, or remove it with `dns-api delete`"
 
 
-def parse_object(parse: Callable[[Manifest], T], manifest: Manifest) -> T | Malformed:
+def parse_object[T](parse: Callable[[Manifest], T], manifest: Manifest) -> T | Malformed:
     """Parse a stored object. `parse` raises ValueError for a malformed one."""
     try:
         return parse(manifest)
@@ -193,7 +191,7 @@ def parse_object(parse: Callable[[Manifest], T], manifest: Manifest) -> T | Malf
     return Malformed(manifest.get("kind", "object"), ObjectKey.parse(manifest), escape_line(problem))
 
 
-def parse_each(parse: Callable[[Manifest], T], manifests: Iterable[Manifest]) -> list[T]:
+def parse_each[T](parse: Callable[[Manifest], T], manifests: Iterable[Manifest]) -> list[T]:
     """Parse the objects of a list. A malformed one fails alone: it is left out, and a warning names it."""
     objects = []
     for manifest in manifests:
@@ -205,7 +203,7 @@ def parse_each(parse: Callable[[Manifest], T], manifests: Iterable[Manifest]) ->
     return objects
 
 
-def parse_required(parse: Callable[[Manifest], T], manifest: Manifest) -> T:
+def parse_required[T](parse: Callable[[Manifest], T], manifest: Manifest) -> T:
     """Parse an object that an operation cannot do without. Raises CommandError if it is malformed."""
     parsed = parse_object(parse, manifest)
     if isinstance(parsed, Malformed):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import aclosing, nullcontext, suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.zone import parse_provider_hint
@@ -52,9 +52,6 @@ async def fetch_zones(client: Client, namespace: str = "", where: Selection = EV
     return parse_each(StoredZone.parse, await Reader(client, namespace).list_objects(ZONES, namespace, where))
 
 
-Result = TypeVar("Result")
-
-
 class Reader:
     """A reader for a user whose own namespace is `namespace`."""
 
@@ -68,7 +65,7 @@ class Reader:
         self.partial_zones: dict[ObjectKey, StoredZone] = {}
         self._can_search = True
 
-    async def compute(self, work: Callable[[], Result]) -> Result:
+    async def compute[Result](self, work: Callable[[], Result]) -> Result:
         """Do work that takes seconds for a large change. The console overrides this to serve other pages meanwhile."""
         return work()
 
@@ -210,7 +207,7 @@ class Reader:
 
         try:
             identity = await read_identity(self.client)
-        except (Forbidden, NotFound, ResourceNotServed):
+        except Forbidden, NotFound, ResourceNotServed:
             return set()
         # With roles in several namespaces, a user can own a Zone that is shared with another of them.
         shared = {key: spec for key, spec in identity.shared_zones.items() if key.namespace not in identity.namespaces}

@@ -30,7 +30,7 @@ def free_bytes(cgroup: Path) -> int | None:
         try:
             usage = dict(line.split() for line in path.with_name("memory.stat").read_text().splitlines())
             return int(path.read_text()) - int(usage[usage_key])
-        except (OSError, KeyError, ValueError):  # Without a limit, memory.max contains "max".
+        except OSError, KeyError, ValueError:  # Without a limit, memory.max contains "max".
             continue
     return None
 

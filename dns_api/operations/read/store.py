@@ -483,7 +483,7 @@ async def forget_revoked_keys(client: Client, records: Sequence[Record]) -> Sequ
     for namespace, dynamic in by_namespace.items():
         try:
             keys = parse_each(parse_update_key, (await client.list(UPDATE_KEYS, namespace=namespace)).items)
-        except (Forbidden, ResourceNotServed):
+        except Forbidden, ResourceNotServed:
             continue
         for record in dynamic:
             own = (key.spec for key in keys if key.spec.zone_ref.resolve_key(namespace) == record.zone_key)

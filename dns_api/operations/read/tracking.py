@@ -57,7 +57,7 @@ async def _read_seed(client: Client, namespace: str) -> str:
     """Return a random value that strangers cannot know: the namespace's UID, or a new UID if it cannot be read."""
     try:
         return str((await client.get(NAMESPACES, name=namespace))["metadata"]["uid"])
-    except (Forbidden, NotFound):
+    except Forbidden, NotFound:
         return system.new_uid()
 
 

@@ -93,7 +93,7 @@ def build_waiver(claim: RecordWithdrawal, name: str, reason: str, reservation_re
 def _current_user() -> str:
     try:
         return getpass.getuser()
-    except (KeyError, OSError):  # Containers often have no passwd entry for their UID.
+    except KeyError, OSError:  # Containers often have no passwd entry for their UID.
         return f"user {os.getuid()}"
 
 

@@ -323,7 +323,7 @@ async def _require_keep_records(client: Client, zone: StoredZone) -> None:
     name = zone.spec.provider.name
     try:
         provider = parse_provider(await client.get(PROVIDERS, name=name))
-    except (Forbidden, NotFound, ResourceNotServed):
+    except Forbidden, NotFound, ResourceNotServed:
         return  # The manager enforces the rule too.
     if not any(each.storage and each.zone_unit.keep_records for each in provider.spec.versions):
         raise CommandError(

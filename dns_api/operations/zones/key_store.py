@@ -58,7 +58,7 @@ def read_bind_key(stem: str) -> tuple[str, Key, bytes]:
         if key.algorithm not in SUPPORTED_ALGORITHMS:
             raise CommandError(f"{stem} uses algorithm {key.algorithm}; roll the zone over to 8, 10 or 13 to 16 first")
         pem = bind_to_pem(key.algorithm, read_key_text(Path(f"{stem}.private")))
-    except (ValueError, KeyError, AttributeError, dns.exception.DNSException):  # The error may quote the private key.
+    except ValueError, KeyError, AttributeError, dns.exception.DNSException:  # The error may quote the private key.
         raise CommandError(f"{stem} is not a BIND-format key pair with flags 256 or 257; check both files") from None
     if load_private_key(key, pem) is None:
         raise CommandError(f"{stem}.private does not belong to {stem}.key; copy both files again")

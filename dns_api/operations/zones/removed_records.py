@@ -123,7 +123,7 @@ async def _read_deletions(client: Client, zone: StoredZone, began: datetime) -> 
         history = await read_history(client, zone.key)
         if await get_optional(client, ZONE_HISTORIES, zone.key) is None:
             return {}, False
-    except (CommandError, Forbidden, ResourceNotServed):
+    except CommandError, Forbidden, ResourceNotServed:
         return {}, False
     later = [each for each in history.revisions if (parse_time(each.time) or began) >= began]
     last_changes = {change.key: change for each in later for change in each.changes}

@@ -138,7 +138,7 @@ def _parse_mailbox(text: str) -> str:
 def parse_seconds(text: str) -> int:
     try:
         return parse_duration(text)
-    except (dns.exception.DNSException, ValueError):
+    except dns.exception.DNSException, ValueError:
         raise ValueError("enter a duration such as 300, 5m, 1h or 2w") from None
 
 

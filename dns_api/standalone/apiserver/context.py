@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from cachetools import FIFOCache
 
@@ -34,9 +33,6 @@ BUILTIN_STRATEGIES: Mapping[tuple[str, str], Strategy] = {
 }
 
 
-Result = TypeVar("Result")
-
-
 @dataclass(frozen=True, slots=True)
 class ApiContext:
     """Dependencies of the request handlers and cleanup controllers."""
@@ -54,7 +50,9 @@ class ApiContext:
     def get_strategy(self, resource: Resource) -> Strategy:
         return DEFAULT_STRATEGY if resource.custom else BUILTIN_STRATEGIES.get(resource.storage_key, DEFAULT_STRATEGY)
 
-    async def run_validation(self, target: RequestTarget, size_bytes: int, work: Callable[[], Result]) -> Result:
+    async def run_validation[Result](
+        self, target: RequestTarget, size_bytes: int, work: Callable[[], Result]
+    ) -> Result:
         """Run `work`, using a thread if the object is large or its schema is expensive to validate."""
         resource = target.resource
         schema = self.registry.schema(resource)

@@ -104,7 +104,7 @@ def is_own_registration(server: ServerIdentity, body: bytes) -> bool:
         found: Mapping[str, Any] = decode_json(body)
         address, port = str(ip_address(found["endpoints"][0]["addresses"][0])), found["ports"][0]["port"]
         renewed_at = found["metadata"]["annotations"][RENEWED_AT]
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return False
     if not isinstance(port, int) or not 1 <= port <= 65535:  # The manager sends queries to it.
         return False

@@ -41,4 +41,4 @@ def _types_equal(left: Any, right: Any) -> bool:
         return True
     if isinstance(left, dict):
         return all(_types_equal(left[key], right[key]) for key in left)
-    return all(map(_types_equal, left, right)) if isinstance(left, list) else type(left) is type(right)
+    return all(map(_types_equal, left, right, strict=False)) if isinstance(left, list) else type(left) is type(right)

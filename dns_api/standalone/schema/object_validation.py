@@ -280,7 +280,7 @@ def _has_distinct_keys(keys: tuple[str, ...], value: list[Any]) -> bool:
     """Return True only if `_check_map_keys` would find no error."""
     try:
         return len(set(map(itemgetter(*keys), value))) == len(value)
-    except (KeyError, TypeError):  # An item is not an object, or its key is missing or not a scalar.
+    except KeyError, TypeError:  # An item is not an object, or its key is missing or not a scalar.
         return False
 
 

@@ -62,12 +62,12 @@ class _Worker:
             try:
                 try:
                     return self._send_request(request)
-                except (EOFError, ConnectionError):
+                except EOFError, ConnectionError:
                     if not was_running:
                         raise
                     self.stop()  # The subprocess may have been killed while idle, so retry once.
                     return self._send_request(request)
-            except (TimeoutError, EOFError, ConnectionError):
+            except TimeoutError, EOFError, ConnectionError:
                 self.stop()
                 return None
             except BaseException:

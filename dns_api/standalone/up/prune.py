@@ -92,7 +92,7 @@ class Pruner:
                 continue
             try:
                 message = await self._prune_object(uid, orphan, reason)
-            except (NotFound, ResourceNotServed):
+            except NotFound, ResourceNotServed:
                 message = None
             except KubeError as error:
                 message = f"not pruned  {orphan}: {error.message}"

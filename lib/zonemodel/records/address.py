@@ -9,10 +9,9 @@ from typing import Annotated, Any
 import pydantic
 
 from lib.base.field import Field, FieldError, validate_unique
-from lib.base.model import CompactModel
+from lib.base.model import CompactModel, Model
 from lib.zonemodel.records.model import (
     ATOMIC_LIST,
-    BodyT,
     CoreValidation,
     StringModel,
     ToggleLookup,
@@ -55,7 +54,7 @@ class AAAABody(CompactModel):
     ]
 
 
-class _AddressModel(StringModel[BodyT]):
+class _AddressModel[BodyT: Model](StringModel[BodyT]):
     address_type: type[IPv4Address | IPv6Address]
 
     def to_rdata(self, value: str) -> bytes:

@@ -6,7 +6,7 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 import pydantic
 
@@ -24,9 +24,6 @@ ATOMIC_LIST = pydantic.Field(json_schema_extra={"x-kubernetes-list-type": "atomi
 
 _URI: Final = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*:")
 _PRINTABLE: Final = {code: chr(code) for code in range(0x20, 0x7F)} | {0x5C: "\\\\"}
-
-BodyT = TypeVar("BodyT", bound=Model)
-ValueT = TypeVar("ValueT")
 
 
 class NotTextError(ValueError):
@@ -55,7 +52,7 @@ class CoreValidation(Enum):
 ToggleLookup = Callable[[CoreValidation], ToggleState]
 
 
-class RecordModel(ABC, Generic[BodyT, ValueT]):
+class RecordModel[BodyT: Model, ValueT](ABC):
     """Validation and conversions for one record type.
 
     A *body* is the type's field in a RecordSet spec. It holds one *value* per record. A record has three other forms:
@@ -109,7 +106,7 @@ class RecordModel(ABC, Generic[BodyT, ValueT]):
         return canonical
 
 
-class StringModel(RecordModel[BodyT, str]):
+class StringModel[BodyT: Model](RecordModel[BodyT, str]):
     """A record type whose value is a single string."""
 
     def to_text(self, value: str) -> str:
@@ -119,7 +116,7 @@ class StringModel(RecordModel[BodyT, str]):
         return text.strip()
 
 
-class NameModel(StringModel[BodyT]):
+class NameModel[BodyT: Model](StringModel[BodyT]):
     """A record type whose value is a domain name."""
 
     def to_rdata(self, value: str) -> bytes:

@@ -33,11 +33,10 @@ _CACHED_RECORDS: Final = 256
 """One change parses each of its records about ten times, in admission and in every controller that it passes."""
 _MAX_CACHED_LENGTH: Final = 256
 
-# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
-_TOKEN: Final = re.compile(r'(?:"(?:[^"\\]|\\.|(?!))*+"|\\.|\S|(?!))++')
-_FIELD: Final = re.compile(r'(?:=?"(?:[^"\\]|\\.|(?!))*+"?|(?:[^\s"\\()=]|=(?!")|\\.?|(?!))++|[()])', re.DOTALL)
+_TOKEN: Final = re.compile(r'(?:"(?:[^"\\]|\\.)*+"|\\.|\S)++')
+_FIELD: Final = re.compile(r'(?:=?"(?:[^"\\]|\\.)*+"?|(?:[^\s"\\()=]|=(?!")|\\.?)++|[()])', re.DOTALL)
 """A field as dnspython splits it. The quoted value of an SVCB parameter keeps its `=`, because it can be a list."""
-_SINGLE_RECORD: Final = re.compile(r'(?:"(?:[^"\\]|\\.|(?!))*+"|\\.|[^"\\;\n]|(?!))*+')
+_SINGLE_RECORD: Final = re.compile(r'(?:"(?:[^"\\]|\\.)*+"|\\.|[^"\\;\n])*+')
 _ADDRESS_OCTETS: Final = {rdtype.A: 4, rdtype.AAAA: 16}
 
 

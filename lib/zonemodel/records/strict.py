@@ -26,12 +26,11 @@ CHECKED_TYPES: Final = frozenset({*_HEADER_OCTETS, *_SERVICE_TYPES, RdataType.NA
 _DOH_PATH_KEY: Final = 7
 _DOH_PATH: Final = re.compile(rb"/[\w./~?&=-]*\{[?&/]?dns\}[\w./~?&=-]*")
 
-# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
-_SUBSTITUTION: Final = re.compile(rb"([!/#|~@%])((?:\\.|(?!\1)[^\\]|(?!))++)\1((?:\\[^0]|(?!\1)[^\\]|(?!))*+)\1i?")
-_ATOM: Final = re.compile(rb"\\\D|\[\^?(?:\w-\w|[\w.:@/+*#]|(?!))++\]|[^\\\[\]{}()|*+?^$]")
+_SUBSTITUTION: Final = re.compile(rb"([!/#|~@%])((?:\\.|(?!\1)[^\\])++)\1((?:\\[^0]|(?!\1)[^\\])*+)\1i?")
+_ATOM: Final = re.compile(rb"\\\D|\[\^?(?:\w-\w|[\w.:@/+*#])++\]|[^\\\[\]{}()|*+?^$]")
 _COUNT: Final = re.compile(rb"\{\d\d?(?:,\d?\d?)?\}")
-_BRANCH: Final = rb"\^?(?:a[*+?]?|(?!))++\$?"
-_GROUP: Final = re.compile(rb"\(%b(?:\|%b|(?!))*+\)" % (_BRANCH, _BRANCH))
+_BRANCH: Final = rb"\^?(?:a[*+?]?)++\$?"
+_GROUP: Final = re.compile(rb"\(%b(?:\|%b)*+\)" % (_BRANCH, _BRANCH))
 """A group without inner groups, after each of its atoms has been replaced with `a`, and each count with `*`."""
 _MAX_GROUP_DEPTH: Final = 8
 

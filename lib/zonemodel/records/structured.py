@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Annotated, Any, Generic, TypeVar
+from typing import Annotated, Any
 
 import pydantic
 
@@ -20,10 +20,8 @@ from lib.zonemodel.records.rdata import (
     validate_records,
 )
 
-RecordT = TypeVar("RecordT", bound=Model)
 
-
-class RecordsBody(Model, Generic[RecordT]):
+class RecordsBody[RecordT: Model](Model):
     """The data of a record set."""
 
     records: Annotated[tuple[RecordT, ...], pydantic.Field(min_length=1, description="Unique records."), ATOMIC_LIST]

@@ -29,9 +29,8 @@ from lib.zonemodel.zonefile.reader import MAX_INCLUDE_DEPTH, Location, ZoneFileE
 _DIRECTIVE: Final = re.compile(r"\$((?i:INCLUDE|GENERATE))\b.*")
 _DIRECTIVE_BYTES: Final = re.compile(rb"\$(?i:INCLUDE|GENERATE)")
 _GENERATED_DIRECTIVE: Final = re.compile(r"[$\\]\$(INCLUDE|GENERATE)\s", re.IGNORECASE)
-# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
-_WORDS: Final = r'[^\n;"()\\]++|\\.|"(?:[^\n"\\]++|\\.|(?!))*+"|;.*+'
-_ENTRY: Final = re.compile(rf"^(?![ \t]*+(?:;|$))(?:{_WORDS}|\((?:{_WORDS}|\n|(?!))*+\)|(?!))*+.*", re.MULTILINE)
+_WORDS: Final = r'[^\n;"()\\]++|\\.|"(?:[^\n"\\]++|\\.)*+"|;.*+'
+_ENTRY: Final = re.compile(rf"^(?![ \t]*+(?:;|$))(?:{_WORDS}|\((?:{_WORDS}|\n)*+\))*+.*", re.MULTILINE)
 """A line that is neither blank nor a comment, with the further lines in its parentheses."""
 _CHUNK_BYTES: Final = 2**16
 

@@ -420,7 +420,7 @@ def parse_ttl(text: str, location: Location) -> int:
 def _parse_class(text: str) -> dns.rdataclass.RdataClass | None:
     try:
         return dns.rdataclass.from_text(text)
-    except (dns.rdataclass.UnknownRdataclass, ValueError):
+    except dns.rdataclass.UnknownRdataclass, ValueError:
         return None
 
 

@@ -58,11 +58,7 @@ pub fn is_within(name: &[u8], ancestor: &[u8]) -> bool {
 }
 
 pub fn lowercase(name: &[u8]) -> Cow<'_, [u8]> {
-    if has_capitals(name) {
-        name.to_ascii_lowercase().into()
-    } else {
-        name.into()
-    }
+    if has_capitals(name) { name.to_ascii_lowercase().into() } else { name.into() }
 }
 
 /// Checks every byte without branching, which the compiler can vectorize.

@@ -103,7 +103,7 @@ class SnapshotCache(CacheDirectory):
         """Return the Unix time of the last API server contact, or None if unknown."""
         try:
             return float((self.path / _CONTACT_FILE).read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
 
     def _read_manifests(

@@ -133,7 +133,7 @@ class StatusReporter:
             await self._client.patch_json(
                 HOSTED_ZONES, operations, name=key.name, namespace=key.namespace, subresource="status"
             )
-        except (Invalid, Conflict, BadRequest, NotFound):
+        except Invalid, Conflict, BadRequest, NotFound:
             return  # The list changed concurrently. Pruning is retried with the next snapshot.
         log.info(
             "Removed stale server entries from HostedZone status.",

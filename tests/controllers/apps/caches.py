@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Mapping
 from functools import partial
 from itertools import count
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 from unittest.mock import AsyncMock, MagicMock
 
 import pytest
@@ -39,14 +39,13 @@ from lib.kube.client import WatchEvent, WatchEventType
 from lib.kube.informer import Informer, ObjectCache
 from lib.kube.objects import ObjectKey
 
-T = TypeVar("T")
 NAMESPACE = "default"
 HOSTNAME = "app.example.test"
 DELETING: dict[str, Any] = {"deletionTimestamp": "2020-01-01T00:00:00Z"}
 _VERSIONS = count(1)
 
 
-def store(informer: ObjectCache[T], name: str, body: Mapping[str, Any], **metadata: Any) -> T:
+def store[T](informer: ObjectCache[T], name: str, body: Mapping[str, Any], **metadata: Any) -> T:
     """Put an object into a cache as a watch would, and return it decoded."""
     assert isinstance(informer, Informer)
     defaults = {"namespace": NAMESPACE, "uid": name, "generation": 2, "resourceVersion": str(next(_VERSIONS))}

@@ -275,7 +275,7 @@ class FakeApi:
             async with asyncio.timeout(float(request.query.get("timeoutSeconds", 3600))):
                 while (line := await watcher.lines.get()) is not None:
                     await response.write(line)
-        except (TimeoutError, ConnectionError):
+        except TimeoutError, ConnectionError:
             pass
         finally:
             self._watchers.discard(watcher)

@@ -6,7 +6,7 @@ import asyncio
 import stat
 from collections.abc import Coroutine
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -21,11 +21,10 @@ from ownership.state import read_state
 from tests.ownership import golden
 from tests.ownership.master_files import TEXT, some
 
-T = TypeVar("T")
 PROD = OwnerID("prod")
 
 
-def run(work: Coroutine[Any, Any, T]) -> T:
+def run[T](work: Coroutine[Any, Any, T]) -> T:
     return asyncio.run(work)
 
 

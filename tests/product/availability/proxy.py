@@ -65,7 +65,7 @@ class DisconnectingProxy:
             async with asyncio.TaskGroup() as ways:
                 ways.create_task(_pump(reader, back))
                 ways.create_task(_pump(forth, writer))
-        except (OSError, ExceptionGroup):
+        except OSError, ExceptionGroup:
             return
         finally:
             for each in (writer, back):

@@ -11,7 +11,7 @@ from collections.abc import Coroutine
 from contextlib import ExitStack
 from pathlib import Path
 from random import Random
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 import pytest
 from hypothesis import HealthCheck, Phase, settings
@@ -25,7 +25,6 @@ from tests.product.contract.model import ONE, TWO
 from tests.product.contract.observer import KEYS, LABELS
 from tests.simulator.world import simulate
 
-T = TypeVar("T")
 seeds = st.integers(0, 2**24)
 ZONES = (ONE, ONE, TWO)
 SELDOM = 0.25
@@ -47,7 +46,7 @@ class Interleavings(RuleBasedStateMachine):
         self.stack.callback(lambda: self.run(self.driver.instance.close()))
         self.run(self.driver.start())
 
-    def run(self, work: Coroutine[Any, Any, T]) -> T:
+    def run[T](self, work: Coroutine[Any, Any, T]) -> T:
         return self.runner.run(work)
 
     def draw(self, seed: int) -> Random:

@@ -339,7 +339,7 @@ class StreamingDelegate:
             return None
         return StreamedReply(self._messages(query.packet))
 
-    async def _messages(self, packet: bytes) -> AsyncGenerator[bytes, None]:
+    async def _messages(self, packet: bytes) -> AsyncGenerator[bytes]:
         head = packet[:2] + b"\x84\x00" + packet[4:]
         yield head
         await self.resume.wait()
@@ -432,7 +432,7 @@ async def test_concurrent_transfers_per_connection_are_limited() -> None:
 
 async def test_failed_transfer_aborts_connection() -> None:
     class Broken(StreamingDelegate):
-        async def _messages(self, packet: bytes) -> AsyncGenerator[bytes, None]:
+        async def _messages(self, packet: bytes) -> AsyncGenerator[bytes]:
             yield packet[:2] + b"\x84\x00" + packet[4:]
             raise OSError("the journal is gone")
 

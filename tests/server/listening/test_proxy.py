@@ -140,7 +140,7 @@ def test_per_client_connection_limit_uses_proxied_address() -> None:
             client.settimeout(30)
             try:
                 answered = rcode(read_framed(client)) == dns.rcode.NOERROR
-            except (EOFError, ConnectionResetError):
+            except EOFError, ConnectionResetError:
                 answered = False
             assert answered is expected
         assert server.read(lambda: server.server.counters.tcp_refused) == 1

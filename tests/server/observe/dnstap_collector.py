@@ -9,9 +9,6 @@ import threading
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import TracebackType
-from typing import TypeVar
-
-T = TypeVar("T")
 
 CONTENT_TYPE = b"protobuf:dnstap.Dnstap"
 ACCEPT, START, STOP, READY, FINISH = range(1, 6)
@@ -83,7 +80,7 @@ class DnstapCollector:
                         connection.sendall(control_frame(FINISH))
                         break
 
-    def _record(self, items: list[T], item: T) -> None:
+    def _record[T](self, items: list[T], item: T) -> None:
         with self.changed:
             items.append(item)
             self.changed.notify_all()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TypeVar
 from unittest.mock import Mock
 
 import pytest
@@ -34,8 +33,6 @@ require_native()
 from server.config import ZoneFile
 from server.plane.catalog import NativeCatalog, bulk_load_file, bulk_load_snapshot
 from tests.server.zone.versions import with_changes
-
-Key = TypeVar("Key")
 
 ZONE_HEADER = "$ORIGIN z.test.\n$TTL 1h\n@ IN SOA ns host 1 2 3 4 5\n@ NS ns\nns A 192.0.2.1\n"
 TOKENS = st.sampled_from(
@@ -117,11 +114,11 @@ def load_in_python(path: Path) -> Zone | None:
     try:
         data = read_zone_file(path, None)
         return None if data.warnings else Zone(validate_zone(data))
-    except (ZoneFileError, InvalidZoneError, ValueError):
+    except ZoneFileError, InvalidZoneError, ValueError:
         return None
 
 
-def assert_same_mapping(actual: Mapping[Key, object], expected: Mapping[Key, object]) -> None:
+def assert_same_mapping[Key](actual: Mapping[Key, object], expected: Mapping[Key, object]) -> None:
     assert dict(actual) == dict(expected)
     assert len(actual) == len(expected)
     assert all(key in actual and actual[key] == value for key, value in expected.items())

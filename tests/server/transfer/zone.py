@@ -103,7 +103,7 @@ async def serial(port: int, origin: str) -> int | None:
     query = dns.message.make_query(origin, "SOA", flags=0)
     try:
         reply = await query_udp(query, HOST, TIMEOUT_S, port)
-    except (OSError, dns.exception.Timeout):
+    except OSError, dns.exception.Timeout:
         return None
     return reply.answer[0][0].serial if reply.answer else None
 

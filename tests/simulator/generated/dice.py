@@ -5,9 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from random import Random
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 class NoCandidateError(Exception):
@@ -31,11 +28,11 @@ class Dice:
     def chance(self, question: str, probability: float) -> bool:
         return self._lot(question) < probability
 
-    def pick(self, question: str, candidates: Iterable[T]) -> T:
+    def pick[T](self, question: str, candidates: Iterable[T]) -> T:
         """Return one of the candidates. Raises NoCandidateError if there is none."""
         return self.pick_weighted(question, dict.fromkeys(candidates, 1.0))
 
-    def pick_weighted(self, question: str, weights: Mapping[T, float]) -> T:
+    def pick_weighted[T](self, question: str, weights: Mapping[T, float]) -> T:
         """Return a key, with a probability that is proportional to its weight. Raises NoCandidateError."""
         if not weights:
             raise NoCandidateError(question)

@@ -230,7 +230,7 @@ class Release:
     def _apply(self, obj: Object) -> None:
         try:
             self.cluster.apply(obj)
-        except (Invalid, Forbidden):
+        except Invalid, Forbidden:
             raise
         except KubeError:  # A restart has taken the webhook away.
             self.cluster.world.sleep(30.0)

@@ -203,7 +203,7 @@ def parse_ring(text: str | bytes) -> KeyRing | None:
     try:
         ring = _RING.validate_json(text)
         algorithms = {key.algorithm for key in ring.keys}
-    except (ValueError, dns.exception.DNSException):
+    except ValueError, dns.exception.DNSException:
         return None
     # Every algorithm in the DNSKEY set must sign every RRset (RFC 4035 section 2.2).
     for signing_keys in (ring.select(Role.KSK), ring.select(Role.ZSK, KeyState.ACTIVE)):

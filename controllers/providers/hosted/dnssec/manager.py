@@ -529,7 +529,7 @@ class KeyManager:
                 stored = await self._client.create(SECRETS, manifest)
             else:
                 stored = await self._client.update(SECRETS, manifest)
-        except (RetryableError, Conflict, AlreadyExists):
+        except RetryableError, Conflict, AlreadyExists:
             raise
         except KubeError as error:
             zone.problem = (

@@ -266,5 +266,5 @@ def parse_key(secret: Mapping[str, Any], key: ObjectKey) -> dns.tsig.Key:
         if algorithm not in ALGORITHMS or not name or not text:
             raise invalid
         return dns.tsig.Key(name, b64decode(text, validate=True), algorithm)
-    except (KeyError, ValueError, dns.exception.DNSException):
+    except KeyError, ValueError, dns.exception.DNSException:
         raise invalid from None

@@ -260,7 +260,7 @@ class SnapshotPublisher:
         layout_to_commit = replace(layout, entries=content.entries)
         try:
             manifest = await self._commit(view, main, layout_to_commit, history, signing)
-        except (RetryableError, Conflict, AlreadyExists):
+        except RetryableError, Conflict, AlreadyExists:
             raise
         except KubeError as error:
             _log.warning(
@@ -289,7 +289,7 @@ class SnapshotPublisher:
                 manifest = await self._commit(view, main, layout, history, Signing())
             else:
                 manifest = await self._commit_copy(view, main, layout, history, zone)
-        except (RetryableError, Conflict, AlreadyExists):
+        except RetryableError, Conflict, AlreadyExists:
             raise
         except KubeError as error:
             return PublishResult(view.manifest, None, _publish_error_condition(error))

@@ -240,7 +240,7 @@ def warn_about_weights(
         return replace(result, accepted=WEIGHTS_NOT_TRANSFERRED) if weighted_name(item) else result
 
     return [
-        list(map(warn, items, part_results)) if names else part_results
+        list(map(warn, items, part_results, strict=False)) if names else part_results
         for items, part_results, names in zip(parts, results, weighted_names.get(parts), strict=True)
     ]
 

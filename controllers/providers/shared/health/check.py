@@ -170,7 +170,7 @@ async def _check_address(address: str, target: Target) -> Result:
         return Result(Outcome.FAILURE, "connection refused")
     except ConnectionError:
         return Result(Outcome.FAILURE, "connection failed")
-    except (ssl.SSLError, UnicodeError):
+    except ssl.SSLError, UnicodeError:
         return Result(Outcome.FAILURE, "TLS error")
     except OSError as error:
         if error.errno in _LOCAL_ERRORS:
@@ -212,7 +212,7 @@ async def _read_status(reader: asyncio.StreamReader, expected: Container[int]) -
     for _ in range(MAX_INTERIM_LINES):
         try:
             line = await reader.readuntil(b"\n")
-        except (asyncio.IncompleteReadError, asyncio.LimitOverrunError):
+        except asyncio.IncompleteReadError, asyncio.LimitOverrunError:
             break
         if in_interim_response:
             in_interim_response = bool(line.strip())

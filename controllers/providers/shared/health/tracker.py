@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from controllers.api.condition import ConditionResult, ConditionStatus, Reason
 from controllers.api.group import RECORD_SETS, ZONES
@@ -39,7 +39,6 @@ from lib.kube.objects import ObjectKey, ObjectReference
 from lib.zonemodel.name import Fqdn
 from lib.zonemodel.records import RecordType
 
-ItemT = TypeVar("ItemT", bound=ZoneUnitItem)
 _OTHER_FAMILY: Final = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}
 
 
@@ -55,7 +54,7 @@ class ProviderHealth:
 
 
 @dataclass(frozen=True, slots=True)
-class ItemCodec(Generic[ItemT]):
+class ItemCodec[ItemT: ZoneUnitItem]:
     """The functions with which `ZoneHealth` builds items in one provider's own representation.
 
     Attributes:
@@ -73,7 +72,7 @@ class ItemCodec(Generic[ItemT]):
 
 
 @dataclass(slots=True)
-class _CheckedItem(Generic[ItemT]):
+class _CheckedItem[ItemT: ZoneUnitItem]:
     """The state of one item that has a health check.
 
     Attributes:
@@ -95,7 +94,7 @@ class _CheckedItem(Generic[ItemT]):
 
 
 @dataclass(slots=True)
-class _Part(Generic[ItemT]):
+class _Part[ItemT: ZoneUnitItem]:
     """The items of one ZoneUnit part.
 
     `declared` has the items with all their values, and `selected` has the items to publish. `checked` has the indexes
@@ -107,7 +106,7 @@ class _Part(Generic[ItemT]):
     selected: tuple[ItemT, ...]
 
 
-class ZoneHealth(Generic[ItemT]):
+class ZoneHealth[ItemT: ZoneUnitItem]:
     """The health checks of one zone. Call `close` when the zone is no longer reconciled.
 
     Attributes:
@@ -341,7 +340,7 @@ def _saved_selection(saved: Sequence[ValueHealth]) -> Selection:
     return Selection(served, {}, is_omitted=bool(saved) and not served)
 
 
-def _reselect_hostname(item: _CheckedItem[ItemT]) -> list[ObjectKey]:
+def _reselect_hostname[ItemT: ZoneUnitItem](item: _CheckedItem[ItemT]) -> list[ObjectKey]:
     """Select the values to serve again, for an item and for the item of the hostname's other address family.
 
     Return the keys of the items whose selection changed.
@@ -349,7 +348,7 @@ def _reselect_hostname(item: _CheckedItem[ItemT]) -> list[ObjectKey]:
     return [each.declared.key for each in (item, item.other_family) if each is not None and _reselect(each)]
 
 
-def _reselect(item: _CheckedItem[ItemT]) -> bool:
+def _reselect[ItemT: ZoneUnitItem](item: _CheckedItem[ItemT]) -> bool:
     """Choose which of an item's values to serve from their latest health checks. Return whether the choice changed."""
     if item.policy is None:
         return False
@@ -358,7 +357,7 @@ def _reselect(item: _CheckedItem[ItemT]) -> bool:
     return item.selection != previous
 
 
-def _omit_if_dead(item: _CheckedItem[ItemT]) -> Selection | None:
+def _omit_if_dead[ItemT: ZoneUnitItem](item: _CheckedItem[ItemT]) -> Selection | None:
     other = item.other_family
     # Never omit this address family if the other is already omitted. The hostname must keep an answer, even if both
     # families are down.
@@ -369,7 +368,7 @@ def _omit_if_dead(item: _CheckedItem[ItemT]) -> Selection | None:
     return omit_dead_family(item.subscriptions, OtherFamily(served, primaries), was_omitted=item.selection.is_omitted)
 
 
-def _scan(items: tuple[ItemT, ...]) -> _Part[ItemT]:
+def _scan[ItemT: ZoneUnitItem](items: tuple[ItemT, ...]) -> _Part[ItemT]:
     return _Part(items, tuple(index for index, item in enumerate(items) if needs_checks(item.source)), items)
 
 

@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Final, TypeVar
+from typing import Final
 
 from controllers.providers.shared.lifecycle import gate
 from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
@@ -31,8 +31,7 @@ from controllers.providers.shared.lifecycle.registry_import import ImportPhase
 from controllers.providers.shared.lifecycle.store import StatusStore
 from lib.base.fairness import TimeSlice
 
-Inputs = TypeVar("Inputs")
-Rule = Callable[[list[Plan], Inputs], Iterable[Plan]]
+type Rule[Inputs] = Callable[[list[Plan], Inputs], Iterable[Plan]]
 """A function that gets all plans of a zone, and returns all of them, changed or not.
 
 A rule that is slow in a large zone returns a lazy iterator, so that other tasks can run between two plans.
@@ -59,7 +58,7 @@ class SendingInputs:
     backoff: ChangeBackoff
 
 
-async def apply_rules(
+async def apply_rules[Inputs](
     rules: Sequence[Rule[Inputs]], plans: list[Plan], inputs: Inputs, time_slice: TimeSlice
 ) -> list[Plan]:
     """Apply the rules in order, passing each rule the plans that the previous rule returned.

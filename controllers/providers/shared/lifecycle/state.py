@@ -11,7 +11,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from datetime import datetime
 from enum import StrEnum
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from pydantic import TypeAdapter, ValidationError
 
@@ -144,7 +144,6 @@ class StateFormat(Protocol):
 
 _ZONE_STATE: Final = TypeAdapter(ZoneState)
 _RECORD_SET_STATE: Final = TypeAdapter(RecordSetState)
-T = TypeVar("T")
 
 
 class DefaultFormat(StateFormat):
@@ -166,12 +165,12 @@ class DefaultFormat(StateFormat):
         return Stored(state=_dump(_RECORD_SET_STATE, state))
 
 
-def _load(adapter: TypeAdapter[T], fields: ProviderFields, absent: T) -> T:
+def _load[T](adapter: TypeAdapter[T], fields: ProviderFields, absent: T) -> T:
     try:
         return adapter.validate_python(fields)
     except ValidationError:
         return absent
 
 
-def _dump(adapter: TypeAdapter[T], value: T) -> dict[str, Any]:
+def _dump[T](adapter: TypeAdapter[T], value: T) -> dict[str, Any]:
     return dict(adapter.dump_python(value, mode="json", exclude_defaults=True))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from controllers.providers.shared.lifecycle.errors import ProviderError
 
@@ -20,10 +20,8 @@ A longer wait would occupy a worker that other accounts need, and the records th
 go stale.
 """
 
-T = TypeVar("T")
 
-
-async def repeat_throttled(send: Callable[[], Awaitable[T]], is_throttled: Callable[[ProviderError], bool]) -> T:
+async def repeat_throttled[T](send: Callable[[], Awaitable[T]], is_throttled: Callable[[ProviderError], bool]) -> T:
     """Send one request, and send it again while it is throttled, up to `MAX_ATTEMPTS`. Raises the last ProviderError.
 
     A client should call this only in the one method that sends all its requests. Nested calls would multiply the

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Final
 
 from controllers.api.condition import ACCEPTED, PROGRAMMED, Condition, ConditionResult, ConditionType
 from controllers.api.meta import ApiObject
@@ -35,8 +35,6 @@ from lib.zonemodel.name import Fqdn
 UNKNOWN_SERVER: Final = "unknown-name-server.invalid"
 """A placeholder for the name servers of a new zone, which the provider has not assigned yet."""
 
-_Object = TypeVar("_Object", Zone, ZoneClass, RecordSet)
-
 
 def units_by_zone(state: ClusterState) -> dict[ObjectKey, list[ZoneUnit]]:
     """Return the active ZoneUnits of each Zone, sorted by part number. Any other key gives an empty list."""
@@ -46,7 +44,9 @@ def units_by_zone(state: ClusterState) -> dict[ObjectKey, list[ZoneUnit]]:
     return found
 
 
-def with_conditions(obj: _Object, results: Mapping[str, ConditionResult]) -> _Object:
+def with_conditions[Object: (Zone, ZoneClass, RecordSet)](
+    obj: Object, results: Mapping[str, ConditionResult]
+) -> Object:
     """Return an object whose status has these results, by condition type, for the object's current generation."""
     kept: list[Condition] = [each for each in obj.status.conditions if each.type not in results]
     added: list[Condition] = [_build_condition(kind, result, obj.meta.generation) for kind, result in results.items()]

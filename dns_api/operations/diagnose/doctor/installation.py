@@ -81,7 +81,7 @@ async def check_webhook(client: Client, namespace: str) -> AsyncIterator[Finding
     name = await installed_name(client, CONFIGURATION_NAME)
     try:
         configuration = await client.get(WEBHOOK_CONFIGURATIONS, name=name)
-    except (NotFound, ResourceNotServed):
+    except NotFound, ResourceNotServed:
         return
     except KubeError as error:
         yield from_api_error("webhook", name, error)
@@ -176,7 +176,7 @@ async def _secret_name(client: Client, namespace: str) -> str:
     """Return the certificate Secret that the manager mounts, or the default name if the Deployment is unreadable."""
     try:
         found = await client.get(DEPLOYMENTS, namespace=namespace, name=await installed_name(client, "dns-api-manager"))
-    except (NotFound, Forbidden, ResourceNotServed):
+    except NotFound, Forbidden, ResourceNotServed:
         return await installed_name(client, SECRET_NAME)
     volumes = found["spec"]["template"]["spec"].get("volumes") or ()
     return next(
@@ -291,7 +291,7 @@ async def _policy_keeps_tenants_out(client: Client) -> bool:
     try:
         policy = await client.get(ADMISSION_POLICIES, name=name)
         binding = await client.get(POLICY_BINDINGS, name=name)
-    except (NotFound, ResourceNotServed):
+    except NotFound, ResourceNotServed:
         return False
     covers_all_kinds = any("*/*" in each["resources"] for each in policy["spec"]["matchConstraints"]["resourceRules"])
     return covers_all_kinds and "Deny" in binding["spec"]["validationActions"]

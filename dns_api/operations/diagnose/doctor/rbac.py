@@ -103,7 +103,7 @@ async def _get_workload(client: Client, namespace: str, name: str) -> Workload |
     """Read a Deployment, or return None if it is missing or access is denied."""
     try:
         found = await client.get(DEPLOYMENTS, namespace=namespace, name=await installed_name(client, name))
-    except (NotFound, Forbidden, ResourceNotServed):
+    except NotFound, Forbidden, ResourceNotServed:
         return None
     pod = found["spec"]["template"]["spec"]
     args = tuple(arg for each in pod["containers"] for arg in each.get("args") or ())

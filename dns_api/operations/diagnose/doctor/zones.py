@@ -185,7 +185,7 @@ async def _check_spread(client: Client, namespace: str, service: str, ready: Seq
         spec, *others = [(await client.get(PODS, name=name, namespace=namespace))["spec"] for name in ready]
         if any(each["nodeName"] != spec["nodeName"] for each in others) or not await _has_other_node(client, spec):
             return None
-    except (NotFound, ResourceNotServed):  # The servers are not pods, or one has just been replaced.
+    except NotFound, ResourceNotServed:  # The servers are not pods, or one has just been replaced.
         return None
     except KubeError as error:
         return from_api_error("servers", service, error)

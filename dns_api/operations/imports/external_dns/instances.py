@@ -212,7 +212,7 @@ async def _read_data(
         return None
     try:
         obj = await client.get(_SECRETS if secret else _CONFIG_MAPS, namespace=namespace, name=reference["name"])
-    except (Forbidden, ResourceNotServed):
+    except Forbidden, ResourceNotServed:
         return None
     except NotFound:
         return {} if reference.get("optional") else None

@@ -97,7 +97,7 @@ class Trial:
 
     async def run(self, instances: Sequence[Instance]) -> TrialReport:
         """Run the trial. Raises SettingError or CommandError if no migration is possible, or KubeError."""
-        all_settings = list(map(Settings, number_repeats(map(_choose_name, instances)), instances))
+        all_settings = list(map(Settings, number_repeats(map(_choose_name, instances)), instances, strict=True))
         namespaces = (await self.client.list(NAMESPACES)).items
         installed = await read_installed(self.client)
         async with AsyncExitStack() as stack:

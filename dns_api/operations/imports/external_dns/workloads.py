@@ -38,7 +38,7 @@ class Workloads:
                 continue
             try:
                 objects = await list_in_any_version(client, ref)
-            except (Forbidden, NotFound, ResourceNotServed):
+            except Forbidden, NotFound, ResourceNotServed:
                 continue
             kind = registry_kind(ref) or ref.plural
             kinds.add(kind)
@@ -66,7 +66,7 @@ async def describe_legacy_routes(client: Client) -> list[str]:
         problem = f"dns-api does not read {ref.kind}s of {_LEGACY_TRAEFIK_GROUP}"
         try:
             routes = (await client.list(replace(ref, group=_LEGACY_TRAEFIK_GROUP))).items
-        except (NotFound, ResourceNotServed):
+        except NotFound, ResourceNotServed:
             continue
         except Forbidden:
             warnings.append(f"{problem}, and you may not list them; move any to {ref.group}")

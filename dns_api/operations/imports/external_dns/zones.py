@@ -478,7 +478,7 @@ def group_zones(zones: Sequence[MigratedZone], adoptions: Sequence[Adoption]) ->
         )
     if len(names) == 1:
         names = [""]
-    return list(map(Entry, number_repeats(names), groups.values()))
+    return list(map(Entry, number_repeats(names), groups.values(), strict=True))
 
 
 def _read_registries(zones: Sequence[MigratedZone], patterns: Sequence[str]) -> None:

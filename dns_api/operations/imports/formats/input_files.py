@@ -26,7 +26,6 @@ from dns_api.operations.imports.formats.master_file import is_fragment
 from dns_api.operations.imports.formats.scope import ALLOW_FLAG, ReadScope
 from dns_api.operations.imports.formats.unsupported import UNBOUND_DATA
 from lib.base.files import decode_text, read_stream
-from lib.base.paths import resolve_links
 from lib.base.untrusted import DocumentError, count_encoded_values
 from lib.base.untrusted.yaml import YamlBudget
 from lib.zonemodel.zonefile.budget import LimitError, ReadBudget, ReadLimits, Size, Unit
@@ -43,7 +42,7 @@ PIPED: Final = Path(STANDARD_INPUT)
 
 YAML_SUFFIXES: Final = (".yaml", ".yml")
 _YAML_START: Final = re.compile(r"^(---|kind: dns#resourceRecordSet|ResourceRecordSets:)\s*$", re.MULTILINE)
-_YAML_FIRST_LINE: Final = re.compile(r"(?:\s*+#.*\n|(?!))*+\s*+(?:[-?]\s|[^\s;]*:(?:\s|$))")
+_YAML_FIRST_LINE: Final = re.compile(r"(?:\s*+#.*\n)*+\s*+(?:[-?]\s|[^\s;]*:(?:\s|$))")
 """A list item or a key, after any comments. No record of a zone file starts like that."""
 _JSON_START: Final = re.compile(r"^(\[\s*\{|\{)", re.MULTILINE)
 _YAML_VALUE: Final = re.compile(r"[-:?]\s|[,\[{]")
@@ -88,7 +87,7 @@ class InputFiles(ReadBudget):
         found: dict[Path, Path] = {}
         for path in (beside, Path(name), *(root / name for root in self.scope.roots)):
             if self.scope.contains(path) and path.exists():
-                found.setdefault(resolve_links(path), path)
+                found.setdefault(path.resolve(), path)
         if len(found) > 1:
             problem = f"it can mean {' or '.join(map(str, found))}; write the full path in $INCLUDE"
             raise OSError(errno.EINVAL, problem, name)

@@ -173,7 +173,7 @@ class Configuration:
         config = {key: _resolve_variable(value) for key, value in provider.items()}
         try:
             return self._build_source(kind, config)
-        except (ZoneImportError, OSError, ValueError):
+        except ZoneImportError, OSError, ValueError:
             # The file can name any variable, such as a token, and these errors quote values.
             if variables := [f"{key}: {value}" for key, value in provider.items() if _is_variable(value)]:
                 raise ZoneImportError(

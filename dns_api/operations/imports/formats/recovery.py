@@ -41,8 +41,7 @@ UNSTATED_TTL_S: Final = MAX_TTL_S + 1
 """Marks a record of a fragment that has no TTL. No text can state this TTL, and any stated TTL in the set is lower."""
 _SOA_WORDS: Final = 8
 
-# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
-_BALANCED_QUOTES: Final = re.compile(r'(?:\\.?|[^";]|"(?:\\.|[^"]|(?!))*+"|(?!))*+(?:;.*)?')
+_BALANCED_QUOTES: Final = re.compile(r'(?:\\.?|[^";]|"(?:\\.|[^"])*+")*+(?:;.*)?')
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,7 +25,6 @@ from dns_api.operations.imports.formats.scope import ReadScope
 from dns_api.operations.imports.formats.unsupported import SUPPORTED_FORMATS, require_master_format
 from dns_api.operations.input.values import parse_domain
 from dns_api.operations.output.errors import CommandError
-from lib.base.paths import resolve_links
 from lib.zonemodel.name import validate_domain_name
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.zonefile.budget import LimitError
@@ -83,7 +82,7 @@ def read_piped_zones(
         origin = _parse_origin(origin)
     except CommandError as error:
         return FoundZones(errors=[f"invalid origin {origin!r}: {error}"])
-    reader = _Reader(default_ttl_s, origin, InputFiles(ReadScope(tuple(map(resolve_links, allowed))), stream))
+    reader = _Reader(default_ttl_s, origin, InputFiles(ReadScope(tuple(map(Path.resolve, allowed))), stream))
     with reader.stop_at_limit(), reader.report_errors(STANDARD_INPUT):
         reader.read_piped(origin)
     return _finish(reader.found, origin, STANDARD_INPUT)
@@ -264,7 +263,7 @@ class _Reader:
             return
 
         included = {each for path in paths for each in self._included_files(path)}
-        paths = [each for each in paths if resolve_links(each) not in included]
+        paths = [each for each in paths if each.resolve() not in included]
         self._files.reserve_files(self._list_files(paths))
         for path in paths:
             with self.report_errors(str(path)):
@@ -298,7 +297,7 @@ class _Reader:
         with _ignore_errors():
             for name in set(_INCLUDE.findall(self._files.read_text(path))) if _may_be_zone(path) else ():
                 with _ignore_errors():
-                    included.append(resolve_links(self._files.find_include(path.parent, name)))
+                    included.append(self._files.find_include(path.parent, name).resolve())
         return included
 
     def _read_entry(self, path: Path) -> None:

@@ -170,7 +170,7 @@ def _coerce_bytes(text: str, field: str, errors: list[FieldError]) -> str:
     packed = text.replace("\n", "").replace("\r", "")
     try:
         base64.b64decode(packed, validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         errors.append(type_invalid(field, "<value omitted>", "illegal base64 data"))
     return packed
 

@@ -80,7 +80,7 @@ class Channel:
             while True:
                 self._dispatch(await self._receive(), handlers)
                 await asyncio.sleep(0)  # A flood of forwarded requests gets only one turn among the other tasks.
-        except (EOFError, OSError):
+        except EOFError, OSError:
             pass
         except (ValueError, TypeError, LookupError) as error:
             log.warning("Invalid message between the name server and its parent.", error=type(error).__name__)

@@ -15,7 +15,6 @@ import structlog
 from dns_api.standalone.up.dns import linux
 from dns_api.standalone.up.dns.groups import DnsSettings
 from dns_api.standalone.up.dns.linux import Access
-from lib.base.paths import resolve_links
 from server.config import ServerConfig
 
 _LIBRARIES: Final = ("/lib", "/lib64", "/usr/lib", "/usr/lib64", "/etc/ld.so.cache")
@@ -45,14 +44,14 @@ def confine(settings: DnsSettings) -> None:
 
 
 def _file_rules(settings: DnsSettings) -> Iterator[tuple[Path, Access]]:
-    data_dir, config = resolve_links(settings.data_dir), settings.default
+    data_dir, config = settings.data_dir.resolve(), settings.default
     for cache in settings.caches.values():
         yield cache, Access.READ | Access.WRITE
     trees = [*sys.path, f"{sys.base_prefix}/lib", *_LIBRARIES, os.devnull, *_RESOLVER_FILES]
     if config.zone_files or config.zone_dirs:
         trees.append("/")  # $INCLUDE can name any file.
     for tree in trees:
-        yield from _read_all_but(resolve_links(tree), data_dir)
+        yield from _read_all_but(Path(tree).resolve(), data_dir)
     for directory in sorted(set(_configured_directories(config))):
         if data_dir.is_relative_to(directory):
             log.warning(
@@ -82,9 +81,9 @@ def _configured_directories(config: ServerConfig) -> Iterator[Path]:
         paths.append(config.cookie_secrets)
     for path in paths:
         is_directory = os.path.isdir(path)
-        yield resolve_links(path if is_directory else path.parent)
+        yield (path if is_directory else path.parent).resolve()
         for file in _entries(path) if is_directory else [path]:
-            yield resolve_links(file).parent  # Such as certbot's archive, into which its links point.
+            yield file.resolve().parent  # Such as certbot's archive, into which its links point.
 
 
 def _entries(directory: Path) -> list[Path]:

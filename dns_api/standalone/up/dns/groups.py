@@ -187,7 +187,7 @@ class GroupServers:
             is_ours = self._record.stat().st_uid == os.geteuid()
             record = orjson.loads(self._record.read_bytes())
             return dict(record["groups"]) if is_ours and record["namespace"] == self._namespace else {}
-        except (OSError, ValueError, LookupError, TypeError):
+        except OSError, ValueError, LookupError, TypeError:
             return {}
 
     def _write_record(self, servers: Mapping[str, NameServer]) -> None:

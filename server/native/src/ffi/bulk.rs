@@ -11,11 +11,11 @@ use pyo3::types::{PyBytes, PyTuple};
 use crate::ffi::catch_panic;
 use crate::name::is_within;
 use crate::table::builder::ZoneBuilder;
-use crate::table::nodes::{put_rrset, Node, RRset};
+use crate::table::nodes::{Node, RRset, put_rrset};
 use crate::table::rcu::lock;
 use crate::table::weights::{Variant, WeightedSet, Weights};
 use crate::table::zone::{Editor, Zone};
-use crate::zonefile::{self, snapshot, OwnedRecord, Record, Source, Ttls};
+use crate::zonefile::{self, OwnedRecord, Record, Source, Ttls, snapshot};
 
 /// An immutable version of a zone in native memory.
 #[pyclass(frozen)]

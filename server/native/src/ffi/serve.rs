@@ -12,11 +12,11 @@ use pyo3::types::PyBytes;
 use crate::ffi::bulk::{BulkZone, ZoneWeights};
 use crate::ffi::catch_panic;
 use crate::query::cookie::{Client, Cookies, SECRET_LEN};
-use crate::query::matcher::{ErrorResponse, Matcher, Policy, QtypeIndex, CAPACITY};
+use crate::query::matcher::{CAPACITY, ErrorResponse, Matcher, Policy, QtypeIndex};
 use crate::query::queue::{Event, MISS_QUEUES};
 use crate::query::rrl::{self, Network, RrlAction};
 use crate::query::worker;
-use crate::table::rcu::{lock, CatalogReader, SharedCatalog};
+use crate::table::rcu::{CatalogReader, SharedCatalog, lock};
 use crate::table::{Catalog, QueryCounters, ServedZone, ThreadCounters};
 
 /// Query counts by QTYPE: (out of zone, per apex).

@@ -10,7 +10,7 @@ use crate::ffi::serve::Tables;
 use crate::query::acceptor;
 
 /// A query that was answered, for the query log.
-#[pyclass(frozen, get_all, skip_from_py_object)]
+#[pyclass(frozen, get_all)]
 #[derive(Clone)]
 pub struct TcpExchange {
     client: (String, u16),

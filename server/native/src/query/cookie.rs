@@ -37,10 +37,11 @@ impl Cookies {
         if cookie.len() != CLIENT_COOKIE_LEN && !(16..=40).contains(&cookie.len()) {
             return None;
         }
-        if let Ok(full) = <&[u8; COOKIE_LEN]>::try_from(cookie) {
-            if client.now_s.wrapping_sub(timestamp(full)) <= RENEW_AFTER_S && hash_matches(secret, full, client) {
-                return Some(*full);
-            }
+        if let Ok(full) = <&[u8; COOKIE_LEN]>::try_from(cookie)
+            && client.now_s.wrapping_sub(timestamp(full)) <= RENEW_AFTER_S
+            && hash_matches(secret, full, client)
+        {
+            return Some(*full);
         }
         let mut fresh = [0; COOKIE_LEN];
         fresh[..CLIENT_COOKIE_LEN].copy_from_slice(&cookie[..CLIENT_COOKIE_LEN]);

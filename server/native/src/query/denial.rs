@@ -15,11 +15,7 @@ const PROOF_LINES: usize = 4;
 
 /// Returns the type of the records with which a zone proves denials.
 pub fn proof_type(zone: &Zone) -> u16 {
-    if zone.parameters.is_empty() {
-        NSEC
-    } else {
-        NSEC3
-    }
+    if zone.parameters.is_empty() { NSEC } else { NSEC3 }
 }
 
 /// The distinct owners of a response's proofs. Methods return `None` if the zone lacks a record.

@@ -6,11 +6,11 @@
 use std::borrow::Cow;
 use std::{iter, ptr};
 
-use crate::name::{descend, is_within, lowercase, suffixes, wildcard, MAX_NAME_LEN};
-use crate::query::denial::{proof_type, Proofs};
+use crate::name::{MAX_NAME_LEN, descend, is_within, lowercase, suffixes, wildcard};
+use crate::query::denial::{Proofs, proof_type};
 use crate::query::writer::{Section, Writer};
-use crate::record::{service_target, A, AAAA, ANY, CNAME, DNAME, DS, HTTPS, MX, NS, NSEC, RRSIG, SOA, SRV, SVCB};
-use crate::table::nodes::{u32_at, Node, RRset};
+use crate::record::{A, AAAA, ANY, CNAME, DNAME, DS, HTTPS, MX, NS, NSEC, RRSIG, SOA, SRV, SVCB, service_target};
+use crate::table::nodes::{Node, RRset, u32_at};
 use crate::table::weights::{Random, Weights};
 use crate::table::zone::Zone;
 use crate::table::{Catalog, ServedZone};

@@ -6,8 +6,8 @@
 
 use std::sync::Arc;
 
-use crate::name::{is_within, leading_name, MAX_NAME_LEN};
-use crate::query::cookie::{Client, Cookies, COOKIE_LEN};
+use crate::name::{MAX_NAME_LEN, is_within, leading_name};
+use crate::query::cookie::{COOKIE_LEN, Client, Cookies};
 use crate::query::lookup::{Lookup, TRUNCATED};
 use crate::query::writer::Writer;
 use crate::record::{A, AAAA, OPT, SOA};

@@ -122,7 +122,7 @@ impl Limiter {
     /// Chooses and counts the action for a rate-limited response.
     pub fn next_action(&self) -> RrlAction {
         let limited = self.limited.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
-        if self.slip > 0 && limited % self.slip == 0 {
+        if self.slip > 0 && limited.is_multiple_of(self.slip) {
             self.slipped.fetch_add(1, Ordering::Relaxed);
             return RrlAction::Slip;
         }

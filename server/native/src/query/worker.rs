@@ -4,21 +4,21 @@
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, RawFd};
 use std::panic::{self, AssertUnwindSafe};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant, SystemTime};
 
 use crate::query::cookie::Client;
-use crate::query::matcher::{rcode, Matcher, Response, BADCOOKIE, CAPACITY};
+use crate::query::matcher::{BADCOOKIE, CAPACITY, Matcher, Response, rcode};
 use crate::query::proxy;
-use crate::query::queue::{miss_queue, Event, Queues, MISS_QUEUES};
+use crate::query::queue::{Event, MISS_QUEUES, Queues, miss_queue};
 use crate::query::rrl::{Limiter, Network, RrlAction};
 use crate::sys::event::{self, EventFd};
-use crate::sys::udp::{Batch, BATCH_SIZE};
+use crate::sys::udp::{BATCH_SIZE, Batch};
 use crate::sys::{self, cache};
-use crate::table::rcu::{CatalogReader, SharedCatalog};
 use crate::table::Catalog;
+use crate::table::rcu::{CatalogReader, SharedCatalog};
 
 pub const DURATION_BUCKETS: usize = 24;
 

@@ -5,8 +5,8 @@
 use std::borrow::Cow;
 
 use crate::name::{hash, is_within, leading_name};
-use crate::record::{canonical, CNAME, DNAME, NSEC, NSEC3PARAM, RRSIG, SOA};
-use crate::table::nodes::{put_rrset, u16_at, u32_at, Node};
+use crate::record::{CNAME, DNAME, NSEC, NSEC3PARAM, RRSIG, SOA, canonical};
+use crate::table::nodes::{Node, put_rrset, u16_at, u32_at};
 use crate::table::zone::{Editor, Zone};
 use crate::zonefile::{Record, Source};
 
@@ -142,11 +142,7 @@ fn merge<'a>(records: &mut [Record<'a>], data: &mut Vec<u8>) -> Option<()> {
     }
     // Snapshot RRsets are sorted case-sensitively.
     let key = |record: &Record<'a>| {
-        if source == Source::Individual {
-            canonical(rdtype, record.rdata)
-        } else {
-            Cow::from(record.rdata)
-        }
+        if source == Source::Individual { canonical(rdtype, record.rdata) } else { Cow::from(record.rdata) }
     };
     records.sort_by_key(key);
     put_rrset(data, rdtype, ttl_s, records.chunk_by(|a, b| key(a) == key(b)).map(|same| same[0].rdata))

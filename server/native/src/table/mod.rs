@@ -8,10 +8,10 @@ pub mod rcu;
 pub mod weights;
 pub mod zone;
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::name::{hash, is_same, is_within, suffixes, MAX_NAME_LEN};
+use crate::name::{MAX_NAME_LEN, hash, is_same, is_within, suffixes};
 use crate::query::cookie::Cookies;
 use crate::record::DS;
 use crate::table::nodes::Buckets;

@@ -10,7 +10,7 @@ use std::iter;
 use std::sync::Arc;
 
 use crate::name::{hash, is_same};
-use crate::record::{has_valid_names, NSEC3, RRSIG};
+use crate::record::{NSEC3, RRSIG, has_valid_names};
 
 const PAGE_LEN: usize = 128;
 /// The table grows when the average segment has more nodes than this.
@@ -145,9 +145,9 @@ impl<'a> Node<'a> {
 fn entries(segment: &[u8], min_hash: u32) -> impl Iterator<Item = (u32, &[u8])> {
     let (count, rest) = segment.split_first_chunk().unwrap_or((&[0; 4], &[]));
     let (directory, nodes) = rest.split_at(8 * u32::from_be_bytes(*count) as usize);
-    let skipped = 8 * directory.chunks_exact(8).take_while(|entry| u32_at(entry, 0) < min_hash).count();
+    let skipped = 8 * directory.as_chunks::<8>().0.iter().take_while(|&entry| u32_at(entry, 0) < min_hash).count();
     let start = skipped.checked_sub(4).map_or(0, |pos| u32_at(directory, pos) as usize);
-    directory[skipped..].chunks_exact(8).scan(start, move |start, entry| {
+    directory[skipped..].as_chunks::<8>().0.iter().scan(start, move |start, entry| {
         let end = u32_at(entry, 4) as usize;
         Some((u32_at(entry, 0), &nodes[std::mem::replace(start, end)..end]))
     })

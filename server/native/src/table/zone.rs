@@ -7,7 +7,7 @@ use sha1::{Digest, Sha1};
 use crate::name::{is_same, parent, wildcard};
 use crate::record::{NSEC, NSEC3, NSEC3PARAM, RRSIG};
 use crate::table::chain::Chain;
-use crate::table::nodes::{u16_at, Node, Nodes, SegmentWriter};
+use crate::table::nodes::{Node, Nodes, SegmentWriter, u16_at};
 
 const HASH_LABEL_LEN: u8 = 32;
 

@@ -13,7 +13,7 @@ use std::io::Read;
 use std::path::Path;
 
 use crate::record::{RRSIG, SOA};
-use crate::zonefile::lexer::{parse_ttl, put_name, put_string, split_entry, MAX_TTL_S};
+use crate::zonefile::lexer::{MAX_TTL_S, parse_ttl, put_name, put_string, split_entry};
 use crate::zonefile::rdata::Layout;
 
 const CHUNK_LEN: usize = 1 << 16;

@@ -4,7 +4,7 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use data_encoding::{Encoding, BASE32_DNSSEC, BASE64, HEXLOWER_PERMISSIVE};
+use data_encoding::{BASE32_DNSSEC, BASE64, Encoding, HEXLOWER_PERMISSIVE};
 
 use crate::zonefile::lexer::{parse, parse_number, parse_time, parse_ttl, put_name, put_string, unquote};
 use Field::*;
@@ -202,7 +202,7 @@ fn put_params(tokens: &[&[u8]], out: &mut Vec<u8>) -> Option<()> {
 }
 
 fn is_valid_param(key: usize, data: &[u8]) -> bool {
-    let is_list_of = |size: usize| !data.is_empty() && data.len() % size == 0;
+    let is_list_of = |size: usize| !data.is_empty() && data.len().is_multiple_of(size);
     match PARAMS.get(key).copied().unwrap_or_default() {
         "mandatory" => is_list_of(2) && data[..2] != [0, 0] && data.chunks(2).is_sorted_by(|left, right| left < right),
         "alpn" => is_string_list(data),

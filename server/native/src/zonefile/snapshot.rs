@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::zonefile::lexer::{put_name, split_entry, MAX_TTL_S};
+use crate::zonefile::lexer::{MAX_TTL_S, put_name, split_entry};
 use crate::zonefile::rdata::{Field, Layout};
 
 /// A record set with its owner and RDATA in wire format.

@@ -43,7 +43,7 @@ def evaluate_reference(text: str, values: Mapping[str, Any]) -> Any:
     """Return the expression's JSON result or Sentinel.ERROR."""
     try:
         return _to_json(_program(text).evaluate({name: json_to_cel(value) for name, value in values.items()}))
-    except (CELEvalError, ValueError, TypeError):
+    except CELEvalError, ValueError, TypeError:
         return Sentinel.ERROR
 
 

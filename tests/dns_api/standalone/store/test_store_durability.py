@@ -59,7 +59,7 @@ class Writer:
             self.in_flight = name
             try:
                 await self._write(name, step)
-            except (aiohttp.ClientError, ConnectionError):
+            except aiohttp.ClientError, ConnectionError:
                 return
             self.in_flight = ""
 

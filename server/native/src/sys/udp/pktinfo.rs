@@ -5,7 +5,7 @@
 
 use std::mem::offset_of;
 
-use libc::{c_int, cmsghdr, in6_pktinfo, in_pktinfo};
+use libc::{c_int, cmsghdr, in_pktinfo, in6_pktinfo};
 
 /// A buffer for one control message. The listening sockets enable no control message other than the packet info.
 #[derive(Clone, Copy)]

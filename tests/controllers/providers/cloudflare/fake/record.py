@@ -176,7 +176,7 @@ def _structured(kind: str, body: Record) -> Record:
 def _address(kind: str, content: Any) -> str:
     try:
         return str(IPv4Address(content) if kind == "A" else IPv6Address(content))
-    except (AddressValueError, TypeError):
+    except AddressValueError, TypeError:
         code, family = (9005, "IPv4") if kind == "A" else (9006, "IPv6")
         raise ApiError(400, code, f"Content for {kind} record must be a valid {family} address.") from None
 

@@ -77,7 +77,7 @@ class FakePrimary:
             for octets in {"AXFR": self.axfr, "IXFR": self.ixfr}.get(kind, self.soa)(request):
                 writer.write(struct.pack("!H", len(octets)) + octets)
             await writer.drain()
-        except (ConnectionError, asyncio.IncompleteReadError):
+        except ConnectionError, asyncio.IncompleteReadError:
             pass
         finally:
             writer.close()

@@ -8,7 +8,7 @@ from copy import deepcopy
 from dataclasses import replace
 from functools import partial
 from types import SimpleNamespace
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from controllers.api.condition import Cause, Condition, ConditionType, find_condition
 from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER
@@ -33,10 +33,9 @@ from tests.controllers.providers.shared.lifecycle.fake import CODEC, DOMAIN, NOW
 KEY = ObjectKey("team", "zone")
 CREATED = "2026-01-01T00:00:00Z"
 PROVIDER = parse_provider(provider_manifest())
-T = TypeVar("T")
 
 
-def run(coroutine: Coroutine[Any, Any, T]) -> T:
+def run[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine in a private event loop. The factory keeps it from replacing the loop of the async tests."""
     with asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner:
         return runner.run(coroutine)
