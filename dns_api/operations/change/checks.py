@@ -179,6 +179,7 @@ async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
     """Warn about records that will not be served because a delegation, DNAME or child zone hides them.
 
     That covers the records that the change writes, and existing records that a new NS or DNAME record hides.
+    A new name also hides the wildcard that has answered for it so far.
     """
     for effect in evidence.having(Fate.KEPT, Fate.CREATED):
         if all(each.removes_records for each in effect.changes):
@@ -192,6 +193,10 @@ async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
             yield Concern(text, Severity.HIDDEN, hidden=record.key)
         if hidden := after.newly_hidden():
             yield Concern(f"this change hides {format_list(hidden, _MAX_LISTED)}", Severity.OUTAGE)
+        for wildcard, names in after.taken_from_wildcards(effect.zone.domain).items():
+            problem = f"{wildcard} will no longer give an address to {format_list(names, _MAX_LISTED)}"
+            cause = "because a wildcard does not answer for a name that has records at or below it"
+            yield Concern(f"{problem}, {cause}; add an address for each name that is in use")
 
 
 async def _read_children(evidence: Evidence, parent: Effect) -> list[StoredZone]:

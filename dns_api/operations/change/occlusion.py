@@ -13,7 +13,7 @@ from dns_api.operations.change.records import Change
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import Record
 from lib.zonemodel.chain import ZoneContent
-from lib.zonemodel.name import APEX, WireName, is_at_or_below, to_wire
+from lib.zonemodel.name import APEX, WireName, is_at_or_below, to_wire, with_ancestors
 from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.rrset import RRset, ZoneData
@@ -68,6 +68,7 @@ class ZoneAfterChanges:
         self._written = [each.new for each in changes if each.new and not each.new.disabled]
         replaced = {each.record.key for each in changes}
         self._kept = [each for each in records if each.key not in replaced and not each.is_unpublished]
+        self._records = records
         after = [*self._kept, *self._written]
         self._before, self._after = _index(records), _index(after)
 
@@ -99,6 +100,32 @@ class ZoneAfterChanges:
             return []
         return [each for each in self._kept if _find(self._after, each) and not _find(self._before, each)]
 
+    def taken_from_wildcards(self, domain: str) -> dict[str, list[str]]:
+        """Map each wildcard to the host names that get their address from it now, and that would have none.
+
+        A wildcard answers only for names that do not exist (RFC 4592). So `shop TXT` takes the address of `*` away from
+        `shop`. So does `_acme-challenge.shop TXT`, because a name also exists if it only has names below it.
+        """
+        if not any(each.name.startswith("*") for each in self._kept):
+            return {}
+        before, after = _content(domain, self._records), _content(domain, [*self._kept, *self._written])
+        taken: dict[str, list[str]] = {}
+        for name in sorted(with_ancestors(each.fqdn for each in self._written)):
+            if name.startswith(("_", "*")) or "._" in name or not is_at_or_below(name, domain):
+                continue
+            wildcard = before.wildcard_for(name) if name != domain else None
+            is_lost = not after.leads_to_address(name) and not after.find_barrier(name)
+            if wildcard and is_lost and before.leads_to_address(wildcard) and after.leads_to_address(wildcard):
+                taken.setdefault(wildcard, []).append(name)
+        return taken
+
+
+def _content(domain: str, records: Sequence[Record]) -> ZoneContent:
+    content = ZoneContent(domain)
+    for each in records:
+        content.add(each.fqdn, each.type)
+    return content
+
 
 def find_answered_below(records: Sequence[Record], domain: str) -> list[Record]:
     """Return the records of a parent zone that are served now, and that a new child zone for `domain` would hide."""
@@ -116,9 +143,7 @@ def find_wildcard_above(records: Sequence[Record], parent: str, domain: str) -> 
 
     For example, `*.example.com` answers for lab.example.com as long as example.com has no records at or below `lab`.
     """
-    content = ZoneContent(parent)
-    for each in records:
-        content.add(each.fqdn, each.type)
+    content = _content(parent, records)
     if content.find_barrier(domain):
         return []
     wildcard = content.wildcard_for(domain)
