@@ -2,7 +2,9 @@
 # Build with `docker build --target TARGET .`. The chart uses the targets manager and server; standalone runs `dns-api up`.
 
 # Any Debian 13 image that provides `python` with the venv module.
-ARG BASE_IMAGE=docker.io/library/python:3.13-slim-trixie
+ARG BASE_IMAGE=docker.io/library/python:3.14-slim-trixie
+# Any Debian 13 image that provides `cargo` and a C linker. Debian's own Rust is too old.
+ARG RUST_IMAGE=docker.io/library/rust:1.100-slim-trixie
 
 FROM ${BASE_IMAGE} AS installer
 WORKDIR /source
@@ -19,10 +21,9 @@ ENV PATH=$PATH:/opt/uv/bin \
     UV_PYTHON=/opt/dns-api/bin/python
 
 # The native data plane has its own stage, so that a change to Python code does not compile it again.
-FROM ${BASE_IMAGE} AS native
-RUN apt-get update \
-    && apt-get install --yes --no-install-recommends cargo rustc gcc libc6-dev \
-    && rm -rf /var/lib/apt/lists/*
+FROM ${RUST_IMAGE} AS native
+# The extension uses the stable ABI, so its build needs no interpreter.
+ENV PYO3_NO_PYTHON=1
 WORKDIR /source/native
 # Building an empty library first gives the crates that it depends on their own layer.
 COPY server/native/Cargo.toml server/native/Cargo.lock ./

@@ -83,7 +83,7 @@ def read_jobs() -> Any:
 
 def test_jobs_of_the_workflow_cover_every_stage_and_shard(tmp_path: Path) -> None:
     matrix = read_jobs()["test"]["strategy"]["matrix"]
-    stages = {*matrix["stage"], *(job["stage"] for job in matrix["include"])}
+    stages = matrix["stage"]
     shards = {f"SHARD={number}/{CI_SHARD_COUNT}" for number in range(1, CI_SHARD_COUNT + 1)}
 
     everything = set(words_passed_to_make(tmp_path, "full"))

@@ -62,3 +62,4 @@ def test_override_is_linked_although_the_download_fails(prefix: Path, tmp_path: 
 def test_pinned_python_matches_the_images() -> None:
     (version,) = re.findall(r"^ARG BASE_IMAGE=\S+/python:(\d+\.\d+)-", (ROOT / "Dockerfile").read_text(), re.MULTILINE)
     assert conda_tools.PYTHON.startswith(f"python=={version}.")
+    assert (ROOT / ".python-version").read_text() == f"{version}\n"
