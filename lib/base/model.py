@@ -71,8 +71,8 @@ class CompactModel(Model):
 @cache
 def _shared_keys(model: type[Model]) -> dict[str, Any]:
     """Return a dict of a model's fields whose copies share their keys. Only the dicts of objects do that (PEP 412)."""
-    # A direct subclass of `object` would give up one of the keys for the values that its instances store inline.
-    holder = type("Fields", (list,), {})()
+    # A class whose instances store their values inline gives up one of the 30 keys. A subclass of `tuple` cannot store them there.
+    holder = type("Fields", (tuple,), {})()
     for name in model.model_fields:
         setattr(holder, name, None)
     fields: dict[str, Any] = vars(holder)
