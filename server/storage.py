@@ -11,6 +11,7 @@ from typing import Final
 import structlog
 
 from lib.base.files import remove_temporary_files, replace_state_file
+from lib.base.paths import exists
 
 _LOCK_FILE: Final = "lock"
 _UNWRITABLE_ERRNOS: Final = frozenset({errno.EROFS, errno.ENOSPC, errno.EDQUOT})
@@ -37,7 +38,7 @@ class CacheDirectory:
         available copy of the zones.
         """
         try:
-            was_used = (self.path / _LOCK_FILE).exists()
+            was_used = exists(self.path / _LOCK_FILE)
             try:
                 self._open_for_writing()
             except OSError as error:

@@ -15,6 +15,7 @@ from dns_api.operations.backup.tokens import collect_tokens
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.name_servers import list_joined_servers
 from lib.base.files import replace_file
+from lib.base.paths import exists, is_file
 from lib.base.text import format_list
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden
@@ -37,7 +38,7 @@ def backup_command(
 
     Exit codes: 0 success; 1 the backup failed; 2 usage error.
     """
-    if file.exists() and not file.is_file():
+    if exists(file) and not is_file(file):
         raise typer.BadParameter(f"{file} must be a regular file")
     run_with_client(connect(kubeconfig, context), lambda client: _backup(client, file, force=force))
 
@@ -65,7 +66,7 @@ def _require_replaceable(file: Path, objects: Objects) -> None:
 
     After a loss of all data, or with the wrong context, a nightly job would otherwise destroy the backup that is needed.
     """
-    if not file.exists() or not file.stat().st_size:
+    if not exists(file) or not file.stat().st_size:
         return
     fix = "choose another file, or add --force to replace it"
     try:

@@ -19,6 +19,7 @@ from dns_api.operations.output.notices import Notice, listen
 from dns_api.operations.read.warning_headers import receive_warning
 from dns_api.standalone.up.instances import select_files
 from lib.base import system
+from lib.base.paths import is_file
 from lib.kube import config
 from lib.kube.client import Client
 from lib.kube.errors import ConfigError, KubeError, ResourceNotServed, Unauthorized, Unavailable
@@ -164,7 +165,7 @@ def print_error(message: str) -> None:
 
 
 def _pod_namespace() -> str:
-    return _POD_NAMESPACE_FILE.read_text(encoding="utf-8").strip() if _POD_NAMESPACE_FILE.is_file() else "default"
+    return _POD_NAMESPACE_FILE.read_text(encoding="utf-8").strip() if is_file(_POD_NAMESPACE_FILE) else "default"
 
 
 def _format_error(error: KubeError | CommandError, connection: Connection) -> str:

@@ -24,6 +24,7 @@ from dns_api.operations.backup.tokens import describe_lost_tokens
 from dns_api.operations.change.result import Deed, Result, Verb, done, reject_part
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.name_servers import describe_locked_out
+from lib.base.paths import is_file
 from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.objects import ObjectKey
@@ -101,7 +102,7 @@ def restore_command(
 
 def _format_command(file: Path, zone: ObjectKey | None, prune: bool, sources: bool | None) -> str:
     """Return the command that repeats a restore from any directory, or empty text if the backup came through a pipe."""
-    if not file.is_file():
+    if not is_file(file):
         return ""
     words = ["dns-api", "restore", str(file.resolve())]
     if zone:

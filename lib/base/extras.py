@@ -13,6 +13,8 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import unquote, urlsplit
 
+from lib.base.paths import exists, is_file
+
 EXTRA_BY_MODULE: Final = {
     "boto3": "route53",
     "botocore": "route53",
@@ -38,7 +40,7 @@ def missing_extra_message(feature: str, extra: str) -> str:
     else:
         command = [sys.executable, "-m", "pip", "install"]
     source, editable = _install_source()
-    if source and (source / "constraints.txt").is_file():
+    if source and is_file(source / "constraints.txt"):
         command += ["-c", str(source / "constraints.txt")]
     if editable:
         command.append("-e")
@@ -70,6 +72,6 @@ def _install_source() -> tuple[Path | None, bool]:
     for distribution in distributions(name="dns-api"):
         origin = json.loads(distribution.read_text("direct_url.json") or "{}")
         url = urlsplit(origin.get("url", ""))
-        if url.scheme == "file" and (path := Path(unquote(url.path))).exists():
+        if url.scheme == "file" and exists(path := Path(unquote(url.path))):
             return path, origin.get("dir_info", {}).get("editable", False)
     return None, False

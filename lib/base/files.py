@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from lib.base import system
+from lib.base.paths import exists, is_file
 
 MAX_FILE_BYTES: Final = 256 * 2**20
 MAX_SETTINGS_BYTES: Final = 16 * 2**20
@@ -87,12 +88,12 @@ def replace_file(file: Path, content: bytes, *, is_private: bool = False) -> Non
     to the current user and has mode 600 instead. A device or a pipe is written to directly.
     """
     with _naming(file):
-        if file.parent in _STREAM_DIRECTORIES or (file.exists() and not file.is_file()):
+        if file.parent in _STREAM_DIRECTORIES or (exists(file) and not is_file(file)):
             file.write_bytes(content)
             return
         target = Path(os.path.realpath(file))
         _remove_abandoned(target)
-        if is_private or not target.exists():
+        if is_private or not exists(target):
             replace_state_file(target, content, is_private=is_private)
         else:
             _write_like(target, content, target.stat())

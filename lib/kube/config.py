@@ -12,6 +12,7 @@ from typing import Any, Final
 import yaml
 
 from lib.base.files import MAX_SETTINGS_BYTES, decode_text, read_stream
+from lib.base.paths import is_file
 from lib.base.text import describe_type
 from lib.base.untrusted import DocumentError
 from lib.base.untrusted.yaml import YamlBudget
@@ -123,7 +124,7 @@ def is_own_file(status: os.stat_result) -> bool:
 
 def _is_file(path: Path) -> bool:
     try:
-        return path.is_file()
+        return is_file(path)
     except OSError as error:
         raise ConfigError(f"kubeconfig {path}: cannot be read: {error.strerror}") from error
 

@@ -16,6 +16,7 @@ import yaml
 
 from lib.base import untrusted
 from lib.base.files import MAX_FILE_BYTES, decode_text, normalize_newlines, read_bytes, read_stream
+from lib.base.paths import exists, is_dir, is_file
 from lib.base.text import describe_type
 from lib.base.untrusted.yaml import YamlBudget
 
@@ -158,7 +159,7 @@ def parse_sources(sources: Iterable[str], *, allow_empty: bool) -> Iterator[Docu
         path = Path(source)
         try:
             files = (
-                sorted(each for each in path.iterdir() if each.suffix.lower() in SUFFIXES) if path.is_dir() else [path]
+                sorted(each for each in path.iterdir() if each.suffix.lower() in SUFFIXES) if is_dir(path) else [path]
             )
         except OSError as error:
             yield _document_error(source, f"cannot be read: {error.strerror}")
@@ -178,8 +179,8 @@ def list_manifest_files(paths: Sequence[Path], exclude: Path | None = None) -> l
 
     def expand(path: Path, parents: tuple[Path, ...]) -> Iterator[Path]:
         try:
-            if not path.is_dir():
-                if not parents or not path.exists() or (path.suffix.lower() in SUFFIXES and path.is_file()):
+            if not is_dir(path):
+                if not parents or not exists(path) or (path.suffix.lower() in SUFFIXES and is_file(path)):
                     yield path
             elif (real := path.resolve()) not in parents and not (parents and excluded in (real, parents[0])):
                 for child in sorted(path.iterdir()):

@@ -20,6 +20,7 @@ from typing import Final
 import dns.name
 
 from lib.base.files import copy_file, read_bytes, replace_file
+from lib.base.paths import exists
 from lib.zonemodel import rdtype
 from lib.zonemodel.name import Fqdn, WireName, to_wire
 from lib.zonemodel.records.txt import encode_text, join_strings
@@ -132,7 +133,7 @@ def _keep_original(path: Path, zone: ZoneData) -> None:
     copies = (path.with_name(f"{path.name}.orig{number if number > 1 else ''}") for number in count(1))
     try:
         if read_bytes(path, path.stat().st_size) != format_zone_file(zone).encode():
-            copy_file(path, next(each for each in copies if not each.exists()))
+            copy_file(path, next(each for each in copies if not exists(each)))
     except OSError as error:
         raise UnavailableError(f"cannot write a copy of {path}: {error.strerror or error}") from error
 

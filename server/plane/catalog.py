@@ -10,6 +10,7 @@ from typing import Final
 
 import structlog
 
+from lib.base.paths import is_file
 from lib.zonemodel import rdtype
 from lib.zonemodel.name import WireName, is_within
 from lib.zonemodel.presentation import format_name
@@ -34,7 +35,7 @@ def bulk_load_file(path: Path, origin: str | None) -> Zone | None:
     """Load a zone file natively, or return None if the Python parser is needed. Raises LimitError."""
     try:
         if not is_plain_file(path):
-            if not path.is_file():  # A pipe cannot be measured first and then read again.
+            if not is_file(path):  # A pipe cannot be measured first and then read again.
                 return None
             ReadBudget(SERVER_LIMITS).reserve_zone_file(path)
     except OSError:

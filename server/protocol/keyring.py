@@ -12,6 +12,7 @@ from typing import Final
 import structlog
 
 from lib.base.files import MAX_SETTINGS_BYTES, read_text
+from lib.base.paths import is_dir, is_file
 from lib.zonemodel.name import WireName, to_wire
 from lib.zonemodel.presentation import format_name
 from lib.zonemodel.protocol.tsig import TsigAlgorithm, TsigKey
@@ -137,9 +138,9 @@ def list_key_files(paths: Sequence[Path]) -> Iterator[Path]:
     Hidden entries are skipped because Kubernetes uses them for the versions of a mounted Secret.
     """
     for path in paths:
-        if path.is_dir():
+        if is_dir(path):
             try:
-                files = sorted(each for each in path.iterdir() if not each.name.startswith(".") and each.is_file())
+                files = sorted(each for each in path.iterdir() if not each.name.startswith(".") and is_file(each))
             except OSError as error:
                 raise KeyFileError(f"cannot read the key directory {path}: {error.strerror}") from error
             yield from files

@@ -14,6 +14,7 @@ from typing import Final
 import structlog
 
 from lib.base.files import fsync_directory, replace_state_file
+from lib.base.paths import exists
 from lib.zonemodel.name import WireName
 from lib.zonemodel.protocol.record import ZoneDiff
 from server.storage import CacheDirectory
@@ -117,7 +118,7 @@ class TransferStorage(CacheDirectory):
     def append(self, apex: WireName, entry: JournalEntry) -> int:
         """Durably append an entry and return the new file size."""
         path = self._path(apex)
-        is_new = not path.exists()
+        is_new = not exists(path)
         with path.open("ab") as file:
             if is_new:
                 file.write(_JOURNAL_MAGIC + apex)

@@ -98,6 +98,13 @@ def test_tests_start_only_programs_that_they_can_skip_without() -> None:
     assert violations == []
 
 
+def test_a_file_that_cannot_be_examined_does_not_count_as_absent() -> None:
+    """These methods of `Path` hide every error. `lib.base.paths` has replacements. The entry point cannot import it yet."""
+    lenient = re.compile(r"\.(exists|is_file|is_dir)\(\)")
+    users = [each for each in sources() if lenient.search(each.text)]
+    assert [each.module for each in users if each.module != "dns_api.__main__"] == []
+
+
 def test_every_http_server_uses_the_shared_listener() -> None:
     runner = re.compile(r"\b(AppRunner|ServerRunner|run_app|start_http_server)\(")
     users = [each.path for each in sources() if runner.search(each.text)]

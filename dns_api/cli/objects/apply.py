@@ -18,6 +18,7 @@ from dns_api.operations.change.result import Deed, Result, Status, Verb, done, r
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import Notice, listen, omit_repeats, warn
+from lib.base.paths import is_dir
 from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.documents import SUFFIXES, Document, DocumentError, list_manifest_files, read_documents
@@ -39,7 +40,7 @@ def expand_directories(filenames: list[str], *, recursive: bool) -> list[str]:
     expanded: list[str] = []
     for name in filenames:
         path = Path(name)
-        nested = list_manifest_files([path]) if recursive and path.is_dir() else []
+        nested = list_manifest_files([path]) if recursive and is_dir(path) else []
         expanded += [str(each) for each in nested] or [name]
         unread = (
             each

@@ -35,6 +35,7 @@ from dns_api.standalone.up.run import up
 from dns_api.standalone.up.terminal import Terminal
 from dns_api.standalone.up.web_console import DEFAULT_PORT
 from lib.base import system
+from lib.base.paths import exists, is_dir
 from lib.kube.errors import KubeError
 from server.listening.sockets import ListenError as DnsListenError
 
@@ -266,10 +267,10 @@ def _check_paths(manifests: list[Path], data_dir: Path, *, prune: bool) -> None:
     if prune and not manifests:
         raise typer.BadParameter("requires -f", param_hint="--prune")
     for path in manifests:
-        if not path.exists():
+        if not exists(path):
             raise typer.BadParameter(f"{path}: no such file or directory", param_hint="-f")
     with suppress(OSError):  # Permission errors are reported when the directory is opened.
-        if data_dir.exists() and not data_dir.is_dir():
+        if exists(data_dir) and not is_dir(data_dir):
             raise typer.BadParameter(f"{data_dir} is not a directory", param_hint="--data-dir")
 
 

@@ -29,6 +29,7 @@ from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import get_zone
 from lib.base import system
 from lib.base.files import replace_file
+from lib.base.paths import exists
 from lib.kube.client import Client
 from lib.kube.objects import Manifest
 
@@ -138,7 +139,7 @@ def _names_a_zone(arguments: Sequence[str]) -> bool:
     """Return whether the arguments of `export` are a zone rather than manifests."""
     first = arguments[0]
     is_path = first == "-" or first.endswith((".yaml", ".yml", ".json", "/")) or first.startswith(("/", "."))
-    return len(arguments) == 1 and not is_path and not Path(first).exists()
+    return len(arguments) == 1 and not is_path and not exists(Path(first))
 
 
 def _write(text: str, output: Path | None) -> None:

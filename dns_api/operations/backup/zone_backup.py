@@ -32,6 +32,7 @@ from dns_api.operations.zones.deletion import Deletion, Erasure
 from dns_api.operations.zones.tsig import secret_key_of
 from dns_api.operations.zones.undelete import without_deletion
 from lib.base.files import replace_file
+from lib.base.paths import exists
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, ResourceNotServed
 from lib.kube.objects import Manifest, ObjectKey, ResourceRef
@@ -86,7 +87,7 @@ async def with_backup(reader: Reader, proposal: Proposal, zone: StoredZone) -> P
     first = file = first_backup_file(zone)
     # An interrupted deletion has removed some records, so its backup must not be replaced.
     numbers = count(2)
-    while zone.deleting and file.exists():
+    while zone.deleting and exists(file):
         file = first.with_stem(f"{first.stem}-{next(numbers)}")
     erasure = next((each.erasure for each in proposal.steps_of(Deletion)), Erasure.NOTHING)
     steps = [SaveBackup(zone, reader.namespace, file, erasure), *proposal.steps]

@@ -30,6 +30,7 @@ from lib.base import system
 from lib.base.address import is_loopback
 from lib.base.files import read_key_text
 from lib.base.http_server import origin_error
+from lib.base.paths import exists, is_file
 from lib.base.tls import load_key_pair_files, read_pem
 
 # The process is its own client, so neither a long uptime nor a clock that is unset at boot may invalidate a
@@ -72,7 +73,7 @@ def load_or_create_ca(directory: Path) -> CertificateAuthority:
     """
     certificate_path, key_path = directory / "ca.crt", directory / "ca.key"
     restrict_to_owner(certificate_path, key_path)
-    if certificate_path.exists() and key_path.exists():
+    if exists(certificate_path) and exists(key_path):
         return _load_authority(certificate_path, key_path)
     key = ec.generate_private_key(ec.SECP256R1())
     write_private(key_path, _encode_private_key(key))
@@ -112,7 +113,7 @@ def create_server_context(authority: CertificateAuthority, directory: Path, name
         write_private(path, _encode_private_key(key) + chain)
     except DataDirUnusableError:
         # On a full or read-only disk, the API can still report the fault with the previous certificate.
-        if not path.is_file() or not read_pem(path).endswith(authority.pem):
+        if not is_file(path) or not read_pem(path).endswith(authority.pem):
             raise
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -206,7 +207,7 @@ def load_security_config(host: str, data_dir: Path) -> SecurityConfig:
 
 def _load_token(path: Path) -> str:
     restrict_to_owner(path)
-    if not path.exists():
+    if not exists(path):
         write_private(path, system.token_urlsafe(TOKEN_BYTES).encode())
     token = read_key_text(path).strip()
     if not re.fullmatch(r"[ -~]+", token):

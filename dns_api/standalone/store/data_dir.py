@@ -10,6 +10,7 @@ from pathlib import Path
 
 from dns_api.standalone.store.errors import DataDirInUseError, DataDirUnusableError
 from lib.base.files import remove_temporary_files, replace_state_file
+from lib.base.paths import exists
 
 LOCK_NAME = "lock"
 MIN_FREE_BYTES = 256 * 1024
@@ -100,7 +101,7 @@ def restrict_to_owner(*paths: Path) -> None:
     """
     for path in paths:
         try:
-            if path.exists() and (mode := path.stat().st_mode) & (stat.S_IRWXG | stat.S_IRWXO):
+            if exists(path) and (mode := path.stat().st_mode) & (stat.S_IRWXG | stat.S_IRWXO):
                 path.chmod(mode & stat.S_IRWXU)
         except OSError as error:
             raise DataDirUnusableError(

@@ -27,6 +27,7 @@ from dns_api.standalone.store.errors import (
 from dns_api.standalone.store.record import Event, EventType, Key, Record, decode
 from lib.base import system
 from lib.base.files import fsync_directory
+from lib.base.paths import exists
 
 FORMAT_VERSION = 2
 """Increase this when earlier builds of the same release would misread the stored objects."""
@@ -89,7 +90,7 @@ class Database:
         path = directory / FILE_NAME
         _check_not_damaged(path)
         try:
-            if not path.exists():
+            if not exists(path):
                 _create_database(path)
             _check_version(path)
             # SQLite creates its journals beside the symlink target, with the mode of the database file.
@@ -216,16 +217,16 @@ def _event_row(event: Event) -> tuple[object, ...]:
 def _check_not_damaged(path: Path) -> None:
     """Detect signs of a lost database, which SQLite would otherwise silently replace with an empty one."""
     journal = path.with_name(f"{path.name}-wal")
-    if path.is_symlink() and not path.exists():
+    if path.is_symlink() and not exists(path):
         raise DataDirUnusableError(
             f"{path} is a broken symlink to {path.readlink()}; restore the target or remove the link"
         )
-    if path.exists() and not path.stat().st_size:
+    if exists(path) and not path.stat().st_size:
         raise DatabaseDamagedError(f"{path} is corrupt: the file is empty; {_recovery_hint(path)}")
-    if not path.exists() and journal.exists() and journal.stat().st_size:
+    if not exists(path) and exists(journal) and journal.stat().st_size:
         raise DatabaseDamagedError(f"{path} is missing, but its journal {journal.name} exists; {_recovery_hint(path)}")
     snapshots = path.with_name("snapshots")
-    if not path.exists() and any(snapshots.glob("*.zone")):
+    if not exists(path) and any(snapshots.glob("*.zone")):
         raise DatabaseDamagedError(
             f"{path} is missing, but {snapshots} contains zones that an empty database would erase; put the database "
             f"back, or move {snapshots} elsewhere to start empty and then run `dns-api restore` or apply the manifests"
@@ -306,9 +307,9 @@ def _open_read_only(path: Path) -> Iterator[sqlite3.Connection]:
     """Open a database that no other process writes, without needing disk space (https://sqlite.org/uri.html)."""
     path = path.resolve()
     journal, index = Path(f"{path}-wal"), Path(f"{path}-shm")
-    if not journal.exists() or not journal.stat().st_size:
+    if not exists(journal) or not journal.stat().st_size:
         options = "immutable=1"  # Otherwise SQLite would create both files.
-    elif index.exists():
+    elif exists(index):
         options = "mode=ro&readonly_shm=1"
     else:
         options = "mode=ro"

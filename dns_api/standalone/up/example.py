@@ -22,6 +22,7 @@ from dns_api.standalone.store.data_dir import write_private
 from dns_api.standalone.up.config import FIELD_MANAGER
 from dns_api.standalone.up.manifest_source import DEFAULT_NAMESPACE, ManifestDocument, read_manifests
 from dns_api.standalone.up.prune import Pruner
+from lib.base.paths import exists
 from lib.kube.client import Client
 from lib.kube.discovery import Discovery
 from lib.kube.documents import DocumentError, list_manifest_files
@@ -89,10 +90,10 @@ class Example:
         return sorted(documents, key=lambda each: each.stage), problems
 
     async def _is_due(self) -> bool:
-        if self._progress_file.exists():
+        if exists(self._progress_file):
             return self._read_progress() == _STARTED
         # An installation that got the example from `up -f` has no progress file, and may have deleted the example.
-        if self._pruner.path.exists():
+        if exists(self._pruner.path):
             return False
         return not (await self._client.list(ZONES)).items
 

@@ -14,6 +14,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from lib.base.paths import exists
 from lib.kube.config import KubeconfigFiles, find_files, is_cluster_configured, is_own_file
 from lib.kube.errors import ConfigError
 from lib.kube.transport import WarningHandler
@@ -47,7 +48,7 @@ def register_instance(kubeconfig: Path) -> Iterator[None]:
         with suppress(OSError, RuntimeError):
             directory = _directory()
             # Under `sudo -E`, root must not create directories in another user's home.
-            if next(each for each in directory.absolute().parents if each.exists()).stat().st_uid in (0, os.geteuid()):
+            if next(each for each in directory.absolute().parents if exists(each)).stat().st_uid in (0, os.geteuid()):
                 directory.mkdir(mode=0o700, parents=True, exist_ok=True)
                 descriptor, name = tempfile.mkstemp(dir=directory)
                 stack.callback(os.close, descriptor)

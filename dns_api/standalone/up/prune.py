@@ -19,6 +19,7 @@ from pydantic import TypeAdapter, ValidationError
 from controllers.api.group import RECORD_SETS, ZONES
 from dns_api.standalone.store.data_dir import write_private
 from dns_api.standalone.store.errors import DataDirError
+from lib.base.paths import exists
 from lib.kube.client import Client
 from lib.kube.errors import KubeError, NotFound, ResourceNotServed
 from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
@@ -57,7 +58,7 @@ class Pruner:
         self._client = client
         self.enabled = enabled
         try:
-            self._objects = _INVENTORY.validate_json(path.read_bytes()) if path.exists() else {}
+            self._objects = _INVENTORY.validate_json(path.read_bytes()) if exists(path) else {}
         except (OSError, ValidationError) as error:
             raise DataDirError(
                 f"{path} is unreadable or damaged; delete it to rebuild it from the manifests"

@@ -35,6 +35,7 @@ from dns_api.standalone.up.server_groups import publish_group_endpoint, remove_o
 from dns_api.standalone.up.stale_health import mark_health_unknown
 from dns_api.standalone.up.terminal import SampleQuery, Terminal, find_sample_query
 from dns_api.standalone.up.web_console import ConsoleLauncher, bind
+from lib.base.paths import exists
 from lib.kube.client import Client
 from lib.kube.errors import KubeError, NotFound
 from lib.kube.objects import ObjectKey, ResourceRef
@@ -187,7 +188,7 @@ async def run_components(config: UpConfig, servers: NameServers, terminal: Termi
         api = await stack.enter_async_context(ApiServer(config.data_dir, *config.api))
         for ref in (RECORD_SETS, ZONE_UNITS):
             api.register_stale_marker(ref.group, ref.plural, mark_health_unknown)
-        had_kubeconfig = config.kubeconfig.exists()
+        had_kubeconfig = exists(config.kubeconfig)
         write_kubeconfig(config.kubeconfig, api.url, ca_pem=api.security.ca_pem, token=api.security.token)
         stack.enter_context(register_instance(config.kubeconfig))
         on_failure = stack.enter_context(ExitStack())

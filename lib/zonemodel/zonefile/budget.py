@@ -23,6 +23,7 @@ import dns.exception
 import dns.tokenizer
 
 from lib.base import files
+from lib.base.paths import exists
 from lib.zonemodel.zonefile.generate import MAX_GENERATED, GenerateError, estimate_length, parse_directive
 from lib.zonemodel.zonefile.reader import MAX_INCLUDE_DEPTH, Location, ZoneFileError, decode_zone_text
 
@@ -120,7 +121,7 @@ class ReadBudget:
         For Knot, a relative path starts at the including file. For BIND and NSD, it starts at their working directory.
         """
         for path in (directory / name, Path(name)):
-            if path.exists():
+            if exists(path):
                 return path
         places = "" if Path(name).is_absolute() else f" in {directory} or in the working directory"
         raise FileNotFoundError(errno.ENOENT, f"No such file or directory{places}", name)

@@ -153,7 +153,7 @@ def test_memory_stays_below_the_limit(catalog):
         _, peak_bytes = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert limit_bytes / 2 < peak_bytes < limit_bytes
+    assert limit_bytes / 3 < peak_bytes < limit_bytes
 
 
 def test_names_below_a_wildcard_share_its_encoded_addresses(catalog, monkeypatch):

@@ -34,7 +34,7 @@ def lines_of(code: CodeType) -> set[int]:
     """Return the line numbers of all function bodies in a code object."""
     found = set()
     for inner in code.co_consts:
-        if isinstance(inner, CodeType):
+        if isinstance(inner, CodeType) and inner.co_name != "__annotate__":
             found |= lines_of(inner)
             if inner.co_flags & inspect.CO_OPTIMIZED:
                 found |= {line for _, _, line in inner.co_lines() if line and line > inner.co_firstlineno}

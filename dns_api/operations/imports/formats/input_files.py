@@ -26,6 +26,7 @@ from dns_api.operations.imports.formats.master_file import is_fragment
 from dns_api.operations.imports.formats.scope import ALLOW_FLAG, ReadScope
 from dns_api.operations.imports.formats.unsupported import UNBOUND_DATA
 from lib.base.files import decode_text, read_stream
+from lib.base.paths import exists
 from lib.base.untrusted import DocumentError, count_encoded_values
 from lib.base.untrusted.yaml import YamlBudget
 from lib.zonemodel.zonefile.budget import LimitError, ReadBudget, ReadLimits, Size, Unit
@@ -86,7 +87,7 @@ class InputFiles(ReadBudget):
             return beside
         found: dict[Path, Path] = {}
         for path in (beside, Path(name), *(root / name for root in self.scope.roots)):
-            if self.scope.contains(path) and path.exists():
+            if self.scope.contains(path) and exists(path):
                 found.setdefault(path.resolve(), path)
         if len(found) > 1:
             problem = f"it can mean {' or '.join(map(str, found))}; write the full path in $INCLUDE"

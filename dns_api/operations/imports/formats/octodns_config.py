@@ -21,6 +21,7 @@ from dns_api.operations.imports.formats.master_file import read_master_text
 from dns_api.operations.imports.formats.octodns import DEFAULT_TTL_S, Entry, YamlSettings, build_zone, read_entries
 from dns_api.operations.imports.formats.scope import ALLOW_FLAG
 from dns_api.operations.input.values import parse_name
+from lib.base.paths import is_dir, is_file
 from lib.zonemodel.records import MAX_TTL_S
 
 Document = Mapping[str, Any]
@@ -53,9 +54,9 @@ class FileSource:
         """Return the files of each domain."""
         zones: dict[str, list[Path]] = {}
         for path in inputs.list_directory(self.directory):
-            suffix = self.split_suffix if path.is_dir() else self.file_suffix
+            suffix = self.split_suffix if is_dir(path) else self.file_suffix
             if suffix and path.name.endswith(suffix) and not path.name.startswith("."):
-                files = inputs.list_directory(path, ".yaml") if path.is_dir() else [path]
+                files = inputs.list_directory(path, ".yaml") if is_dir(path) else [path]
                 zones.setdefault(parse_name(path.name.removesuffix(suffix)), []).extend(files)
         return zones
 
@@ -191,7 +192,7 @@ class Configuration:
         if source.shared_file:
             shared = directory / source.shared_file
             self._files.scope.require(shared)
-            if not shared.is_file():
+            if not is_file(shared):
                 raise ZoneImportError(f"the shared file {shared} does not exist")
         return source
 
@@ -202,7 +203,7 @@ class Configuration:
         if location.is_relative_to(Path.cwd()):  # This is probably the root of the repository.
             bases = (Path.cwd(), *bases)
         for base in bases:
-            if (base / text).is_dir():
+            if is_dir(base / text):
                 self._files.scope.require(base / text)
                 return base / text
         raise ZoneImportError(f"the directory {text} does not exist; run the command where you run octoDNS")

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from lib.base.paths import is_dir
+
 ALLOW_FLAG: Final = "--allow-read"
 _DESCRIPTOR_DIRECTORIES: Final = tuple(map(Path, ("/dev", "/dev/fd", "/proc/self/fd")))
 
@@ -29,7 +31,7 @@ class ReadScope:
         if is_stream:
             roots.append(target)
         elif not leads_elsewhere:
-            roots.append(target if path.is_dir() else parent)
+            roots.append(target if is_dir(path) else parent)
         return cls(tuple(roots))
 
     def contains(self, path: Path) -> bool:

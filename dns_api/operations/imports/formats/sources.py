@@ -25,6 +25,7 @@ from dns_api.operations.imports.formats.scope import ReadScope
 from dns_api.operations.imports.formats.unsupported import SUPPORTED_FORMATS, require_master_format
 from dns_api.operations.input.values import parse_domain
 from dns_api.operations.output.errors import CommandError
+from lib.base.paths import is_dir, is_file
 from lib.zonemodel.name import validate_domain_name
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.zonefile.budget import LimitError
@@ -67,7 +68,7 @@ def read_zones(
         return FoundZones(errors=[f"invalid origin {origin!r}: {error}"])
     reader = _Reader(default_ttl_s, origin, InputFiles(ReadScope.around(path, allowed)))
     with reader.stop_at_limit(), reader.report_errors(str(path)):
-        if path.is_dir():
+        if is_dir(path):
             reader.read_directory(path)
         else:
             reader.read_named_file(path, origin)
@@ -282,10 +283,10 @@ class _Reader:
 
     def _is_split_zone(self, path: Path) -> bool:
         """Return whether a directory holds one octoDNS zone, by the convention of naming it `DOMAIN.`."""
-        return path.name.endswith(".") and path.is_dir() and bool(self._files.list_directory(path, ".yaml"))
+        return path.name.endswith(".") and is_dir(path) and bool(self._files.list_directory(path, ".yaml"))
 
     def _is_configuration_file(self, path: Path) -> bool:
-        if path.suffix.lower() in YAML_SUFFIXES and path.is_file():
+        if path.suffix.lower() in YAML_SUFFIXES and is_file(path):
             with _ignore_errors():
                 # Parsing every zone here would delay the refusal of a directory that is too large.
                 may_be = any(word in self._files.read_text(path) for word in ("providers", "!include"))
@@ -334,7 +335,7 @@ def _is_google_list(items: Sequence[Any]) -> bool:
 
 
 def _may_be_zone(path: Path) -> bool:
-    return path.is_file() and not _NOT_A_ZONE.search(path.name)
+    return is_file(path) and not _NOT_A_ZONE.search(path.name)
 
 
 @contextmanager

@@ -220,6 +220,13 @@ SITUATIONS = [
     Situation("add", checks.hidden_records, "hides www.lab.z.test A", new=CUT, others=[record_set("www.lab")]),
     Situation("add", checks.hidden_records, "is not served", new=content("www.lab"), others=[record_set("lab", CUT)]),
     Situation(
+        "add",
+        checks.hidden_records,
+        "*.z.test will no longer give an address to shop.z.test,",
+        new=content("_acme-challenge.shop", "token", "TXT"),
+        others=[record_set("any", content("*"))],
+    ),
+    Situation(
         "create", checks.names_of_parent, "hides db.z.test A", others=other_zone("test", content("db.z"), meta=GITOPS)
     ),
     Situation(

@@ -30,6 +30,7 @@ from tests.dns_api.operations.objects import (
     REJECTED,
     Run,
     blocked,
+    build,
     content,
     record_set,
     refuse,
@@ -65,6 +66,9 @@ def describe(proposal: Proposal) -> list[str]:
 
 DELETION, EDIT = change("a", OLD, None), change("a", OLD, NEW)
 DYNAMIC = {"labels": {DYNAMIC_LABEL: "true"}}
+UPDATE_KEY = build(
+    "UpdateKey", "key", {"zoneRef": {"name": "z"}, "secretRef": {"name": "key"}, "names": ["*"], "types": ["*"]}
+)
 OF_ANOTHER_ZONE = record_set("a", NEW | {"zoneRef": {"name": "y"}})
 
 
@@ -86,7 +90,9 @@ OF_ANOTHER_ZONE = record_set("a", NEW | {"zoneRef": {"name": "y"}})
         # What a source generates is left to the source.
         ([EDIT], [record_set("a", NEW, GENERATED)], [], ["skip www.z.test A: managed by Service own/web"]),
         ([change("a", OLD, None, "Ingress web")], [], [], ["skip www.z.test A: managed by Ingress web"]),
-        ([EDIT], [record_set("a", NEW, DYNAMIC)], [], ["skip www.z.test A: managed by UpdateKey"]),
+        ([EDIT], [record_set("a", NEW, DYNAMIC)], [UPDATE_KEY], ["skip www.z.test A: managed by UpdateKey"]),
+        # A record that no key can change any more is an ordinary one.
+        ([EDIT], [record_set("a", NEW, DYNAMIC)], [], ["change own/a"]),
         # The name and type of a RecordSet cannot be edited, and a name that is in use cannot be reused.
         ([change("a", OLD, TEXT)], [record_set("a", TEXT)], [], ["create own/a-1", "delete own/a"]),
         ([DELETION], [], [OF_ANOTHER_ZONE], ["create own/a-1"]),
