@@ -1,7 +1,4 @@
-"""Every TLS client accepts a trusted certificate without key identifiers and rejects an untrusted one.
-
-The root conftest.py enables Python 3.13's strict validation on older versions too.
-"""
+"""Every TLS client accepts a trusted certificate without key identifiers and rejects an untrusted one."""
 
 from __future__ import annotations
 

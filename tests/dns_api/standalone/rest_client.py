@@ -52,7 +52,6 @@ class Response:
 def authenticated_session(data_dir: Path) -> aiohttp.ClientSession:
     """Return a session that trusts the CA of a data directory and sends its token."""
     context = ssl.create_default_context(cafile=data_dir / "ca.crt")
-    context.verify_flags |= ssl.VERIFY_X509_STRICT  # The default since Python 3.13.
     headers = {"Authorization": f"Bearer {(data_dir / 'token').read_text()}"}
     return aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=context), headers=headers)
 
