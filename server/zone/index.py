@@ -8,12 +8,11 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from bisect import bisect_right, insort
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, MutableMapping
 from dataclasses import dataclass
 from typing import Final
 
-from immutables import Map, MapMutation
-
+from lib.base.overlay import OverlayDict
 from lib.zonemodel import rdtype
 from lib.zonemodel.name import WireName, wire_labels
 from lib.zonemodel.rrset import RRset, ZoneData
@@ -73,7 +72,7 @@ class ZoneIndex(ABC):
                 chains.setdefault(key, []).append(owner)
         for chain in chains.values():
             chain.sort(key=_canonical_order)
-        return PythonIndex(zone.origin, Map(sets), Map(children), chains)
+        return PythonIndex(zone.origin, OverlayDict(sets), OverlayDict(children), chains)
 
     @abstractmethod
     def with_changes(self, changes: ZoneChanges) -> ZoneIndex:
@@ -140,12 +139,12 @@ class PythonIndex(ZoneIndex):
     """An index of Python objects. `children` has every existing name, including empty non-terminals."""
 
     origin: WireName
-    sets: Map[WireName, RRsetsByType]
-    children: Map[WireName, int]
+    sets: OverlayDict[WireName, RRsetsByType]
+    children: OverlayDict[WireName, int]
     chains: Mapping[bytes, list[WireName]]
 
     def with_changes(self, changes: ZoneChanges) -> PythonIndex:
-        sets, children = self.sets.mutate(), self.children.mutate()
+        sets, children = OverlayDict(self.sets), OverlayDict(self.children)
         chains = {key: chain.copy() for key, chain in self.chains.items() if chain}
         for owner, rrsets in self._edited_owners(changes).items():
             if rrsets:
@@ -160,13 +159,13 @@ class PythonIndex(ZoneIndex):
                 del chains[key][_chain_position(chains[key], owner)]
             for key in _chain_keys(owner, rrsets, self.origin):
                 insort(chains.setdefault(key, []), owner, key=_canonical_order)
-        return PythonIndex(self.origin, sets.finish(), children.finish(), chains)
+        return PythonIndex(self.origin, sets, children, chains)
 
     def child_count(self, name: WireName) -> int | None:
         return self.children.get(name)
 
     def exists(self, name: WireName) -> bool:
-        return name in self.children
+        return self.children.get(name) is not None
 
     def chain_length(self, parameters: bytes) -> int:
         return len(self.chains.get(parameters, ()))
@@ -202,7 +201,7 @@ def _creates_name(rrsets: RRsetsByType) -> bool:
     return not rrsets.keys() <= {rdtype.NSEC3, rdtype.RRSIG} or (bool(rrsets) and rdtype.NSEC3 not in rrsets)
 
 
-def _add_name(children: dict[WireName, int] | MapMutation[WireName, int], name: WireName) -> None:
+def _add_name(children: MutableMapping[WireName, int], name: WireName) -> None:
     """Add `name` and any missing ancestors. The apex must already be in `children`."""
     if name in children:
         return
@@ -214,7 +213,7 @@ def _add_name(children: dict[WireName, int] | MapMutation[WireName, int], name: 
 
 
 def _drop_name(
-    children: MapMutation[WireName, int], name: WireName, sets: MapMutation[WireName, RRsetsByType], origin: WireName
+    children: MutableMapping[WireName, int], name: WireName, sets: Mapping[WireName, RRsetsByType], origin: WireName
 ) -> None:
     """Remove `name` if it has no records or children, along with any ancestors that become empty."""
     while children.get(name) == 0 and not _creates_name(sets.get(name, NO_RRSETS)) and name != origin:
