@@ -162,7 +162,8 @@ class PythonIndex(ZoneIndex):
         return PythonIndex(self.origin, sets, children, chains)
 
     def child_count(self, name: WireName) -> int | None:
-        return self.children.get(name)
+        count: int | None = self.children.get(name)
+        return count
 
     def exists(self, name: WireName) -> bool:
         return self.children.get(name) is not None
