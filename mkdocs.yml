@@ -4,8 +4,6 @@ site_dir: build/site
 strict: true
 use_directory_urls: false # The site also works when opened from disk.
 plugins: [meta, search] # The files docs/*/.meta.yml keep their directories out of the search.
-hooks: [tools/docs_reference.py]
-watch: [dns_api/cli, crds, helm/values.yaml]
 validation:
   omitted_files: warn
   unrecognized_links: warn

@@ -1,5 +1,6 @@
 # Zones to create in the release namespace, with one entry for each provider account or view. Removing a domain or the release keeps them.
 # An entry has domains, and optionally a name, provider, address, ownerID, identity, parameters, changeGuard, allowedRecordSets and sources.
+# A domain's takeovers affect only records at a provider that have no RecordSet. To hand over an imported record, delete its RecordSet.
 # Example: [{ownerID: GENERATED_ID, identity: {accountID: "123456789012"}, allowedRecordSets: [], domains: [{name: example.com}]}]
 # Generate the ownerID with `openssl rand -hex 16`, and keep it for a rebuild.
 zones: []

@@ -1,4 +1,8 @@
-"""MkDocs hook that replaces `<!-- generate: NAME -->` with reference documentation from the source tree."""
+"""Generate the references for the API, the provider fields, the commands and the chart.
+
+Each page is written by hand, except between `<!-- generate: NAME -->` and `<!-- end -->`. `tools/generate.py` rewrites
+those parts from the CRDs, `reference_examples.yaml`, the commands' help and the comments in `helm/values.yaml`.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,10 @@ from dns_api.cli.main import COMMANDS, build_app
 from dns_api.cli.run.help_sections import format_full_help
 
 ROOT: Final = Path(__file__).resolve().parents[1]
+PAGES: Final = tuple(ROOT / f"docs/reference/{name}.md" for name in ("api", "providers", "cli", "chart"))
+EXAMPLES: Final = ROOT / "tools/reference_examples.yaml"
+_PROVIDER_EXAMPLE_SUFFIX: Final = "-example"
+_GENERATED_PART: Final = re.compile(r"(<!-- generate: (\S+) -->\n).*?(<!-- end -->)", re.DOTALL)
 _CONSTRAINTS: Final = {
     "enum": "Values",
     "default": "Default",
@@ -28,9 +36,13 @@ _CONSTRAINTS: Final = {
 
 def _escape(text: str) -> str:
     """Join lines, and escape Markdown and HTML syntax outside code spans."""
-    return re.sub(
-        r"(`[^`]*`)|[<|*\\]|\[(?!\])", lambda match: match[1] or f"&#{ord(match[0])};", " ".join(text.split())
-    )
+
+    def escape(match: re.Match[str]) -> str:
+        if match[1]:
+            return match[1]
+        return "&lt;" if match[0] == "<" else f"\\{match[0]}"
+
+    return re.sub(r"(`[^`]*`)|[<|*\\]|\[(?!\])", escape, " ".join(text.split()))
 
 
 def _table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -60,17 +72,41 @@ def _schema_blocks(schema: dict[str, Any]) -> Iterator[str]:
         yield _table(("Field", "Type", "Description"), rows)
 
 
+def _read_examples() -> tuple[dict[str, str], dict[str, str]]:
+    """Return the code blocks for the kinds and for the providers, each by name and in the order of the file."""
+    kinds, providers = {}, {}
+    for text in EXAMPLES.read_text(encoding="utf-8").split("---\n")[1:]:
+        manifest, block = yaml.safe_load(text), f"```yaml\n{text}```"
+        if manifest["metadata"]["name"].endswith(_PROVIDER_EXAMPLE_SUFFIX):
+            providers[manifest["spec"]["provider"]["name"]] = block
+        else:
+            kinds[manifest["kind"]] = block
+    return kinds, providers
+
+
 def _api_blocks() -> Iterator[str]:
-    for spec in sorted((crd["spec"] for crd in _manifests("crds")), key=lambda spec: spec["names"]["kind"]):
-        yield f"## {spec['names']['kind']}"
-        for version in spec["versions"]:
-            yield f"API version: `{spec['group']}/{version['name']}`. Scope: {spec['scope']}."
+    examples, _ = _read_examples()
+    specs = {crd["spec"]["names"]["kind"]: crd["spec"] for crd in _manifests("crds")}
+    if missing := specs.keys() - examples.keys():
+        raise SystemExit(f"error: {EXAMPLES} has no manifest of kind {', '.join(sorted(missing))}. Add one.")
+    yield "Kinds: " + ", ".join(f"[{kind}](#{kind.lower()})" for kind in examples) + "."
+    for kind, example in examples.items():
+        yield f"## {kind}"
+        yield example
+        for version in specs[kind]["versions"]:
+            yield f"API version: `{specs[kind]['group']}/{version['name']}`. Scope: {specs[kind]['scope']}."
             yield from _schema_blocks(version["schema"]["openAPIV3Schema"])
 
 
 def _provider_blocks() -> Iterator[str]:
-    for provider in _manifests("crds/providers"):
+    _, examples = _read_examples()
+    providers = {each["metadata"]["name"]: each for each in _manifests("crds/providers")}
+    # A provider that is still being written has no example yet, and comes last.
+    for provider_name in dict.fromkeys([*examples, *providers]):
+        provider = providers[provider_name]
         yield f"## {provider['spec']['display']['name']}"
+        if provider_name in examples:
+            yield examples[provider_name]
         for version in provider["spec"]["versions"]:
             yield f"`provider: {{name: {provider['metadata']['name']}, version: {version['name']}}}`"
             yield f"Record types: {', '.join(version['recordSet']['supportedTypes'])}."
@@ -88,6 +124,15 @@ def _command_blocks(parent: Any, name: str) -> Iterator[str]:  # Typer does not 
     yield f"```text\n{format_full_help(context)}\n```"
     for subcommand in getattr(command, "commands", ()):
         yield from _command_blocks(context, subcommand)
+
+
+def _command_list_blocks() -> Iterator[str]:
+    rows = ["| Command | Purpose |", "| --- | --- |"]
+    for name in COMMANDS:
+        root: Any = typer.main.get_command(build_app(name))
+        command = root.get_command(root.context_class(root), name)
+        rows.append(f"| [`{name}`](#dns-api-{name}) | {_escape(command.get_short_help_str(limit=200))} |")
+    yield "\n".join(rows)
 
 
 def _cli_blocks() -> Iterator[str]:
@@ -121,11 +166,17 @@ def _chart_blocks() -> Iterator[str]:
 _GENERATORS: Final[dict[str, Callable[[], Iterator[str]]]] = {
     "api": _api_blocks,
     "providers": _provider_blocks,
+    "commands": _command_list_blocks,
     "cli": _cli_blocks,
     "chart": _chart_blocks,
 }
 
 
-def on_page_markdown(markdown: str, **_: object) -> str:
-    """Expand the markers in a page. An unknown name fails the build."""
-    return re.sub(r"<!-- generate: (\S+) -->", lambda match: "\n\n".join(_GENERATORS[match[1]]()), markdown)
+def render_reference(page: Path) -> str:
+    """Return a page with its generated parts up to date."""
+
+    def render(match: re.Match[str]) -> str:
+        blocks = filter(None, _GENERATORS[match[2]]())
+        return match[1] + "\n" + "\n\n".join(blocks) + "\n\n" + match[3]
+
+    return _GENERATED_PART.sub(render, page.read_text(encoding="utf-8"))

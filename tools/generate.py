@@ -1,4 +1,4 @@
-"""Generate the chart's derived files, the kustomizations, JSON Schemas and runbooks: `python -m tools.generate`."""
+"""Generate the chart's derived files, the kustomizations, JSON Schemas and docs: `python -m tools.generate`."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from pathlib import Path
 from tools.chart import CHART, KUSTOMIZE, ROOT
 from tools.chart_files import chart_files
 from tools.chart_providers import VALUES, render_values
+from tools.docs_reference import PAGES, render_reference
 from tools.identity_list import render_identities
 from tools.json_schemas import schema_files
 from tools.kustomization import kustomize_files
@@ -27,6 +28,8 @@ def files() -> Iterator[tuple[Path, str]]:
         yield ROOT / "schemas" / name, text
     yield ROOT / "docs" / "runbooks.md", render_page()
     yield ROOT / "controllers" / "api" / "identities.py", render_identities()
+    for page in PAGES:
+        yield page, render_reference(page)
 
 
 def write() -> None:

@@ -85,7 +85,8 @@ def test_documented_manifests_pass_admission(tmp_path: Path) -> None:
         for document in block.split("---\n")
     ]
     providers = [each for each in manifests if "\nkind: Provider\n" in each]
-    others = [each for each in manifests if each not in providers]
+    snapshots = [each for each in manifests if "\nkind: HostedZone\n" in each]
+    others = [each for each in manifests if each not in providers + snapshots]
     with run_up(tmp_path, *EXAMPLE) as (shell, _):
         shell.ok("kubectl create namespace team && kubectl create namespace dns")
         shell.ok(f"kubectl apply --server-side --force-conflicts -f '{ROOT}/crds/providers'")
@@ -93,3 +94,5 @@ def test_documented_manifests_pass_admission(tmp_path: Path) -> None:
         # The guide's Zone has the same name as the running example.
         stdin = "---\n".join(others).replace("metadata: {name: example.com}", "metadata: {name: other}")
         shell.ok("kubectl create --dry-run=server -f -", stdin)
+        # A HostedZone needs an accepted Zone, for which the manager has written one already.
+        shell.ok("kubectl replace --dry-run=server -f -", "---\n".join(snapshots))

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.docs_reference import ROOT, on_page_markdown
+from tools.process import ROOT
 
 PAGES = [*ROOT.glob("*.md"), ROOT / "examples/README.md", *(ROOT / "docs").rglob("*.md")]
 SOURCE_DIRS = (
@@ -33,7 +33,7 @@ def github_anchors(page: Path) -> set[str]:
 
 @cache
 def reference(name: str) -> str:
-    return on_page_markdown((ROOT / f"docs/reference/{name}.md").read_text(encoding="utf-8"))
+    return (ROOT / f"docs/reference/{name}.md").read_text(encoding="utf-8")
 
 
 def test_links_resolve() -> None:
@@ -53,7 +53,6 @@ def test_make_targets_exist() -> None:
     assert {match[1] for _, match in find_all(r"(?:`|^    )make ([a-z0-9-]+)[`\s]")} <= set(" ".join(rules).split())
 
 
-@pytest.mark.slow
 def test_cli_flags_exist() -> None:
     help_by_command = {section.split()[0]: section for section in reference("cli").split("\n## dns-api ")[1:]}
     flag = re.compile(r"--[a-z][\w-]*")
@@ -78,3 +77,13 @@ def test_index_links_to_every_page() -> None:
 )
 def test_generated_reference_includes_nested_items(page: str, pattern: str) -> None:
     assert re.search(pattern, reference(page))
+
+
+@pytest.mark.parametrize("page", ["api", "providers"])
+def test_each_kind_and_provider_starts_with_a_manifest(page: str) -> None:
+    """`test_documented_manifests_pass_admission` sends these manifests to the API server."""
+    sections = reference(page).split("\n## ")[1:]
+    assert len(sections) == len(list((ROOT / ("crds" if page == "api" else "crds/providers")).glob("*.yaml")))
+    for section in sections:
+        title, text = section.split("\n\n", 1)
+        assert re.match(rf"```yaml\napiVersion: \S+\nkind: {title if page == 'api' else 'ZoneClass'}\n", text), title
