@@ -58,7 +58,6 @@ nav:
     - guides/cloudflare.md
     - guides/rfc2136.md
     - guides/webhook.md
-    - guides/hosted.md
     - guides/external.md
   - Zones and records:
     - guides/records.md
@@ -73,9 +72,7 @@ nav:
   - Name servers:
     - guides/cluster-dns.md
     - guides/dnssec.md
-    - guides/second-server.md
-    - guides/transfers.md
-    - guides/secondary-zones.md
+    - guides/secondaries.md
     - guides/encrypted-dns.md
     - guides/name-server.md
   - Test:
@@ -90,8 +87,6 @@ nav:
   - concepts/resources.md
   - concepts/multi-tenancy.md
   - concepts/fault-tolerance.md
-  - architecture.md
-  - specification.md
   - security.md
   - concepts/comparison.md
 - Reference:
@@ -104,7 +99,6 @@ nav:
     - reference/conditions.md
     - reference/metrics.md
     - reference/provider-contract.md
-    - reference/ownership-format.md
   - Behavior in detail:
     - reference/sources.md
     - reference/provider-behavior.md
@@ -126,6 +120,8 @@ nav:
     - benchmarks.md
     - reference/glossary.md
 - Development:
+  - architecture.md
+  - specification.md
   - development/maintain-the-core.md
   - development/writing-a-provider.md
   - development/simulator.md

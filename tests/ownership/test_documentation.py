@@ -1,4 +1,4 @@
-"""Tests for the examples in the ownership format reference."""
+"""Tests for the examples in the ownership reference."""
 
 from __future__ import annotations
 
@@ -15,8 +15,7 @@ from ownership.errors import FormatError
 from tests.dns_api.cli.command import Cli
 from tests.ownership import golden
 
-DOCS = Path(__file__).parents[2] / "docs"
-PAGE = "".join((DOCS / name).read_text("utf-8") for name in ("reference/ownership.md", "reference/ownership-format.md"))
+PAGE = (Path(__file__).parents[2] / "docs/reference/ownership.md").read_text("utf-8")
 
 
 def blocks(kind: str) -> list[str]:

@@ -1,4 +1,4 @@
-"""The README's installation of the name servers, refused upgrades, and the secondaries and the rebuild of docs/guides/transfers.md."""
+"""The README's installation of the name servers, refused upgrades, and the secondaries and the rebuild of docs/guides/secondaries.md."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ __all__ = ["cluster"]
 
 pytestmark = pytest.mark.skipif(not os.environ.get("DNS_API_PODS_CAN_ADD_NODE"), reason="needs the node's network")
 
-GUIDE: Final = "docs/guides/transfers.md"
+GUIDE: Final = "docs/guides/secondaries.md"
 SERVICE: Final = f"/api/v1/namespaces/{NAMESPACE}/services/dns-api-server"
 PRIMARY, EGRESS = "192.0.2.53", "198.51.100.1"
 SECONDARIES: Final = {"knot": "198.51.100.53", "bind": "198.51.100.54"}

@@ -19,8 +19,8 @@ FIRST_RESULTS = {
     "DHCP": "guides/update-keys.html",
     "upgrade": "guides/upgrade.html",
     "backup": "guides/backup.html",
-    "second name server": "guides/second-server.html",
-    "catalog": "guides/transfers.html",
+    "second name server": "guides/secondaries.html",
+    "catalog": "guides/secondaries.html",
 }
 AMONG_FIRST_THREE = {
     "MX record": "guides/records.html",

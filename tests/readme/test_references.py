@@ -62,8 +62,11 @@ def test_cli_flags_exist() -> None:
 
 def test_index_links_to_every_page() -> None:
     docs = ROOT / "docs"
-    linked = {page.parent / match[1] for page, match in find_all(r"\]\((.+?)\)") if page.name == "README.md"}
-    assert set(docs.rglob("*.md")) <= linked
+    indexes = (docs / "README.md", docs / "adr/README.md", ROOT / "CONTRIBUTING.md")
+    links = [(page, page.parent / match[1]) for page, match in find_all(r"\]\((.+?)\)") if page in indexes]
+    assert set(docs.rglob("*.md")) - {target for _, target in links} == {docs / "README.md"}
+    for_users = {target.parent.name for page, target in links if page == docs / "README.md"}
+    assert for_users.isdisjoint({"adr", "development"})
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 
 def test_bind_follows_the_catalog_and_the_name_server_stays_confined(tmp_path: Path) -> None:
-    page = read_page("docs/guides/transfers.md")
+    page = read_page("docs/guides/secondaries.md").partition("## Add a second dns-api server")[0]
     create_key, _, allow_transfers, *_ = code_blocks(page, "sh")
     bind_port, ipv6_port = free_port(), free_port()
     product = Product(

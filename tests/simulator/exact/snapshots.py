@@ -1,4 +1,4 @@
-"""Decodes the ownership records at a provider, as docs/reference/ownership-format.md describes them.
+"""Decodes the ownership records at a provider, as docs/reference/ownership.md describes them.
 
 It shares no code with the product, and so sees what anyone who queries the zone can see.
 """
