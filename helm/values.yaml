@@ -171,7 +171,7 @@ providers:
       topologySpreadConstraints: []
       priorityClassName: ""
 
-# Automatic DNS records for Services, Ingresses, Gateways and DNSEndpoints.
+# Automatic DNS records for Services, Ingresses, Gateways, DNSEndpoints and Nodes.
 endpoint:
   # Namespace for generated RecordSets. Defaults to the namespace of each endpoint.
   recordSetNamespace: ""
@@ -193,6 +193,15 @@ endpoint:
   headlessSource:
     # Publish headless Services. Lets the manager read all EndpointSlices and Pods.
     enabled: false
+  nodeSource:
+    # Publish each Node as NODE.DOMAIN. Lets the manager read all Nodes.
+    enabled: false
+    # Required. Any kubelet can publish unused names below this domain, so give Nodes their own, such as nodes.example.com.
+    domain: ""
+    # Namespace from which Nodes publish. It needs a grant unless it has the Zone. Defaults to the release namespace.
+    namespace: ""
+    # Publish only the Nodes that match, in the syntax of `kubectl --selector`.
+    labelSelector: ""
   ingressSource:
     # Publish Ingress hostnames.
     enabled: false

@@ -102,6 +102,7 @@ spec:
         - --istiovirtualservice-source-enabled=false
         - --listenerset-source-enabled=false
         - --nodeport-source-enabled=false
+        - --node-source-enabled=false
         - --service-source-enabled=true
         - --tcproute-source-enabled=false
         - --tlsroute-source-enabled=false

@@ -435,6 +435,14 @@ class Origin(CompactModel):
         ),
         ATOMIC_LIST,
     ] = None
+    internal: Annotated[
+        tuple[EndpointTarget, ...] | None,
+        Field(
+            max_length=MAX_TARGETS,
+            description="The internal addresses of a Node, which a private Zone publishes instead of discovered ones.",
+        ),
+        ATOMIC_LIST,
+    ] = None
     lost_at: Annotated[
         str | None,
         Field(

@@ -59,6 +59,7 @@ class SourceKind(StrEnum):
     INGRESS_ROUTE_UDP = "IngressRouteUDP"
     ISTIO_GATEWAY = "IstioGateway"
     VIRTUAL_SERVICE = "VirtualService"
+    NODE = "Node"
     ENDPOINT_RECORD_SET = "EndpointRecordSet"
 
 

@@ -16,11 +16,13 @@ from controllers.apps.include import controller as include
 from controllers.apps.reverse import controller as reverse
 from controllers.apps.shared.context import AppContext, AttachedApp, SourceContext
 from controllers.apps.shared.deletion_delay import DELETION_DELAY_S, DeletionDelay
+from controllers.apps.shared.nodes import NodeSettings
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINT_SOURCE
 from controllers.apps.source.gateway import LISTENER_SET_SOURCE, ROUTE_REGISTRATIONS
 from controllers.apps.source.gateway_plan import ACCEPTANCE_GRACE_S
 from controllers.apps.source.ingress import INGRESS_SOURCE
 from controllers.apps.source.istio import ISTIO_GATEWAY_SOURCE, VIRTUAL_SERVICE_SOURCE
+from controllers.apps.source.node import NODE_SOURCE
 from controllers.apps.source.service import SERVICE_SOURCES
 from controllers.apps.source.traefik import INGRESS_ROUTES, TRAEFIK_SOURCE
 from controllers.apps.source.writer import NO_TARGETS_GRACE_S, manager_label
@@ -35,6 +37,7 @@ _SOURCES_BY_KIND: Final = {
     **{ref.kind: (TRAEFIK_SOURCE,) for ref in INGRESS_ROUTES},
     "IstioGateway": (ISTIO_GATEWAY_SOURCE,),
     "VirtualService": (VIRTUAL_SERVICE_SOURCE,),
+    "Node": (NODE_SOURCE,),
 }
 SOURCES: Final = (
     *dict.fromkeys(source for sources in _SOURCES_BY_KIND.values() for source in sources),
@@ -51,11 +54,13 @@ class AppsConfig:
     Existing EndpointRecordSets are published even if no source for their kind is enabled. The grace periods set how
     long records are kept after a route is rejected or an object loses all its addresses. The Services in
     `istio_namespaces` can supply the addresses of Istio Gateways in any namespace. `max_hostnames` is for each namespace.
+    The source for Nodes requires `nodes`.
     """
 
     record_set_namespace: str | None = None
     sources: frozenset[str] = DEFAULT_SOURCES
     istio_namespaces: frozenset[str] = frozenset()
+    nodes: NodeSettings | None = None
     conversion_timeout_s: float = CONVERSION_TIMEOUT_S
     acceptance_grace_s: float = ACCEPTANCE_GRACE_S
     no_targets_grace_s: float = NO_TARGETS_GRACE_S
@@ -95,6 +100,7 @@ def attach_enabled_sources(
         config.sources,
         delay,
         config.istio_namespaces,
+        config.nodes,
     )
     for attach in dict.fromkeys(source.attach for source in SOURCES if source.name in config.sources):
         yield attach(source_context)

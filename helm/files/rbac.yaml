@@ -836,6 +836,24 @@ sources:
       - list
       - watch
     namespaced: []
+  node:
+    cluster:
+    - apiGroups:
+      - ''
+      resources:
+      - nodes
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    namespaced: []
   listenerset:
     cluster:
     - apiGroups:

@@ -17,7 +17,8 @@ def test_zones_can_select_every_registered_kind() -> None:
 
 def test_backup_has_every_registered_kind() -> None:
     saved = {SourceKind.ISTIO_GATEWAY if ref == archive.ISTIO_GATEWAYS else ref.kind for ref in archive.SOURCES}
-    assert REGISTERED - saved == set(), "extend SOURCES in dns_api/operations/backup/archive.py"
+    # Nodes register themselves, so a restore must never create one.
+    assert REGISTERED - saved == {SourceKind.NODE}, "extend SOURCES in dns_api/operations/backup/archive.py"
 
 
 def test_trial_has_every_registered_kind_with_its_source() -> None:

@@ -325,6 +325,22 @@ spec:
                                 value:
                                   type: string
                                   description: IP address in canonical form, or a lowercase hostname without a trailing dot.
+                          internal:
+                            type: array
+                            description: The internal addresses of a Node, which a private Zone publishes instead of discovered
+                              ones.
+                            maxItems: 100
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: object
+                              description: An IP address or hostname that the endpoint resolves to.
+                              properties:
+                                type:
+                                  type: string
+                                  description: 'Type of the target: Hostname or IPAddress.'
+                                value:
+                                  type: string
+                                  description: IP address in canonical form, or a lowercase hostname without a trailing dot.
                           lostAt:
                             type: string
                             description: Time at which the object lost its targets, in RFC 3339 format. During the grace period,
@@ -387,6 +403,22 @@ spec:
                           value:
                             type: string
                             description: IP address in canonical form, or a lowercase hostname without a trailing dot.
+                    internal:
+                      type: array
+                      description: The internal addresses of a Node, which a private Zone publishes instead of discovered
+                        ones.
+                      maxItems: 100
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: An IP address or hostname that the endpoint resolves to.
+                        properties:
+                          type:
+                            type: string
+                            description: 'Type of the target: Hostname or IPAddress.'
+                          value:
+                            type: string
+                            description: IP address in canonical form, or a lowercase hostname without a trailing dot.
                     lostAt:
                       type: string
                       description: Time at which the object lost its targets, in RFC 3339 format. During the grace period,
@@ -436,6 +468,22 @@ spec:
                     discovered:
                       type: array
                       description: The targets that a target annotation replaces, for the Zones that ignore such annotations.
+                      maxItems: 100
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: An IP address or hostname that the endpoint resolves to.
+                        properties:
+                          type:
+                            type: string
+                            description: 'Type of the target: Hostname or IPAddress.'
+                          value:
+                            type: string
+                            description: IP address in canonical form, or a lowercase hostname without a trailing dot.
+                    internal:
+                      type: array
+                      description: The internal addresses of a Node, which a private Zone publishes instead of discovered
+                        ones.
                       maxItems: 100
                       x-kubernetes-list-type: atomic
                       items:

@@ -56,3 +56,13 @@ def with_discovered_targets(spec: HostnameSpec) -> HostnameSpec:
             all_targets.update(origin.discovered)
     targets = tuple(sorted(all_targets, key=lambda each: each.value))
     return spec.model_copy(update={"targets": targets, "origins": tuple(origins)})
+
+
+def with_internal_targets(spec: HostnameSpec) -> HostnameSpec:
+    """Return `spec` with a Node's internal addresses in place of its external ones. A `target` annotation stays."""
+    match spec.origins:
+        case (origin,) if origin.internal and origin.inferred:
+            with_all_targets = origin.model_copy(update={"targets": None})
+            return spec.model_copy(update={"targets": origin.internal, "origins": (with_all_targets,)})
+        case _:
+            return spec

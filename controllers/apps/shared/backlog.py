@@ -21,11 +21,14 @@ class SourceBacklog:
     """The objects of one kind, such as Ingress, whose EndpointRecordSet may not have been written yet.
 
     `informers` are all informers that the kind's source controller reads. `enqueue` makes that controller reconcile an
-    object ahead of its initial pass over all objects.
+    object ahead of its initial pass over all objects. The objects of a cluster-scoped kind count as part of `namespace`.
     """
 
-    def __init__(self, kind: str, informers: Collection[Informer[Any]], enqueue: Callable[[ObjectKey], None]) -> None:
+    def __init__(
+        self, kind: str, informers: Collection[Informer[Any]], enqueue: Callable[[ObjectKey], None], namespace: str = ""
+    ) -> None:
         self.kind = kind
+        self._namespace = namespace
         self._informers = informers
         self._enqueue = enqueue
         self._prioritized: set[str] = set()
@@ -36,7 +39,7 @@ class SourceBacklog:
         return not all(each.synced.is_set() or each.is_unlistable for each in self._informers)
 
     def add(self, key: ObjectKey) -> None:
-        self._by_namespace.setdefault(key.namespace, {})[key.name] = None
+        self._by_namespace.setdefault(key.namespace or self._namespace, {})[key.name] = None
 
     def narrow(self, key: ObjectKey, hostnames: Iterable[str]) -> None:
         """Record which hostnames a pending object requests, before its EndpointRecordSet is written.
@@ -44,15 +47,17 @@ class SourceBacklog:
         Until then, the object is assumed to request any hostname. If the write keeps failing, the object now delays
         only its own hostnames, and not every hostname of the namespace.
         """
-        if key.name in self._by_namespace.get(key.namespace, ()):
-            self._by_namespace[key.namespace][key.name] = frozenset(hostnames)
+        waiting = self._by_namespace.get(key.namespace or self._namespace, {})
+        if key.name in waiting:
+            waiting[key.name] = frozenset(hostnames)
 
     def remove(self, key: ObjectKey) -> None:
-        waiting = self._by_namespace.get(key.namespace, {})
+        namespace = key.namespace or self._namespace
+        waiting = self._by_namespace.get(namespace, {})
         waiting.pop(key.name, None)
         if not waiting:
-            self._by_namespace.pop(key.namespace, None)
-            self._prioritized.discard(key.namespace)
+            self._by_namespace.pop(namespace, None)
+            self._prioritized.discard(namespace)
 
     def prioritize(self, namespace: str) -> None:
         """Enqueue a namespace's pending objects ahead of the initial pass, because a hostname is waiting for them.
@@ -64,7 +69,7 @@ class SourceBacklog:
             return
         self._prioritized.add(namespace)
         for name in self._by_namespace[namespace]:
-            self._enqueue(ObjectKey(namespace, name))
+            self._enqueue(ObjectKey("" if self._namespace else namespace, name))
 
     def may_request(self, namespace: str, hostnames: Collection[str]) -> bool:
         """Return whether a pending object in the namespace may request one of `hostnames`.

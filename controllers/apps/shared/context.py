@@ -26,6 +26,7 @@ from controllers.api.zone_unit import (
 )
 from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.deletion_delay import DeletionDelay
+from controllers.apps.shared.nodes import NodeSettings
 from controllers.derived.writes import Admit, leave_to_api_server
 from controllers.runtime.controller import Blocked, Channel, Controller
 from controllers.runtime.recorder import EventRecorder
@@ -165,6 +166,7 @@ class SourceContext:
     enabled: frozenset[str]
     deletion_delay: DeletionDelay
     istio_namespaces: frozenset[str] = frozenset()
+    nodes: NodeSettings | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -83,6 +83,11 @@ dns-api does not support these annotations. It freezes the records rather than p
 MAX_LIST_ITEMS: Final = 4 * MAX_HOSTNAMES
 """The limit on hostnames or targets in one annotation or spec. A longer list freezes the object's records."""
 _UNCHANGED_NOTICE: Final = "Records are left unchanged until you correct or remove it."
+_OWN_TARGET_ADVICE: Final = (
+    "To give this route its own target, remove the annotation and create an EndpointRecordSet in the route's namespace, "
+    "with the hostname in spec.hostnames and the target in spec.targets. "
+    "To change the target of all routes, annotate the Gateway."
+)
 _WEBHOOK_PREFIX: Final = "webhook-"
 _CONFLICTING_PREFIXES: Final = "conflicts with the same setting under another prefix"
 _ALIAS_TYPES: Final = ("A", "AAAA")
@@ -281,7 +286,9 @@ def parse_settings(settings: Iterable[tuple[str, str]], supported: Container[str
         name = _setting_name(key)
         quoted = f"{key[:MAX_QUOTED_CHARS]}: {text[:MAX_QUOTED_CHARS]!r}"
         if _is_misplaced(name, supported):
-            ignored.append(f"{quoted} has no effect on this kind of object. Move or remove it.")
+            is_route_target = name == "target" and "gateway-hostname-source" in supported
+            advice = _OWN_TARGET_ADVICE if is_route_target else "Move or remove it."
+            ignored.append(f"{quoted} has no effect on this kind of object. {advice}")
         elif name.startswith(_WEBHOOK_PREFIX):
             if error := _store_property(properties, key, text):
                 freeze(f"{quoted} {error}", SettingScope.WEBHOOK)

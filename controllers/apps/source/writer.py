@@ -1,7 +1,8 @@
 """Write the EndpointRecordSet of each source object.
 
-The EndpointRecordSet is in the namespace of the source object, which this module calls its owner. Labels identify the
-owner. An EndpointRecordSet that has the expected name but not these labels is never changed or deleted.
+The EndpointRecordSet is in the namespace of the source object, which this module calls its owner. For a Node, it is in
+the namespace that the operator has chosen. Labels identify the owner. An EndpointRecordSet that has the expected name
+but not these labels is never changed or deleted.
 """
 
 from __future__ import annotations
@@ -74,16 +75,16 @@ def source_kind(ref: ResourceRef) -> str:
     return "IstioGateway" if (ref.group, ref.kind) == (ISTIO_GROUP, "Gateway") else ref.kind
 
 
-def endpoint_key(ref: ResourceRef, owner: ObjectKey) -> ObjectKey:
-    """Return the key of a source object's EndpointRecordSet."""
-    return ObjectKey(owner.namespace, hashed_name(owner.name, (source_kind(ref), *owner)))
+def endpoint_key(ref: ResourceRef, owner: ObjectKey, namespace: str = "") -> ObjectKey:
+    """Return the key of a source object's EndpointRecordSet. That of a cluster-scoped object is in `namespace`."""
+    return ObjectKey(owner.namespace or namespace, hashed_name(owner.name, (source_kind(ref), *owner)))
 
 
 def find_owner(ref: ResourceRef, endpoint: ObjectMeta) -> ObjectKey | None:
     """Return the object of kind `ref` that an EndpointRecordSet was generated for, if any."""
     annotation = _owner_annotation(ref)
-    names = endpoint.annotations.get(annotation, "").partition("/")[2], endpoint.labels.get(f"{annotation}-name")
-    owners = (ObjectKey(endpoint.namespace, name) for name in names if name)
+    names = endpoint.annotations.get(annotation, "").rpartition("/")[2], endpoint.labels.get(f"{annotation}-name")
+    owners = (ObjectKey(endpoint.namespace if ref.namespaced else "", name) for name in names if name)
     return next((each for each in owners if _is_owned(ref, each, endpoint)), None)
 
 
@@ -149,8 +150,9 @@ class EndpointDraft:
 class EndpointWriter:
     """Writer of the EndpointRecordSets for one kind of source object."""
 
-    def __init__(self, context: SourceContext, ref: ResourceRef) -> None:
+    def __init__(self, context: SourceContext, ref: ResourceRef, namespace: str = "") -> None:
         self._context = context.app
+        self._namespace = namespace
         self._grace_s = context.no_targets_grace_s
         self._ref = ref
         self._zones = SourceZones(context.app)
@@ -162,6 +164,10 @@ class EndpointWriter:
 
         `_read_published` uses this to tell an object that was replaced from an object that was restored from a backup.
         """
+
+    def key_of(self, owner: ObjectKey) -> ObjectKey:
+        """Return the key of a source object's EndpointRecordSet."""
+        return endpoint_key(self._ref, owner, self._namespace)
 
     def draft(self, owner: ObjectMeta, desired: DesiredEndpoint, existing: EndpointRecordSet | None) -> EndpointDraft:
         """Compute a source object's next EndpointRecordSet from the requested and the already published hostnames.
@@ -182,7 +188,7 @@ class EndpointWriter:
             message = f"EndpointRecordSet {existing.key} already exists and has a different owner."
             self._warn(owner, SourceWarning("EndpointNotOwned", message))
             return Requeue(REJECTED_RETRY_S)
-        key = endpoint_key(self._ref, owner.key)
+        key = self.key_of(owner.key)
         warnings = [*desired.warnings, *_target_warnings(desired, hostnames)]
         if (warnings or key in self._awaiting_targets) and self._zones.is_left_out(key, spec, hostnames.requested):
             # Every Zone for these hostnames deliberately leaves the object out, so warnings about it would be noise.
@@ -241,7 +247,8 @@ class EndpointWriter:
         """Return the manifest that `sync` would apply."""
         published = existing.spec.by_hostname if existing is not None else {}
         draft = self._build(owner.key, desired, published, existing)
-        return _build_manifest(self._ref, owner.key, draft.spec, _build_annotations(self._ref, owner, draft.hostnames))
+        annotations = _build_annotations(self._ref, owner, draft.hostnames)
+        return _build_manifest(self._ref, owner.key, self.key_of(owner.key), draft.spec, annotations)
 
     def _build(
         self, owner: ObjectKey, desired: DesiredEndpoint, published: Published, existing: EndpointRecordSet | None
@@ -277,7 +284,7 @@ class EndpointWriter:
     def _store_timers(self, owner: ObjectKey, periods: GracePeriods) -> None:
         if periods.timers:
             self._kept_since[owner] = periods.timers
-        key = endpoint_key(self._ref, owner)
+        key = self.key_of(owner)
         self._awaiting_targets.pop(key, None)
         if periods.awaiting_targets:
             self._awaiting_targets[key] = periods.awaiting_targets
@@ -289,7 +296,7 @@ class EndpointWriter:
         """
         self._kept_since.pop(owner, None)
         self._seen_uids.pop(owner, None)
-        self._awaiting_targets.pop(endpoint_key(self._ref, owner), None)
+        self._awaiting_targets.pop(self.key_of(owner), None)
         await self._delete(owner, existing)
 
     async def _delete(self, owner: ObjectKey, existing: EndpointRecordSet | None) -> None:
@@ -303,14 +310,14 @@ class EndpointWriter:
         self, owner: ObjectMeta, spec: EndpointRecordSetSpec, hostnames: Hostnames, existing: EndpointRecordSet | None
     ) -> bool:
         """Apply the EndpointRecordSet. If the API server rejects it, emit an Event and return False."""
-        key, annotations = endpoint_key(self._ref, owner.key), _build_annotations(self._ref, owner, hostnames)
+        key, annotations = self.key_of(owner.key), _build_annotations(self._ref, owner, hostnames)
         annotations[SOURCE_UID_ANNOTATION] = owner.uid or None
         annotations[SOURCE_CREATED_ANNOTATION] = owner.creation_timestamp or None
         if existing is not None:
             current = {name: existing.meta.annotations.get(name) for name in annotations}
             if (existing.spec, current) == (spec, annotations):
                 return True
-        manifest = _build_manifest(self._ref, owner.key, spec, annotations)
+        manifest = _build_manifest(self._ref, owner.key, key, spec, annotations)
         if existing is not None:
             manifest["metadata"]["uid"] = existing.meta.uid
         try:
@@ -352,13 +359,17 @@ def _build_annotations(ref: ResourceRef, owner: ObjectMeta, hostnames: Hostnames
 
 
 def _build_manifest(
-    ref: ResourceRef, owner: ObjectKey, spec: EndpointRecordSetSpec, annotations: Mapping[str, str | None]
+    ref: ResourceRef,
+    owner: ObjectKey,
+    key: ObjectKey,
+    spec: EndpointRecordSetSpec,
+    annotations: Mapping[str, str | None],
 ) -> dict[str, Any]:
     present = {name: value for name, value in annotations.items() if value is not None}
     return {
         "apiVersion": ENDPOINT_RECORD_SETS.api_version,
         "kind": ENDPOINT_RECORD_SETS.kind,
-        "metadata": {**endpoint_key(ref, owner)._asdict(), "labels": _owner_labels(ref, owner), "annotations": present},
+        "metadata": {**key._asdict(), "labels": _owner_labels(ref, owner), "annotations": present},
         "spec": spec.dump(),
     }
 

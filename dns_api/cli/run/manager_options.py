@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import functools
 import inspect
-from collections.abc import Callable, Iterator, Mapping
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from operator import getitem
 from typing import Annotated, Any, Final
@@ -13,8 +14,12 @@ import typer
 
 from controllers.apps.endpoint.limit import MAX_HOSTNAMES_PER_NAMESPACE
 from controllers.apps.registry import DEFAULT_SOURCES, SOURCES, AppsConfig
+from controllers.apps.shared.context import SourceRegistration
 from controllers.apps.shared.deletion_delay import DELETION_DELAY_S
+from controllers.apps.shared.filters import parse_selector
 from controllers.apps.shared.hostnames import split_list
+from controllers.apps.shared.nodes import NodeSettings
+from controllers.apps.source.node import NODE_SOURCE
 from controllers.audit.resolver import DEFAULT_LOOKUP_LIMIT, AuditConfig
 from controllers.probe.address import Address, parse_server
 from controllers.providers.registration import (
@@ -28,8 +33,10 @@ from controllers.providers.registration import (
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.health.monitor import DEFAULT_NAMESPACE_LIMIT, HealthConfig
 from controllers.providers.shared.health.networks import AllowedNetworks
+from controllers.providers.shared.ownership import NAMESPACE_PATTERN
 from controllers.registry import REGISTRATIONS
 from dns_api.cli.flags import as_usage_error
+from lib.zonemodel.name import validate_domain_name
 
 CONVERSION: Final = "endpoint_conversion_enabled"
 UP_DEFAULT_PROVIDERS: Final = frozenset(each.name for each in REGISTRATIONS if not each.libraries)
@@ -45,20 +52,21 @@ OptionFactory = Callable[[ProviderRegistration], Iterator[inspect.Parameter]]
 
 def with_manager_options[Result](command: Callable[..., Result]) -> Callable[..., Result]:
     """Return the command with the options of `dns-api manager` in place of its `providers` and `apps` parameters."""
-    return _with_options(command, _manager_options, DEFAULT_SOURCES)
+    return _with_options(command, _manager_options, [*_app_options(SOURCES, DEFAULT_SOURCES), *_node_options()])
 
 
 def with_up_options[Result](command: Callable[..., Result]) -> Callable[..., Result]:
     """Return the command with the options of `dns-api up` in place of its `providers` and `apps` parameters."""
-    return _with_options(command, _up_options, DEFAULT_SOURCES | {"ingress"})
+    sources = [each for each in SOURCES if each is not NODE_SOURCE]  # The embedded API server has no Nodes.
+    return _with_options(command, _up_options, _app_options(sources, DEFAULT_SOURCES | {"ingress"}))
 
 
 def _with_options[Result](
-    command: Callable[..., Result], build_options: OptionFactory, sources: frozenset[str]
+    command: Callable[..., Result], build_options: OptionFactory, app_options: Iterable[inspect.Parameter]
 ) -> Callable[..., Result]:
     own = inspect.signature(command, eval_str=True).parameters
     options = [option for each in REGISTRATIONS for option in build_options(each)]
-    options += _app_options(sources)
+    options += app_options
     options += _health_options()
     options += _audit_options()
     others = [
@@ -71,7 +79,7 @@ def _with_options[Result](
     def with_providers(**kwargs: Any) -> Result:
         values = {each.name: kwargs.pop(each.name) for each in options}
         if "apps" in own:
-            kwargs["apps"] = _build_apps_config(values)
+            kwargs["apps"] = _build_apps_config(values, kwargs.get("namespace", ""))
         if "health" in own:
             kwargs["health"] = _build_health_config(values)
         if "audit" in own:
@@ -167,7 +175,7 @@ def _flag(name: str) -> str:
     return f"--{name.replace('_', '-')}"
 
 
-def _app_options(default_sources: frozenset[str]) -> Iterator[inspect.Parameter]:
+def _app_options(sources: Iterable[SourceRegistration], default_sources: frozenset[str]) -> Iterator[inspect.Parameter]:
     text = "Namespace for generated RecordSets. Default: the namespace of each EndpointRecordSet."
     yield _option("endpoint_recordset_namespace", "", text)
     text = "Seconds to keep the records of a removed hostname, so that another source can take it over."
@@ -176,18 +184,39 @@ def _app_options(default_sources: frozenset[str]) -> Iterator[inspect.Parameter]
     # Zero looks like "unlimited", but would refuse every new hostname.
     yield _option("endpoint_max_hostnames", MAX_HOSTNAMES_PER_NAMESPACE, text, minimum=1)
     yield from (
-        _option(f"{source.name}_source_enabled", source.name in default_sources, source.help) for source in SOURCES
+        _option(f"{source.name}_source_enabled", source.name in default_sources, source.help) for source in sources
     )
     text = "Namespace whose Services can supply the address of any Istio Gateway. Repeatable. Default: only its own."
     yield _list_option("istio_namespace", "NAME", text)
 
 
-def _build_apps_config(values: Mapping[str, Any]) -> AppsConfig:
-    sources = frozenset(source.name for source in SOURCES if values[f"{source.name}_source_enabled"])
+def _node_options() -> Iterator[inspect.Parameter]:
+    yield _option("node_source_domain", "", "Domain below which Nodes get their names, such as nodes.example.com.")
+    yield _option("node_source_namespace", "", "Namespace from which Nodes publish. Default: that of the manager.")
+    yield _option("node_source_label_selector", "", "Label selector of the Nodes to publish. Default: all Nodes.")
+
+
+def _build_node_settings(values: Mapping[str, Any], manager_namespace: str) -> NodeSettings:
+    domain = values["node_source_domain"].lower().removesuffix(".")
+    if not domain:
+        problem = "is required with --node-source-enabled; set it to a domain such as nodes.example.com"
+        raise typer.BadParameter(problem, param_hint="--node-source-domain")
+    if error := validate_domain_name(domain):
+        raise typer.BadParameter(f'"{domain}" {error}', param_hint="--node-source-domain")
+    namespace = values["node_source_namespace"] or manager_namespace
+    if not re.fullmatch(NAMESPACE_PATTERN, namespace):
+        raise typer.BadParameter(f'"{namespace}" must be the name of a namespace', param_hint="--node-source-namespace")
+    with as_usage_error("--node-source-label-selector"):
+        return NodeSettings(domain, namespace, parse_selector(values["node_source_label_selector"]))
+
+
+def _build_apps_config(values: Mapping[str, Any], manager_namespace: str) -> AppsConfig:
+    sources = frozenset(source.name for source in SOURCES if values.get(f"{source.name}_source_enabled"))
     return AppsConfig(
         record_set_namespace=values["endpoint_recordset_namespace"] or None,
         sources=sources,
         istio_namespaces=frozenset(name for each in values["istio_namespace"] or () for name in split_list(each)),
+        nodes=_build_node_settings(values, manager_namespace) if NODE_SOURCE.name in sources else None,
         deletion_delay_s=values["endpoint_deletion_delay"],
         max_hostnames=values["endpoint_max_hostnames"],
     )

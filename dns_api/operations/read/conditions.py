@@ -17,7 +17,7 @@ RECONCILED_KINDS: Final = frozenset(
 """Kinds whose status is written by a dns-api controller."""
 _SOURCE_KINDS: Final = frozenset(
     {"Ingress", "Service", "DNSEndpoint", "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"}
-    | {"IngressRoute", "IngressRouteTCP", "IngressRouteUDP", "VirtualService"}
+    | {"IngressRoute", "IngressRouteTCP", "IngressRouteUDP", "VirtualService", "Node"}
 )
 """Sources that never get a Programmed condition. A Gateway has one from its own controller."""
 

@@ -24,6 +24,7 @@ from controllers.api.switches import (
 from controllers.api.zone import parse_zone
 from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.apps.registry import SOURCES, AppsConfig
+from controllers.apps.source.node import NODE_SOURCE
 from controllers.apps.update.dyndns_server import DyndnsListenError, serve_dyndns
 from controllers.apps.update.gateway import UpdateGateway
 from controllers.manager import Manager, ManagerConfig
@@ -135,7 +136,8 @@ def _source_options(apps: AppsConfig) -> dict[str, str]:
 async def publish_switches(client: Client, config: UpConfig) -> None:
     """Record which features are off, so that commands and status messages can say how to turn them on."""
     file = str(config.config_file)
-    off = [source_switch(each.name) for each in SOURCES if each.name not in config.apps.sources]
+    available = (each for each in SOURCES if each is not NODE_SOURCE)  # The embedded API server has no Nodes.
+    off = [source_switch(each.name) for each in available if each.name not in config.apps.sources]
     if config.health.allowed.is_empty:
         off.append(HEALTH_CHECKS)
     if config.dyndns is None:

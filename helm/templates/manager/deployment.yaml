@@ -42,6 +42,14 @@
 - --{{ trimSuffix "Source" $key | lower }}-source-enabled={{ $source.enabled }}
 {{- end }}
 {{- end }}
+{{- if (.Values.endpoint.nodeSource).enabled }}
+{{- $nodes := .Values.endpoint.nodeSource }}
+- --node-source-domain={{ required "endpoint.nodeSource.domain: is required when endpoint.nodeSource.enabled is true; set it to a domain such as nodes.example.com" $nodes.domain | lower | trimSuffix "." }}
+- --node-source-namespace={{ $nodes.namespace | default .Release.Namespace }}
+{{- with $nodes.labelSelector }}
+- {{ printf "--node-source-label-selector=%s" . | quote }}
+{{- end }}
+{{- end }}
 - --endpoint-max-hostnames={{ .Values.endpoint.maxHostnamesPerNamespace | default 5000 | int }}
 {{- range .Values.endpoint.istioNamespaces }}
 - --istio-namespace={{ . }}

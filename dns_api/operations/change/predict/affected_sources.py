@@ -17,7 +17,10 @@ from controllers.apps.endpoint.defaults import defaults_of
 from controllers.apps.endpoint.resources import validate_endpoint
 from controllers.apps.endpoint.selection import domain_suffixes
 from controllers.apps.registry import SOURCES, AppsConfig
+from controllers.apps.shared.filters import parse_selector
 from controllers.apps.shared.hostnames import read_skipped_hostnames, split_list
+from controllers.apps.shared.nodes import NodeSettings
+from controllers.apps.source.node import NODE_SOURCE
 from controllers.core.preview.zone_diff import ClusterState
 from dns_api.operations.change.predict.source_records import (
     Endpoints,
@@ -125,9 +128,17 @@ async def _read_config(client: Client) -> AppsConfig:
     """Return the manager's settings for sources. If they cannot be read, assume that every kind is enabled."""
     switches = await read_switches(client)
     values = switches.values
+    sources = {each.name for each in SOURCES if source_switch(each.name).key not in switches.off}
+    nodes = None
+    with suppress(KeyError, ValueError):
+        selector = parse_selector(values.get("node-source-label-selector", ""))
+        nodes = NodeSettings(values["node-source-domain"], values["node-source-namespace"], selector)
+    if nodes is None:
+        sources.discard(NODE_SOURCE.name)
     return AppsConfig(
+        nodes=nodes,
         record_set_namespace=values.get("endpoint-recordset-namespace") or None,
-        sources=frozenset(each.name for each in SOURCES if source_switch(each.name).key not in switches.off),
+        sources=frozenset(sources),
         istio_namespaces=frozenset(split_list(values.get("istio-namespace", ""))),
     )
 

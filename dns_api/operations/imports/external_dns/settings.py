@@ -19,7 +19,7 @@ from controllers.providers.webhook.codec import DomainFilter
 from dns_api.operations.imports.external_dns.flags import Gap, find_unsupported_flags
 from dns_api.operations.imports.external_dns.instances import Instance
 from lib.kube.objects import Manifest
-from lib.zonemodel.name import is_at_or_below
+from lib.zonemodel.name import is_at_or_below, validate_domain_name
 
 WEBHOOK: Final = "webhook"
 _PROVIDERS: Final = {"aws": "route53", "cloudflare": "cloudflare", "rfc2136": "rfc2136"}
@@ -36,6 +36,7 @@ _SOURCES: Final = {
     "istio-gateway": ("istiogateway", ["IstioGateway"]),
     "istio-virtualservice": ("istiovirtualservice", ["VirtualService"]),
     "service": ("service", ["Service"]),
+    "node": ("node", ["Node"]),
 }
 """By value of `--source`, our source and its kinds."""
 _SERVICE_SOURCES: Final = {
@@ -45,7 +46,13 @@ _SERVICE_SOURCES: Final = {
     "Headless": "headless",
     "ClusterIP": "clusterip",
 }
+_NODES: Final = "node"
+_NODE_TEMPLATE: Final = re.compile(r"\{\{-?\s*\.(?:ObjectMeta\.)?Name\s*-?\}\}\.([A-Za-z0-9.-]+)")
 _LISTENER_SETS: Final = "listenerset"
+_NO_NODE_DOMAIN: Final = (
+    "dns-api publishes Nodes only as NODE.DOMAIN, which needs --fqdn-template={{.Name}}.DOMAIN, "
+    "or one --domain-filter and no template"
+)
 _FAMILIES: Final = {"A": "IPv4", "AAAA": "IPv6"}
 _AUTOMATIC_TTL: Final = 1
 _BELOW_APEX: Final = "[^@].*"
@@ -138,7 +145,23 @@ class Settings:
             sources.discard("clusterip")
         if self.flags.is_on("gateway-listener-sets"):
             sources.add(_LISTENER_SETS)
+        if not self.node_domain:
+            sources.discard(_NODES)
         return sources
+
+    @property
+    def node_domain(self) -> str:
+        """The domain below which the instance publishes Nodes by their names, or "" if there is no such domain."""
+        if _NODES not in self.flags.get_all("source"):
+            return ""
+        if templates := list(filter(None, self.flags.get_all("fqdn-template"))):
+            match = _NODE_TEMPLATE.fullmatch(",".join(templates).strip())
+            domain = match[1].lower().removesuffix(".") if match else ""
+        else:
+            # Without a template, a Node's name is its hostname, so only the Nodes inside the filter have records.
+            filters = _parse_domains(self.flags, "domain-filter")
+            domain = filters[0].lstrip(".") if len(filters) == 1 else ""
+        return "" if validate_domain_name(domain) else domain
 
     @property
     def _service_types(self) -> list[str]:
@@ -192,9 +215,15 @@ class Settings:
         }
         own = self.sources
         remaining = [kind for source, kinds in _SOURCES.values() if source in own for kind in kinds]
+        if not remaining and _NODES in self.flags.get_all("source"):
+            raise SettingError(f"--source=node is not supported: {_NO_NODE_DOMAIN}")
         if not remaining:
             raise SettingError("none of its sources is supported; choose the other Deployments with --deployment")
         selectors = []
+        for_nodes = []
+        if self.namespaces and "Node" in remaining:  # --namespace does not apply to Nodes.
+            remaining.remove("Node")
+            for_nodes.append(without_empty({"kinds": ["Node"], **common, "namespaces": []}))
         # Each of these fields matches only its own kinds, so it needs a selector of its own.
         for group, fields in (
             (["Ingress"], {"ingressClasses": self.flags.get_all("ingress-class")}),
@@ -206,8 +235,8 @@ class Settings:
                 selectors.append({"kinds": kinds, **fields})
                 remaining = [each for each in remaining if each not in kinds]
         if remaining:
-            selectors.append({"kinds": remaining} if selectors or enabled != own else {})
-        return [without_empty(each | common) for each in selectors]
+            selectors.append({"kinds": remaining} if selectors or for_nodes or enabled != own else {})
+        return [without_empty(each | common) for each in selectors] + for_nodes
 
     def _narrow_services(self, foreign_sources: Set[str]) -> Manifest:
         types = [each for each in self._service_types if _SERVICE_SOURCES[each] not in foreign_sources]
@@ -276,7 +305,11 @@ class Settings:
         """Yield the flags, and the values of translated flags, that the chart cannot express."""
         flags = self.flags
         yield from self.instance.gaps
-        yield from find_unsupported_flags(flags)
+        yield from (each for each in find_unsupported_flags(flags) if not self._is_translated_for_nodes(each.name))
+        if _NODES in flags.get_all("source") and not self.node_domain:
+            yield Gap("source=node", _NO_NODE_DOMAIN)
+        if self.node_domain and flags.get("fqdn-template") and flags.is_on("combine-fqdn-annotation"):
+            yield Gap("combine-fqdn-annotation", f"dns-api publishes Nodes only below {self.node_domain}")
         for name in sorted(set(flags.get_all("source")) - {"empty", *_SOURCES}):
             yield Gap(f"source={name}", "dns-api has no such source, so nothing would update its records")
         if "CNAME" not in self.managed_types or self.managed_types.isdisjoint(_FAMILIES):
@@ -290,6 +323,14 @@ class Settings:
             yield Gap("policy=create-only", "dns-api updates the records that it owns")
         if flags.get("registry", "txt") not in ("txt", "noop"):
             yield Gap("registry", "dns-api reads only the TXT registry, so name your records with --adopt")
+
+    def _is_translated_for_nodes(self, flag: str) -> bool:
+        """Return whether a flag is supported because it affects only Nodes, and none of the instance's other sources."""
+        if not self.node_domain:
+            return False
+        if flag == "fqdn-template":
+            return set(self.flags.get_all("source")) == {_NODES}
+        return flag == "exclude-unschedulable" and "nodeport" not in self.sources
 
     def find_warnings(self) -> Iterator[str]:
         domains = self.domains

@@ -21,6 +21,7 @@ from controllers.api.group import NAMESPACES, PROVIDERS, ZONE_CLASSES, ZONES
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.apps.endpoint.selection import domain_suffixes
 from controllers.apps.registry import AppsConfig
+from controllers.apps.shared.nodes import NodeSettings
 from controllers.apps.source.annotations import PREFIXES
 from controllers.apps.source.istio import ISTIO_GATEWAY_SOURCE, VIRTUAL_SERVICE_SOURCE, find_balancer_namespaces
 from controllers.apps.source.traefik import TRAEFIK_SOURCE
@@ -173,12 +174,24 @@ class Trial:
 
     async def _configure_sources(self, all_settings: Sequence[Settings]) -> AppsConfig:
         apps = AppsConfig(sources=frozenset(source for each in all_settings for source in each.sources))
+        apps = replace(apps, nodes=self._configure_nodes([each for each in all_settings if each.node_domain]))
         if TRAEFIK_SOURCE.name in apps.sources:
             self._warnings += await describe_legacy_routes(self.client)
         if apps.sources & {ISTIO_GATEWAY_SOURCE.name, VIRTUAL_SERVICE_SOURCE.name}:
             # external-dns takes the Services of every namespace, and dns-api only those of the listed ones.
             return replace(apps, istio_namespaces=await find_balancer_namespaces(self.client))
         return apps
+
+    def _configure_nodes(self, publishers: Sequence[Settings]) -> NodeSettings | None:
+        """Return the settings for the instances that publish Nodes. Their filters become selectors of their Zones."""
+        if not publishers:
+            return None
+        domain = publishers[0].node_domain
+        for each in publishers:
+            if each.node_domain != domain:
+                problem = f"dns-api publishes Nodes below one domain, {domain}, and not below {each.node_domain}"
+                self._gaps.append((each.instance, Gap("source=node", problem)))
+        return NodeSettings(domain, self.namespace)
 
     def _build_empty_state(self, namespaces: Sequence[Manifest]) -> ClusterState:
         """Return the state after an installation without Zones."""
@@ -404,6 +417,11 @@ def _describe_release(release: Release, generated: SourcePrediction) -> Iterator
         yield (
             f"Services in {', '.join(trusted)} can supply the address of any Istio Gateway; "
             "remove the namespaces of tenants from endpoint.istioNamespaces"
+        )
+    if nodes := release.apps.nodes:
+        yield (
+            "a Node keeps its name while it is cordoned or being drained, a private zone gets its internal address, "
+            f"and its hostname annotation can publish unused names below {nodes.domain}"
         )
     for entry in release.entries:
         for writer in entry.zones[0].writers:

@@ -187,6 +187,8 @@ def _source_values(apps: AppsConfig) -> Manifest:
     for source in SOURCES:
         _, key, _ = source_switch(source.name).chart_value.split(".")
         values[key] = {"enabled": source.name in apps.sources}
+    if apps.nodes is not None:
+        values["nodeSource"]["domain"] = apps.nodes.domain
     if apps.max_hostnames != AppsConfig().max_hostnames:
         values["maxHostnamesPerNamespace"] = apps.max_hostnames
     if apps.istio_namespaces:

@@ -19,7 +19,7 @@ from lib.kube.objects import ObjectKey
 MAX_LISTED: Final = 10
 _LEGACY_TRAEFIK_GROUP: Final = "traefik.containo.us"
 _SETTINGS: Final = COMMON_NAMES | {"target", "internal-hostname"}
-_NEVER_ANNOTATED: Final = ("Pod", "Node", "EndpointSlice", "Namespace")
+_NEVER_ANNOTATED: Final = ("Pod", "EndpointSlice", "Namespace")
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +34,7 @@ class Workloads:
         """List the objects that these sources watch. Raises KubeError."""
         kinds, annotations = set(), {}
         for ref in dict.fromkeys(ref for each in SOURCES if each.name in sources for ref in each.watches):
-            if ref.kind in _NEVER_ANNOTATED:
+            if ref.kind in _NEVER_ANNOTATED or (ref.kind == "Node" and "node" not in sources):
                 continue
             try:
                 objects = await list_in_any_version(client, ref)
