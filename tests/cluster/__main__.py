@@ -64,6 +64,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         "tests/cluster/test_gateway_move.py",
         "tests/cluster/test_moves.py",
         "tests/cluster/test_name_server.py",
+        "tests/cluster/test_nodes.py",
         "tests/cluster/test_port_upgrades.py",
         "tests/cluster/test_refused_upgrades.py",
         "tests/cluster/test_release.py",

@@ -91,7 +91,7 @@ def test_each_switch_names_a_real_option_and_chart_value() -> None:
     chart = yaml.safe_load((ROOT / "helm/values.yaml").read_text())
     switches = [HEALTH_CHECKS, HEALTH_CHECK_LIMIT, DYNDNS, *(source_switch(each.name) for each in SOURCES)]
     for switch in (*switches, *(provider_switch(each.name) for each in REGISTRATIONS)):
-        assert switch.key in keys
+        assert (switch.key in keys) == (switch != source_switch("node")), "the API server of `up` has no Nodes"
         value = chart
         for step in switch.chart_value.split("."):
             value = value[step]
