@@ -46,7 +46,8 @@ def granted() -> dict[str, frozenset[Permission]]:
         f"endpoint.{name}Source.enabled=true"
         for name in ("ingress", "grpcRoute", "tlsRoute", "tcpRoute", "udpRoute", "listenerSet", "dnsEndpoint")
     )
-    manifests = render(*WITH_UPDATE_GATEWAY, DNSSEC, *sources)
+    nodes = "endpoint.nodeSource.enabled=true,endpoint.nodeSource.domain=nodes.example.com"
+    manifests = render(*WITH_UPDATE_GATEWAY, DNSSEC, nodes, *sources)
     granted = {account: granted_permissions(manifests, account) for account in ACCOUNTS}
     # Tests opt in namespaces with random names.
     opted_in = granted_permissions(gateway_opt_in("any"), ACCOUNTS[2])

@@ -136,8 +136,8 @@ InvalidCredentialSource:
   meaning: The identity has an unsupported credential source or a malformed `spec.accountID`.
   action: Correct the field named in the message.
 InvalidHostname:
-  meaning: The hostname is not a valid DNS name, or is its own target.
-  action: Correct the Service annotation or the HTTPRoute.
+  meaning: The hostname is not a valid DNS name, is its own target, or is a name that a Node may not publish.
+  action: Correct the hostname in the source's spec or annotation. For a Node, the message says which rule applies.
 InvalidIdentity:
   meaning: The server address, TSIG key name, algorithm or Secret reference of the RFC2136Identity is not valid.
   action: Correct the field that the message names.

@@ -117,6 +117,32 @@ async def test_only_flags_with_an_untranslated_effect_are_gaps(flags: str, gaps:
     assert [each.name for each in (await settings_of(*flags.split())).find_gaps()] == gaps
 
 
+@pytest.mark.parametrize(
+    ("flags", "domain", "gaps"),
+    [
+        ("--fqdn-template={{.Name}}.Nodes.example.com. --no-exclude-unschedulable", "nodes.example.com", []),
+        ("--domain-filter=.nodes.example.com", "nodes.example.com", []),
+        ("--domain-filter=a.example.com --domain-filter=b.example.com", "", ["source=node"]),
+        ("--fqdn-template={{.Name}}.a.test,{{.Name}}.b.test", "", ["fqdn-template", "source=node"]),
+        ("--fqdn-template=node-{{.Name}}.a.test", "", ["fqdn-template", "source=node"]),
+        ("--fqdn-template={{.Name}}.a.test --source=ingress", "a.test", ["fqdn-template"]),
+        ("--fqdn-template={{.Name}}.a.test --combine-fqdn-annotation", "a.test", ["combine-fqdn-annotation"]),
+        ("--fqdn-template={{.Name}}.a.test --expose-internal-ipv6", "a.test", ["expose-internal-ipv6"]),
+        ("--domain-filter=a.test --source=service --no-exclude-unschedulable", "a.test", ["exclude-unschedulable"]),
+    ],
+)
+async def test_nodes_are_migrated_only_as_names_below_one_domain(flags: str, domain: str, gaps: list[str]) -> None:
+    settings = Settings("main", await instance_of(controller("--provider=aws", "--source=node", *flags.split())))
+    assert (settings.node_domain, [each.name for each in settings.find_gaps()]) == (domain, gaps)
+    assert ("node" in settings.sources) == bool(domain)
+
+
+async def test_namespace_flag_does_not_leave_out_nodes() -> None:
+    settings = await settings_of("--source=node", "--domain-filter=example.com", "--namespace=shop")
+    selectors = settings.build_selectors(settings.sources)
+    assert selectors == [{"kinds": ["Ingress"], "namespaces": ["shop"]}, {"kinds": ["Node"]}]
+
+
 async def test_variables_are_classified_like_flags() -> None:
     env = [{"name": "EXTERNAL_DNS_DRY_RUN", "value": "0"}, {"name": "EXTERNAL_DNS_FQDN_TEMPLATE", "valueFrom": {}}]
     assert [each.name for each in (await settings_of(env=env)).find_gaps()] == ["fqdn-template"]
