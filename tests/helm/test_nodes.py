@@ -42,5 +42,5 @@ def test_chart_rejects_unusable_values(setting: str, expected: str) -> None:
 def test_manager_rejects_unusable_flags(setting: str) -> None:
     flags = ("--node-source-enabled", "--node-source-domain=nodes.example.com", f"--node-source-{setting}")
     result = run_process("manager", *flags, environment={"KUBECONFIG": "/dev/null"})
-    assert result.returncode == 2
+    assert result.code == 2
     assert f"--node-source-{setting.partition('=')[0]}" in result.stderr
