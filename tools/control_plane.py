@@ -14,6 +14,7 @@ import secrets
 import ssl
 import subprocess
 import urllib.error
+import urllib.error
 import urllib.request
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -158,6 +159,9 @@ class ControlPlane:
         self.api.assert_running()
         try:
             self.request("GET", "/readyz")
+        except urllib.error.HTTPError as error:
+            error.close()
+            return False
         except OSError:
             return False
         return True

@@ -237,7 +237,8 @@ class RealApi:
         try:
             metadata = self._plane.request("GET", WEBHOOKS)["metadata"]
             self._plane.request("PUT", WEBHOOKS, {**body, "metadata": metadata})
-        except urllib.error.HTTPError:
+        except urllib.error.HTTPError as error:
+            error.close()
             self._plane.request("POST", WEBHOOKS.rpartition("/")[0], body)
         poll_until(lambda: self._is_webhook_active(state), "the webhook configuration to take effect")
 
