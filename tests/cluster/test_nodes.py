@@ -97,7 +97,7 @@ class Site:
         self.product.plane.request("PUT", f"{NODES}/{name}/status", node)
 
     def dns_api(self, *args: str) -> subprocess.CompletedProcess[str]:
-        command = [*self.product.entry, "--kubeconfig", str(self.product.plane.kubeconfig), *args]
+        command = [*self.product.entry, *args]
         return subprocess.run(command, capture_output=True, text=True, timeout=2 * TIMEOUT_S, check=False)
 
     def until(self, zone: HostedZone, expected: Answers, timeout_s: float = TIMEOUT_S) -> None:
@@ -147,6 +147,7 @@ def site(programs: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ite
         product = ClusterProduct(tmp_path, programs)
         stack.callback(product.plane.stop)
         product.plane.start()
+        monkeypatch.setenv("KUBECONFIG", str(product.plane.kubeconfig))
         site = Site(product, *aws.route53.zones.values())
         stack.callback(site.stop)
         yield site
