@@ -18,7 +18,13 @@ from dns_api.cli.flags import OutputFormat, OutputFormatOption
 from dns_api.cli.progress import line_progress
 from dns_api.cli.result import finish, reserve_stdout, writes
 from dns_api.operations.backup.archive import SOURCES, load_backup
-from dns_api.operations.backup.restore import RestoreRequest, check_restore, preview_restore, restore_backup
+from dns_api.operations.backup.restore import (
+    RestoreRequest,
+    check_restore,
+    describe_revoked_grants,
+    preview_restore,
+    restore_backup,
+)
 from dns_api.operations.backup.restore_scope import find_saved_zone
 from dns_api.operations.backup.tokens import describe_lost_tokens
 from dns_api.operations.change.result import Deed, Result, Verb, done, reject_part
@@ -76,7 +82,8 @@ def restore_command(
         locked_out = await describe_locked_out(client, backup.joined_servers)
         locked_out += await describe_lost_tokens(client, backup, scope.backup, is_whole=selected is None)
         preview = await preview_restore(client, scope)
-        _print_warnings(scope.warnings)
+        warnings = [*scope.warnings, *await describe_revoked_grants(client, scope)]
+        _print_warnings(warnings)
         if dry_run or selected:  # The plan for a whole installation is printed only on request.
             typer.echo("\n".join(preview.lines))
         if dry_run:
@@ -88,7 +95,7 @@ def restore_command(
             deeds += (Deed(Verb.REMOVE, f"RecordSet {key}") for key in restored.pruned)
             result, failures = done(deeds, follows_later=True), tuple(restored.failures)
         _print_warnings(locked_out)
-        result = replace(result, warnings=[*scope.warnings, *locked_out])
+        result = replace(result, warnings=[*warnings, *locked_out])
         leftovers = list(map(CommandError, failures))
         if dry_run or not failures:
             return replace(result, leftovers=leftovers)

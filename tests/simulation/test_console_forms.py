@@ -51,6 +51,7 @@ OTHER_FORMS: Final = {
     "create_zone": 1,
     "doctor": 1,
     "evictions": 2,
+    "grants": 2,
     "import": 1,
     "key_export": 1,
     "key_revocation": 1,

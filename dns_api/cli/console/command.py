@@ -80,6 +80,7 @@ VIEWS: Final[dict[str, View]] = {
     f"{_ZONE}/dnssec": dnssec.dnssec,
     f"{_ZONE}/evictions": teams.evictions,
     f"{_ZONE}/export": pages.export,
+    f"{_ZONE}/grants": teams.grants,
     f"{_ZONE}/history": history.history,
     f"{_ZONE}/import": imports.import_records,
     f"{_ZONE}/keys": keys.keys,

@@ -123,7 +123,7 @@ async def share(request: Request) -> Page | Redirect:
             return await review_change(
                 request, proposal, Dialog(path, zone, always_asks=not proposal.steps[0].is_empty, cancel=path)
             )
-    shown = {"state": sharing.describe_sharing(zone), "takeovers": sharing.describe_takeovers(zone)}
+    shown = {"is_open": sharing.allows_all_namespaces(zone), "takeovers": sharing.describe_takeovers(zone)}
     return form.page("sharing", errors=errors, zone=zone, **shown)
 
 

@@ -1,6 +1,8 @@
-"""The pages that end a claim on a name: evictions and withdrawals."""
+"""The pages that give names to a team, or end a claim on a name: grants, evictions and withdrawals."""
 
 from __future__ import annotations
+
+from typing import Final
 
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from dns_api.cli.console.changes import FIELD_MANAGER, collect_errors
@@ -10,12 +12,58 @@ from dns_api.cli.console.permissions import namespace_for_records
 from dns_api.cli.console.review import Dialog, report, review_change
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.change.result import Deed, Verb, done
+from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.grants import list_access
 from dns_api.operations.read.manifests import zone_ref_key
+from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.store import relative_name
 from dns_api.operations.records.withdrawal import NOT_YET_FREE, create_waiver, create_withdrawal, parse_reservation
 from dns_api.operations.zones.eviction import describe_eviction, evictions_of, parse_eviction, propose_eviction
+from dns_api.operations.zones.grants import DEFAULT_TYPES, GrantRequest, propose_grant, propose_grant_removal
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import APEX
+
+_EXTENTS: Final = {
+    "both": "This name and all names below it",
+    "name": "Only this name",
+    "below": "Only the names below it",
+}
+_COMMON_TYPES: Final = (*DEFAULT_TYPES, "MX", "SRV", "CAA", "HTTPS", "PTR", "NS")
+
+
+async def grants(request: Request) -> Page | Redirect:
+    zone, errors = await request.cluster.zone(request.path), dict[str, str]()
+    if not zone.is_readable:
+        raise CommandError("Only the owner of a zone can see and change its grants.")
+    if request.is_post:
+        await request.require(zone, "share_zone", "change who may publish in this zone")
+        is_removal, path = "remove" in request.form, f"{zone_path(zone)}/grants"
+        with collect_errors(errors):
+            if "back" not in request.form:
+                propose = propose_grant_removal if is_removal else propose_grant
+                proposal = await propose(request.cluster.client, zone, _read_grant(request, zone), force=False)
+                verb = "Remove" if is_removal else "Grant"
+                dialog = Dialog(path, zone, verb=verb, has_form=not is_removal, cancel=path)
+                return await review_change(request, proposal, dialog)
+    is_filled = "extent" in request.form and "remove" not in request.form
+    form = request.form if is_filled else {f"type-{each}": "on" for each in DEFAULT_TYPES}
+    shown = {"entries": list_access(zone), "extents": _EXTENTS, "types": _COMMON_TYPES}
+    return Page("grants", zone=zone, errors=errors, form=form, **shown)
+
+
+def _read_grant(request: Request, zone: StoredZone) -> GrantRequest:
+    """Read the form that adds a grant, or that of a Remove button, which has no extent. Raises CommandError."""
+    types = [each for each in _COMMON_TYPES if f"type-{each}" in request.form]
+    types += request.field("type").replace(",", " ").split()
+    if not types:
+        raise InputError("type", "choose at least one record type")
+    name, extent = request.field("name"), request.field("extent")
+    names = [name]
+    if name and extent in ("both", "below") and not name.startswith("*"):
+        below = f"*.{relative_name(name, zone)}".removesuffix(f".{APEX}")
+        names = [name, below] if extent == "both" else [below]
+    return GrantRequest.parse(zone, request.field("namespace"), names, types)
 
 
 async def evictions(request: Request) -> Page | Redirect:

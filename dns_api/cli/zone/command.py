@@ -15,6 +15,7 @@ SUBCOMMANDS: Final = {
     "list": ("list_command", "List zones with their provider and status."),
     "show": ("settings_command", "Show a zone's status and settings, and the records to enter at the registrar."),
     "set": ("settings_command", "Change the settings of one or more zones, after showing a plan."),
+    "grant": ("grant_command", "Let another namespace publish names in your zone, or take them away."),
     "sources": ("views_command", "Show or change which Services, Ingresses and routes a zone publishes."),
     "include": (
         "views_command",

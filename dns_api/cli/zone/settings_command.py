@@ -28,6 +28,7 @@ from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.table import TableWriter
 from dns_api.operations.read.apex import read_apex_records
 from dns_api.operations.read.conditions import pending_reasons
+from dns_api.operations.read.grants import list_access
 from dns_api.operations.read.moves import describe_move, is_moving
 from dns_api.operations.read.objects import StoredZone, servers_of
 from dns_api.operations.read.orphans import tracked_places
@@ -66,7 +67,7 @@ from dns_api.operations.zones.settings import (
     read_inherited_settings,
     read_shared_domains,
 )
-from dns_api.operations.zones.sharing import allows_all_namespaces, describe_sharing, propose_sharing, propose_takeovers
+from dns_api.operations.zones.sharing import allows_all_namespaces, propose_sharing, propose_takeovers
 from lib.kube.client import Client
 
 _POINTERS: Final = "Automatic PTR"
@@ -95,6 +96,7 @@ def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
             "dnssec": dnssec_status(zone.manifest) or None,
             **({"reverseFrom": format_forward_zones(zone)} if zone.spec.reverse is not None else {}),
             **({"allowAllNamespaces": True} if allows_all_namespaces(zone) else {}),
+            "grants": [each.to_json() for each in list_access(zone)],
             **({"move": zone.status.move.dump()} if zone.status.move else {}),
             **({"ownership": zone.status.ownership.dump()} if zone.status.ownership else {}),
             **_describe_source(zone),
@@ -165,7 +167,7 @@ def _format_summary(summary: dict[str, Any], zone: StoredZone) -> list[str]:
         ("Server group", server_group_of(zone)),
         ("Reachable from", summary["reachableFrom"] and format_reach(summary["reachableFrom"])),
         ("Delegation", describe_delegation(zone)),
-        ("Open to", describe_sharing(zone)),
+        *(("Grant", str(each)) for each in list_access(zone)),
         ("Includes", zone.included_name),
         *((label.removesuffix(":"), text) for label, text in source_rows(zone) if zone.spec.sources is not None),
         (_POINTERS, describe_forward_zones(zone) if zone.spec.secondary is None else ""),

@@ -48,11 +48,14 @@ from dns_api.operations.backup.places import keep_places
 from dns_api.operations.backup.restore_scope import Preview, Scope, build_preview, differs, select_zone
 from dns_api.operations.change.action import as_one_action, current_action
 from dns_api.operations.change.bulk import BulkWriter, write_all
+from dns_api.operations.change.lost_grants import describe_lost_grants
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.notices import warn
 from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.manifests import without, zone_ref_key
+from dns_api.operations.read.objects import StoredZone, parse_each
 from dns_api.operations.read.pause import list_manager_leases
+from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import dnssec_status, find_owner, has_frozen_names
 from lib.base import system
 from lib.kube.client import Client
@@ -111,6 +114,17 @@ async def preview_restore(client: Client, scope: Scope) -> Preview:
     backup, live = _without_live_ds(scope.backup, scope.live), scope.live | {SECRETS: secrets}
     pruned = _record_sets_to_delete(backup, live)
     return build_preview(Scope(backup, live), REPLACED, pruned, _find_lost_state(backup, live))
+
+
+async def describe_revoked_grants(client: Client, scope: Scope) -> list[str]:
+    """Return a warning for each grant that a Zone has gained since the backup, and so loses again. Raises KubeError."""
+    saved = parse_each(StoredZone.parse, list(scope.backup[ZONES].values()))
+    live = {each.key: each for each in parse_each(StoredZone.parse, list(scope.live[ZONES].values()))}
+    pruned, warnings = set(_record_sets_to_delete(scope.backup, scope.live)), []
+    for zone in (each for each in saved if each.key in live):
+        reader = Reader(client, zone.key.namespace)
+        warnings += [each async for each in describe_lost_grants(reader, live[zone.key], zone, pruned)]
+    return warnings
 
 
 def _find_lost_state(backup: Objects, live: Objects) -> Iterator[str]:

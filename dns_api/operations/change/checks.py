@@ -451,6 +451,16 @@ async def rejected_records(evidence: Evidence) -> AsyncIterator[Concern]:
         yield Concern(rejection, Severity.REJECTION if key in written else Severity.WARNING, key)
 
 
+async def lost_grants(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Warn if an edit of a Zone takes a grant away, and name the records that are frozen as a result."""
+    for old, new in (each.versions for each in evidence.effects if each.versions):
+        if old.spec.allowed_record_sets != new.spec.allowed_record_sets:
+            from dns_api.operations.change.lost_grants import describe_lost_grants  # Loads RE2.
+
+            async for text in describe_lost_grants(evidence.reader, old, new):
+                yield Concern(text)
+
+
 async def guarded_zones(evidence: Evidence) -> AsyncIterator[Concern]:
     """Warn if the change guard is predicted to block the change until the user confirms it separately."""
     for domain in evidence.prediction.guarded:
@@ -505,6 +515,7 @@ CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     public_reverse_zones,
     private_zones_on_public_servers,
     rejected_records,
+    lost_grants,
     guarded_zones,
     private_data,
     earlier_credentials,

@@ -47,6 +47,7 @@ class Effect:
         zone_class: The ZoneClass that the Zone will have, if the Zone is new or a manifest writes either object.
         is_chosen: Whether the user has entered the records for this Zone. An import picks a Zone by its domain.
         expected_domains: The zones that the same command imports too, and that may not exist yet.
+        versions: The Zone before and after the step, if the step edits an existing Zone.
     """
 
     zone: StoredZone
@@ -56,6 +57,7 @@ class Effect:
     zone_class: ZoneClass | None = None
     is_chosen: bool = True
     expected_domains: frozenset[str] = frozenset()
+    versions: tuple[StoredZone, StoredZone] | None = None
 
     @property
     def servers(self) -> Servers:

@@ -195,7 +195,7 @@ class PatchZone(Step):
         return [Deed(Verb.SAVE, f"the settings of {self.zone.domain}")] if self._changes_spec else []
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect(self.zone)]
+        return [Effect(self.zone, versions=(self.zone, self.result))]
 
     def sections(self) -> Sequence[Section]:
         return [Section(self.rows, f"Settings of {self.zone.domain}")]

@@ -130,10 +130,14 @@ async def _read_effects(reader: Reader, writes: Sequence[Write]) -> list[Effect]
         selections.append(using_classes(key.name for key in classes))
     stored = await reader.list_zones(*selections)
     written = parse_each(StoredZone.parse, [each.manifest for each in zone_writes.values()])
+    replaced = parse_each(StoredZone.parse, [each.old for each in zone_writes.values() if each.old])
+    previous = {each.key: each for each in replaced}
 
     effects = []
     for key, zone in {each.key: each for each in (*stored, *written)}.items():
         effect = Effect(zone, [_as_change(each, zone) for each in record_writes[key]], _fate_of(zone_writes.get(key)))
+        if key in previous and effect.fate is Fate.KEPT:
+            effect = replace(effect, versions=(previous[key], zone))
         has_written_class = zone.is_readable and zone.class_key in classes
         if key in zone_writes or has_written_class:
             effects.append(await _with_class(reader.client, effect, classes))

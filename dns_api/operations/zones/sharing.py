@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Sequence
-from contextlib import suppress
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -11,12 +10,14 @@ from controllers.api.grants import grant_limits, matches_name
 from controllers.api.group import NAMESPACES
 from controllers.api.zone import ANY_NAME, HOSTNAMES, Takeover
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
+from dns_api.operations.change.diff import Row
 from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.steps import PatchZone
 from dns_api.operations.input.values import InputError
 from dns_api.operations.read.apex import is_hosted
+from dns_api.operations.read.grants import list_access
 from dns_api.operations.read.objects import StoredZone
-from dns_api.operations.read.store import Record, list_records, list_units, relative_name, require_writable
+from dns_api.operations.read.store import list_units, relative_name, require_writable
 from lib.base.text import format_list
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, NotFound
@@ -34,13 +35,6 @@ def allows_all_namespaces(zone: StoredZone) -> bool:
     return any(map(_is_for_all, _grants_of(zone)))
 
 
-def describe_sharing(zone: StoredZone) -> str:
-    """Return which other namespaces may publish in a Zone, or an empty string if none may."""
-    if allows_all_namespaces(zone):
-        return "all namespaces"
-    return "the namespaces that its manifest lists" if _grants_of(zone) else ""
-
-
 async def propose_sharing(client: Client, zone: StoredZone, *, allowed: bool, force: bool) -> Proposal:
     """Propose to add or remove the grant for all namespaces. Other grants stay. Raises CommandError or KubeError."""
     grants = [each for each in _grants_of(zone) if not _is_for_all(each)]
@@ -54,28 +48,8 @@ async def propose_sharing(client: Client, zone: StoredZone, *, allowed: bool, fo
         ]
     patch = {} if allows_all_namespaces(zone) == allowed else {"allowedRecordSets": grants or None}
     step = await PatchZone.build(client, zone, patch, force=force)
-    proposal = step.showing("Open to", lambda each: describe_sharing(each) or "no other namespace").propose(notes)
-    if allowed or step.is_empty:
-        return proposal
-    return replace(proposal, warnings=[each async for each in _describe_frozen(client, step.result)])
-
-
-async def _describe_frozen(client: Client, zone: StoredZone) -> AsyncIterator[str]:
-    """Name the published records of other namespaces that the grants of `zone` do not cover."""
-    by_namespace: dict[str, list[Record]] = {}
-    with suppress(Forbidden):
-        for record in await list_records(client, [zone], zone.key.namespace):
-            if record.key.namespace != zone.key.namespace and not record.is_unpublished:
-                by_namespace.setdefault(record.key.namespace, []).append(record)
-    for namespace, records in sorted(by_namespace.items()):
-        labels = {"kubernetes.io/metadata.name": namespace}
-        with suppress(Forbidden, NotFound):
-            labels |= ObjectMeta.parse(await client.get(NAMESPACES, name=namespace)).labels
-        if frozen := [each for each in records if not grant_limits(zone, labels, each.name, each.type)]:
-            yield (
-                f"this freezes {format_list(frozen, _MAX_LISTED)} of namespace {namespace}: "
-                "that team can no longer change what is served there"
-            )
+    row = Row("Grant", "", *([str(access) for access in list_access(each)] for each in (zone, step.result)))
+    return replace(step, rows=[row] if row.is_changed else []).propose(notes)
 
 
 def describe_takeovers(zone: StoredZone) -> list[str]:

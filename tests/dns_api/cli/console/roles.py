@@ -59,6 +59,7 @@ TABLE: Final = {
     "ZONE/rollback": Row("edit", changes="edit", form={"to": "1"}),
     "ZONE/undo": Row("edit", changes="edit", form={"revision": "1"}),
     "ZONE/evictions": Row(changes="admin", form={"namespace": "default"}),
+    "ZONE/grants": Row(changes="admin", form={"namespace": "default", "name": "shop", "type": "A"}),
     "ZONE/withdrawals": Row(changes="admin", form={"name": "old", "address": "192.0.2.9"}),
     "ZONE/sources": Row(changes="namespace", form={"excludeNetworks": "private"}),
     "ZONE/delegation": Row(changes="namespace", form={"delegation": "on"}),

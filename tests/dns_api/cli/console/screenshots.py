@@ -32,7 +32,7 @@ PAGES: Final = (
     *("", "search?value=192.0.2.10", "zones/new", "servers", "trace", "trace?name=docs.example.org", "traffic"),
     *("trace?name=www.example.com", "doctor", "doctor?dismissed", "keys", "keys?revoke=default/router", "tokens"),
     *(ZONE, f"{ZONE}/record", f"{ZONE}/history", f"{ZONE}/import", f"{ZONE}/keys", f"{ZONE}/dnssec"),
-    *(f"{ZONE}/{each}" for each in ("settings", "sources", "sharing", "delegation", "move", "evictions")),
+    *(f"{ZONE}/{each}" for each in ("settings", "sources", "sharing", "grants", "delegation", "move", "evictions")),
     *(f"{ZONE}/withdrawals", f"{ZONE}/delete", f"{ZONE}/dnssec?dnssec=on", "zones/default/example.org"),
     *(f"{SIGNED}/dnssec{each}" for each in ("", "?rollover=KSK", "?export=1", "?dnssec=off")),
     *("zones/default/copy.example", "zones/default/copy.example/primaries"),

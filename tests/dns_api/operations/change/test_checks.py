@@ -152,6 +152,9 @@ OPERATIONS = {
     "dnssec": Operation("configure", "dnssec enable z", "/dnssec", {"dnssec": "on"}),
     "delegate": Operation("configure", "zone set z --delegate", "/delegation", {"delegation": "on"}),
     "share": Operation("configure", "zone set z --allow-all-namespaces", "/sharing", {"allow-all-namespaces": "on"}),
+    "grant": Operation(
+        "configure", "zone grant z shop shop --type A", "/grants", {"namespace": "shop", "name": "shop", "type": "A"}
+    ),
     "take over": Operation("configure", "zone set z --take-over shop/www", "/sharing", {"take-over": "shop/www"}),
     "sources": Operation("configure", "zone sources z --select all", "/sources", {"select": "all"}),
     "include": Operation("configure", "zone include z none"),
