@@ -618,7 +618,7 @@ spec:
               catalog:
                 type: boolean
                 description: Makes this a catalog zone (RFC 9432), which lists the zones of its server group instead of RecordSets.
-                  It must be in the namespace of the ZoneClass. Immutable.
+                  It must be in the namespace of the ZoneClass. Another server's catalog cannot be followed. Immutable.
               moves:
                 type: array
                 description: Moves to other ZoneClasses, oldest first. The last finished one overrides zoneClassRef, provider

@@ -31,6 +31,9 @@ from lib.zonemodel.records.model import ATOMIC_LIST
 
 DEFAULT_DELEGATION_TTL_S: Final = 300
 MAX_DELEGATION_TTL_S: Final = 7 * 86400
+CATALOG_NOT_FOLLOWED: Final = (
+    "dns-api does not follow the members of another server's catalog; create a secondary zone for each member"
+)
 
 
 class ProviderData(Model):
@@ -371,7 +374,8 @@ class ZoneSpec(Model):
         bool | None,
         Field(
             description="Makes this a catalog zone (RFC 9432), which lists the zones of its server group instead of "
-            "RecordSets. It must be in the namespace of the ZoneClass. Immutable."
+            "RecordSets. It must be in the namespace of the ZoneClass. Another server's catalog cannot be followed. "
+            "Immutable."
         ),
     ] = None
     moves: Annotated[

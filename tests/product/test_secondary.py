@@ -14,6 +14,7 @@ import dns.rcode
 import pytest
 
 from controllers.api.group import SECRETS, SERVICES, ZONES
+from controllers.api.zone import CATALOG_NOT_FOLLOWED
 from lib.kube.config import connect
 from tests.dns_api.cli.command import Cli
 from tests.product.commands import run_cli
@@ -98,6 +99,21 @@ async def test_secondary_follows_bind_and_is_converted_without_a_gap(
     assert (await serial(port, domain) or 0) > 3
     await dns_api("record", "add", f"new.{domain}", "A", "192.0.2.7")
     assert await harness.names(SECRETS) == []
+
+
+async def test_secondary_of_a_catalog_says_that_its_members_are_not_followed(
+    product: Up, harness: Harness, tmp_path: Path
+) -> None:
+    dns_api, domain = command_line(product, harness.namespace), harness.domain
+    (key := tmp_path / "key").write_text(KEY_LINE)
+    text = zone_text(domain, 1, "version TXT 2\none.zones PTR member.example.\n")
+    async with run_daemon("bind", tmp_path / "bind", Role(domain, secondary=product.dns.port), text) as bind:
+        await wait_for_serial(bind.port, domain, 1)
+        created = await dns_api("zone", "create", domain, "--primary", f"{HOST}:{bind.port}", "--tsig-keys", key)
+    assert CATALOG_NOT_FOLLOWED in created
+    assert CATALOG_NOT_FOLLOWED in await dns_api("zone", "show", domain)
+    await harness.until_exists(ZONES, domain, lambda zone: CATALOG_NOT_FOLLOWED in str(zone["status"]["conditions"]))
+    assert product.dns.query("member.example", "SOA").rcode() == dns.rcode.REFUSED
 
 
 async def test_copy_survives_a_restart_and_a_restore_and_then_expires(own_product: Up, tmp_path: Path) -> None:

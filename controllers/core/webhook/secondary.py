@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from controllers.api.zone import CATALOG_NOT_FOLLOWED
 from controllers.core.providercontract.contract import Contract
 from controllers.core.providercontract.field import require_items, require_object_name
 from lib.base.address import parse_ip_port
@@ -25,7 +26,7 @@ def validate_zone_kind(spec: Field, old_spec: Field | None, contract: Contract |
     if not secondary.present:
         return
     if catalog.value:
-        yield catalog.error("no value in a secondary zone", FieldErrorType.FORBIDDEN)
+        yield catalog.error(f"no value in a secondary zone, because {CATALOG_NOT_FOLLOWED}", FieldErrorType.FORBIDDEN)
     if old_spec is not None:
         yield from _forbid_return_to_secondary(secondary, old_spec.child("secondary"))
     yield from _validate_primaries(secondary.child("primaries"))

@@ -10,6 +10,7 @@ from typing import Final
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.meta import ProviderRef
+from controllers.api.zone import CATALOG_NOT_FOLLOWED
 from controllers.runtime.rbac import Permission
 from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.permissions import describe_refusal
@@ -128,7 +129,8 @@ def _zone_request(request: Request, domain: Fqdn, namespace: str) -> lifecycle.Z
         raise InputError("group", f"the server group {error}")
     primaries = request.field("primaries").split()
     if "catalog" in request.form and (primaries or "dnssec" in request.form):
-        raise InputError("", "a catalog is neither signed nor copied from another server; clear those options")
+        problem = "a catalog is neither signed nor copied from another server; clear those options"
+        raise InputError("", f"{problem}. {CATALOG_NOT_FOLLOWED}" if primaries else problem)
     if request.field("tsig") and not primaries:
         raise InputError("primaries", "enter the server that the TSIG key is for")
     if primaries and "dnssec" in request.form:

@@ -9,6 +9,7 @@ from typing import Annotated
 
 import typer
 
+from controllers.api.zone import CATALOG_NOT_FOLLOWED
 from dns_api.cli.change import run_change
 from dns_api.cli.result import finish, writes
 from dns_api.cli.write_flags import ForceOption, WriteFlags
@@ -56,7 +57,8 @@ class SecondaryFlags:
         if self.tsig_keys and not self.primary:
             raise typer.BadParameter("requires --primary", param_hint="--tsig-keys")
         if self.primary and catalog:
-            raise typer.BadParameter("cannot be combined with --primary", param_hint="--catalog")
+            problem = f"cannot be combined with --primary, because {CATALOG_NOT_FOLLOWED}"
+            raise typer.BadParameter(problem, param_hint="--catalog")
         if dnssec and (self.primary or catalog):
             raise typer.BadParameter("only a primary zone can be signed here", param_hint="--dnssec")
         return self.read_key()

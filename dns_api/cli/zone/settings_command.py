@@ -9,6 +9,7 @@ from typing import Annotated, Any, Final
 
 import typer
 
+from controllers.api.zone import CATALOG_NOT_FOLLOWED
 from dns_api.cli.change import ask_always, run_change
 from dns_api.cli.connection import SystemNamespaceOption
 from dns_api.cli.flags import OutputFormat, print_data
@@ -135,6 +136,7 @@ def _format_source(secondary: dict[str, Any]) -> list[tuple[str, str | None]]:
         ("TSIG key", secondary.get("tsigKey")),
         ("Last refresh", f"{refreshed} from {secondary.get('primary')}" if refreshed else "never"),
         ("Expires", secondary.get("expireTime")),
+        *([("Catalog", CATALOG_NOT_FOLLOWED)] if secondary.get("isCatalog") else []),
     ]
 
 

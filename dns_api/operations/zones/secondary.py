@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from controllers.api.condition import ConditionType
 from controllers.api.group import SECRETS, ZONE_CLASSES, ZONES
-from controllers.api.zone import is_following
+from controllers.api.zone import CATALOG_NOT_FOLLOWED, is_following
 from controllers.api.zone_class import parse_zone_class
 from dns_api.operations.change.records import is_served
 from dns_api.operations.change.result import Deed, Result, Status, Verb, done
@@ -63,7 +63,8 @@ async def follow_transfer(client: Client, zone: Manifest, deeds: Sequence[Deed],
 def describe_transfer(zone: StoredZone) -> str:
     status = secondary_status(zone)
     content = pluralize(status["recordSets"], "record set")
-    return f"zone {zone.domain} is served as a secondary of {status['primary']}: serial {status['serial']}, {content}"
+    text = f"zone {zone.domain} is served as a secondary of {status['primary']}: serial {status['serial']}, {content}"
+    return f"{text}. It is a catalog zone, and {CATALOG_NOT_FOLLOWED}" if status.get("isCatalog") else text
 
 
 def describe_primaries(before: StoredZone, after: Manifest) -> list[Deed]:

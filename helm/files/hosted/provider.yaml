@@ -340,6 +340,9 @@ spec:
                   recordSets:
                     type: integer
                     description: Number of record sets in the copy.
+                  isCatalog:
+                    type: boolean
+                    description: Set if the copy is a catalog zone (RFC 9432), whose members are not served.
                   primary:
                     type: string
                     description: Primary that answered the last successful refresh.

@@ -29,7 +29,7 @@ from lib.zonemodel.name import APEX, WireName, is_within, wire_labels
 from lib.zonemodel.protocol.rdata import canonicalize_rdata, read_name
 from lib.zonemodel.protocol.record import Record, read_soa
 from lib.zonemodel.protocol.sequence import Axfr, Ixfr, TransferResult
-from lib.zonemodel.records import MAX_TTL_S
+from lib.zonemodel.records import MAX_TTL_S, RecordType
 from lib.zonemodel.records.model import labels_text, name_text, require_host
 from lib.zonemodel.snapshot import Snapshot
 
@@ -63,6 +63,18 @@ class ZoneCopy:
     def size_bytes(self) -> int:
         """The size of the entries in the API server."""
         return sum(len(each.json) for each in self.entries.values())
+
+    @cached_property
+    def is_catalog(self) -> bool:
+        """Whether the copy is a catalog zone (RFC 9432 section 4).
+
+        An ordinary zone can have a TXT record named `version` too, so a member or the placeholder NS must confirm it.
+        """
+        if RecordKey("version", RecordType.TXT) not in self.entries:
+            return False
+        if any(each.name == "invalid" for each in self.name_servers):
+            return True
+        return any(key.type == RecordType.PTR and key.name.partition(".")[2] == "zones" for key in self.entries)
 
     @property
     def refresh_s(self) -> int:

@@ -14,6 +14,9 @@ class SecondaryStatus(Model):
 
     serial: Annotated[int | None, Field(description="SOA serial of the copy. Absent until the first transfer.")] = None
     record_sets: Annotated[int | None, Field(description="Number of record sets in the copy.")] = None
+    is_catalog: Annotated[
+        bool | None, Field(description="Set if the copy is a catalog zone (RFC 9432), whose members are not served.")
+    ] = None
     primary: Annotated[str | None, Field(description="Primary that answered the last successful refresh.")] = None
     tsig_key: Annotated[str | None, Field(description="Name of the TSIG key that signed that refresh.")] = None
     last_refresh_time: Annotated[str | None, Field(description="Time of that refresh (RFC 3339).")] = None

@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import Final
 
 from controllers.api.condition import ConditionResult, ConditionType, Reason, condition_false, is_condition_true
-from controllers.api.zone import Secondary, describe_read_only, is_following
+from controllers.api.zone import CATALOG_NOT_FOLLOWED, Secondary, describe_read_only, is_following
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.providers.hosted.parameters import ZoneHeader, parse_address_port
 from controllers.providers.hosted.secondary.copy import ZoneCopy
@@ -139,7 +139,8 @@ def follow_primary(
     secondary = SecondaryState(primaries=_hosts(spec.primaries), expired=has_expired)
     zone = _build_zone(state.copy, header, secondary)
     wait_s = None if has_expired else (state.expires - now).total_seconds()
-    return Generation(zone, item_message, _describe_failure(state, has_expired=has_expired), data, wait_s)
+    note = f"It is a catalog zone, and {CATALOG_NOT_FOLLOWED}." if state.copy.is_catalog else ""
+    return Generation(zone, item_message, _describe_failure(state, has_expired=has_expired), data, wait_s, note)
 
 
 def _describe_failure(state: RefreshState, *, has_expired: bool) -> ConditionResult | None:
@@ -159,6 +160,7 @@ def build_status(state: RefreshState) -> SecondaryStatus:
     return SecondaryStatus(
         serial=state.copy.serial if state.copy is not None else None,
         record_sets=len(state.copy.entries) if state.copy is not None else None,
+        is_catalog=True if state.copy is not None and state.copy.is_catalog else None,
         primary=state.primary,
         tsig_key=state.tsig_key,
         last_refresh_time=format_time(state.refreshed) if state.refreshed is not None else None,

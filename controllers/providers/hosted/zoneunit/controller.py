@@ -224,6 +224,9 @@ class ZoneUnitReconciler:
         zone = build_zone_result(view.key, publication, history, rollout, reported)
         group = {SERVER_GROUP_FIELD: view.group} if view.group else {}
         zone = replace(zone, data={**(zone.data or {}), **group, **generation.data})
+        if generation.note and zone.programmed is not None and zone.programmed.accepted:
+            message = f"{zone.programmed.message} {generation.note}"
+            zone = replace(zone, programmed=replace(zone.programmed, message=message))
         items = state.items.get_items(view.parts)
         results = build_unpublished_results(items, generation.item_message)
         await send_patches(self._kube, self._reporter.report(view.key, view.parts, zone, items, results))

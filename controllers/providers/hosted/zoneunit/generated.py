@@ -32,6 +32,7 @@ class Generation:
         problem: If set, the Zone's Programmed condition.
         data: Additions to the Zone's `status.provider.data`.
         wait_s: The delay after which the result changes without an event.
+        note: A sentence to add to the Programmed condition while the zone is served.
     """
 
     zone: GeneratedZone | None
@@ -39,3 +40,4 @@ class Generation:
     problem: ConditionResult | None = None
     data: Mapping[str, Any] = field(default_factory=dict)
     wait_s: float | None = None
+    note: str = ""

@@ -63,6 +63,7 @@ DEFAULT_SERVER = {"name": "ns1.z.test", "addresses": ["192.0.2.7"]}
         ("--server-group Not_A_Label", "--server-group"),
         ("--tsig-keys file", "requires --primary"),
         ("--primary 192.0.2.9 --catalog", "--catalog: cannot be combined"),
+        ("--primary 192.0.2.9 --catalog", "does not follow the members"),
         ("--primary 192.0.2.9 --dnssec", "only a primary zone"),
         ("--catalog --dnssec", "only a primary zone"),
     ],

@@ -430,6 +430,19 @@ def test_copy_is_served_until_it_expires(
     assert (result.zone.header.transfer, result.zone.header.soa.mname) == (HEADER.transfer, "old.example.net")
 
 
+@pytest.mark.parametrize(
+    ("lines", "is_catalog"),
+    [
+        (("@ 0 NS invalid.", "version 0 TXT 2"), True),
+        ((NS, "version 0 TXT 2", "one.zones 0 PTR example.org."), True),
+        ((NS, "version 0 TXT 2", WWW), False),
+        ((NS, "one.zones 0 PTR example.org."), False),
+    ],
+)
+def test_copy_of_a_catalog_is_recognized(lines: tuple[str, ...], is_catalog: bool) -> None:
+    assert build(*lines).is_catalog is is_catalog
+
+
 def test_conversion_waits_for_every_record_set_and_refuses_a_signed_zone() -> None:
     fields = {"recordSetNamespace": "a", "recordSetName": "b", "observedGeneration": 1, "name": "www", "type": "A"}
     www, copy = UnitRecordSet.model_validate(fields), build(NS, WWW, "ns 60 A 192.0.2.9")
