@@ -27,6 +27,7 @@ nav:
 - Overview: README.md
 - Get started:
   - guides/migrate-from-external-dns.md
+  - guides/migrate-from-bind.md
   - guides/production.md
   - Try it on your machine: getting-started.md
   - Tutorials:
@@ -114,6 +115,7 @@ nav:
     - reference/name-server.md
     - reference/standalone.md
   - Limits and terms:
+    - reference/not-supported.md
     - reference/support-levels.md
     - reference/limits.md
     - reference/tested-services.md

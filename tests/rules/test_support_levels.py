@@ -1,19 +1,46 @@
-"""The table of support levels covers the whole product, and its sizes are close to the truth."""
+"""The table of support levels covers the whole product."""
 
 from __future__ import annotations
 
 import re
 from collections import Counter
+from collections.abc import Iterator, Sequence
 from pathlib import PurePosixPath
+from typing import NamedTuple
 
-from tests.rules.source import PACKAGES
-from tools.feature_sizes import PAGE, PRODUCT_DIRECTORIES, Row, count_lines, find_entry, product_files, read_rows
+from tests.rules.source import PACKAGES, ROOT
 
-ROWS = read_rows(PAGE.read_text(encoding="utf-8"))
-FEATURES = [row for row in ROWS if row.paths]
-# An ordinary commit must not have to update the page, so a size may be off by the larger of these two.
-TOLERATED_FRACTION = 0.1
-TOLERATED_LINES = 200
+PAGE = ROOT / "docs/reference/support-levels.md"
+PRODUCT_DIRECTORIES = ("controllers", "dns_api", "helm/templates", "lib", "ownership", "server")
+SOURCE_SUFFIXES = {".py", ".pyi", ".rs", ".html", ".css", ".js", ".yaml", ".tpl", ".txt"}
+
+
+class Row(NamedTuple):
+    name: str
+    level: str
+    paths: tuple[str, ...]
+
+
+FEATURES = [
+    Row(name, level, tuple(re.findall(r"`([^`]+)`", code)))
+    for name, level, code in re.findall(r"^\| ([^|]+) \| (\w+) \| (`[^|]*)\|$", PAGE.read_text("utf-8"), re.MULTILINE)
+]
+
+
+def product_files() -> Iterator[PurePosixPath]:
+    for directory in PRODUCT_DIRECTORIES:
+        for path in (ROOT / directory).rglob("*"):
+            if path.suffix in SOURCE_SUFFIXES and not path.is_relative_to(ROOT / "server/native/target"):
+                yield PurePosixPath(path.relative_to(ROOT))
+
+
+def find_entry(file: PurePosixPath, rows: Sequence[Row]) -> tuple[Row, str] | None:
+    """Return the row that a file belongs to, and the path in that row that covers it. The most specific path wins."""
+    for candidate in (str(file), f"{file.parent}/*{file.suffix}", *(f"{each}/" for each in file.parents)):
+        for row in rows:
+            if candidate in row.paths:
+                return row, candidate
+    return None
 
 
 def test_every_feature_has_one_of_the_three_levels() -> None:
@@ -22,7 +49,7 @@ def test_every_feature_has_one_of_the_three_levels() -> None:
 
 def test_every_product_file_belongs_to_a_feature() -> None:
     assert set(PACKAGES) <= set(PRODUCT_DIRECTORIES)
-    assert [str(file) for file in product_files() if find_entry(file, ROWS) is None] == []
+    assert [str(file) for file in product_files() if find_entry(file, FEATURES) is None] == []
 
 
 def test_no_path_belongs_to_two_features() -> None:
@@ -31,30 +58,20 @@ def test_no_path_belongs_to_two_features() -> None:
 
 
 def test_every_path_covers_a_file() -> None:
-    entries = [find_entry(file, ROWS) for file in product_files()]
+    entries = [find_entry(file, FEATURES) for file in product_files()]
     used = {entry[1] for entry in entries if entry is not None}
     assert {path for row in FEATURES for path in row.paths} - used == set()
 
 
 def test_the_most_specific_path_decides_the_feature() -> None:
-    server = Row("Server", "Core", ("server/",), 0)
-    dnstap = Row("dnstap", "Experimental", ("server/observe/dnstap.py",), 0)
-    manager = Row("Manager", "Core", ("controllers/*.py",), 0)
+    server = Row("Server", "Core", ("server/",))
+    dnstap = Row("dnstap", "Experimental", ("server/observe/dnstap.py",))
+    manager = Row("Manager", "Core", ("controllers/*.py",))
     rows = [server, dnstap, manager]
     assert find_entry(PurePosixPath("server/observe/counters.py"), rows) == (server, "server/")
     assert find_entry(PurePosixPath("server/observe/dnstap.py"), rows) == (dnstap, "server/observe/dnstap.py")
     assert find_entry(PurePosixPath("controllers/manager.py"), rows) == (manager, "controllers/*.py")
     assert find_entry(PurePosixPath("controllers/new/controller.py"), rows) is None
-
-
-def test_sizes_are_close_to_the_actual_ones() -> None:
-    actual = count_lines(ROWS)
-    outdated = []
-    for row in ROWS:
-        tolerance = max(TOLERATED_LINES, TOLERATED_FRACTION * actual[row.name])
-        if abs(row.stated_lines - actual[row.name]) > tolerance:
-            outdated.append(row.name)
-    assert outdated == [], "run `python -m tools.feature_sizes`"
 
 
 def test_the_page_of_each_experimental_feature_links_to_the_levels() -> None:
