@@ -6,6 +6,7 @@ import json
 import subprocess
 import time
 from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -109,7 +110,7 @@ class Site:
 
     def until_event(self, node: str, text: str) -> None:
         def is_shown() -> bool:
-            return text in self.kubectl.ok("describe", "node", node)
+            return text in self.kubectl.ok("describe", "node", node).partition("Events:")[2]
 
         poll_until(is_shown, f"an Event on {node} with {text!r}", TIMEOUT_S, interval_s=0.5)
 
@@ -222,14 +223,16 @@ def test_changed_settings_lose_no_name(site: Site, records: str) -> None:
 @pytest.mark.parametrize("count", [20, pytest.param(2000, marks=pytest.mark.endurance)])
 def test_heartbeats_cause_no_writes(site: Site, count: int) -> None:
     addresses = {f"node-{each}": f"198.18.{each // 250}.{each % 250 + 1}" for each in range(count)}
-    for name, address in addresses.items():
-        site.join(name, address)
+    with ThreadPoolExecutor(8) as kubelets:
+        list(kubelets.map(site.join, addresses, addresses.values()))
     began = time.monotonic()
     site.install()
     expected = {f"{name}.nodes": {address} for name, address in addresses.items()}
     for zone in (site.public, site.private):
         site.until(zone, expected, TIMEOUT_S + count / 4)
-    print(f"{count} Nodes were published in two zones {time.monotonic() - began:.1f} s after the installation began")
+    assert site.manager is not None
+    cpu_s = int(Path(f"/proc/{site.manager.pid}/schedstat").read_text().split()[0]) / 1e9
+    print(f"{count} Nodes in two zones: {time.monotonic() - began:.0f} s, {cpu_s:.1f} s of the manager's main thread")
 
     counts = [-1]
 
@@ -238,8 +241,8 @@ def test_heartbeats_cause_no_writes(site: Site, count: int) -> None:
         return counts[-1] == counts[-2]
 
     poll_until(is_idle, "the manager to stop writing", TIMEOUT_S + count / 4, interval_s=8)
-    for name in addresses:
-        site.report(name)
+    with ThreadPoolExecutor(8) as kubelets:
+        list(kubelets.map(site.report, addresses))
     assert is_idle()
     time.sleep(2)
     assert is_idle()
