@@ -165,7 +165,7 @@ def test_nodes_join_go_down_and_leave(site: Site) -> None:
     site.until(site.public, public)
     site.until(site.private, private)
     site.until_event("red", "red.nodes.example.com is live")
-    site.until_event("lan.rack1", "10.0.0.3")
+    site.until_event("lan.rack1", "leaves out the private address 10.0.0.3")
 
     assert site.dns_api("wait", "ers", "-n", NAMESPACE).returncode == 0
     assert "Node red" in site.dns_api("record", "list", "-n", NAMESPACE).stdout
@@ -267,3 +267,6 @@ def test_migration_takes_over_the_records_of_nodes(site: Site) -> None:
     site.until_event("red", "is live")
     site.kubectl.ok("annotate", "node", "red", f"{PREFIX}target=192.0.2.9")
     site.until(site.public, {"red.nodes": {"192.0.2.9"}})
+
+    site.join("lan", internal="10.0.0.3", labels={"role": "edge"})
+    site.until_event("lan", "is public, so it does not publish the private address 10.0.0.3")

@@ -27,6 +27,7 @@ from controllers.api.condition import (
     without_health,
 )
 from controllers.api.endpoint import (
+    MAX_STATE_MESSAGE_CHARS,
     RESOLVED,
     UNKNOWN_REASONS,
     EndpointReason,
@@ -46,6 +47,7 @@ from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet, is_live
 from controllers.api.zone import Zone
+from controllers.api.zone_sources import SourceKind
 from controllers.apps.endpoint.conversion_client import EndpointFailure
 from controllers.apps.endpoint.defaults import defaults_of
 from controllers.apps.endpoint.inputs import HostnameInputs, record_key
@@ -126,6 +128,8 @@ def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameRe
         state = with_frozen_records(state, zone.key, inputs.placement(zone).verdicts[source.key])
     if state is not None and (unsafe := _warn_of_unsafe_handover(source, inputs)):
         state = min(unsafe, state, key=worst_first)
+    if state is not None and state.is_live and not state.message:
+        state = _note_withheld_from_node(state, source, inputs)
     is_planned = plan.desired and plan.resolved
     listed = (*plan.desired, *plan.previous) if is_planned else sorted(own, key=lambda each: each.spec.type)
     return HostnameReport(
@@ -137,6 +141,21 @@ def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameRe
         record_sets=tuple(_record_set_status(each, source, inputs) for each in listed),
         unprogrammed=tuple(_unprogrammed(plan, inputs)),
     )
+
+
+def _note_withheld_from_node(live: Publication, source: EndpointRecordSet, inputs: HostnameInputs) -> Publication:
+    """Add a remark to the state of a Node's hostname if a public Zone leaves out the Node's private address.
+
+    A Node without an external address can be live in a private view alone. Nobody chose that, as they would with an
+    internal load balancer, so the Node's Event says why the name is missing from the public view.
+    """
+    if not any(each.kind is SourceKind.NODE for each in source.spec.origins or ()):
+        return live
+    for placement in inputs.placements():
+        if withheld := placement.verdicts[source.key].exclusion.withheld:
+            message = f"The public Zone {placement.zone.key} leaves out the private address {format_list(withheld, 1)}."
+            return live.model_copy(update={"message": message[:MAX_STATE_MESSAGE_CHARS]})
+    return live
 
 
 def _warn_of_unsafe_handover(source: EndpointRecordSet, inputs: HostnameInputs) -> Publication | None:
