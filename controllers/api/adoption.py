@@ -5,7 +5,6 @@ Users do not write generated RecordSets, so the Zone's owner opts in for the who
 
 from __future__ import annotations
 
-import re
 from typing import Any, Final
 
 from controllers.api.endpoint_group import ADOPTION_ANNOTATION
@@ -16,13 +15,6 @@ ADOPTION_REQUIREMENTS: Final = (
     "The Zone's owner can give a hostname to a source's namespace in spec.takeovers. "
     "Outside the Zone's namespace, spec.adoption needs a grant that lists the name."
 )
-
-
-def describe_listing_grant(namespace: str, name: str) -> str:
-    """Return a `spec.allowedRecordSets` entry, as YAML, that grants the relative hostname `name` to `namespace`."""
-    pattern = re.sub(r"[.*]", r"[\g<0>]", name)
-    selector = f"{{matchLabels: {{kubernetes.io/metadata.name: {namespace}}}}}"
-    return f"{{namespaces: {{selector: {selector}}}, records: [{{name: {{pattern: '{pattern}'}}, types: [A, AAAA, CNAME]}}]}}"
 
 
 def adopts_generated(zone: Zone) -> bool:

@@ -248,7 +248,7 @@ def test_console_shows_a_refused_hostname(views: Views) -> None:
     poll_until(lambda: "shop.apps.test: Refused" in views.browse("/")[1], "the problem on the first page")
     for path in ("/", "/zones/default/apps.test", "/trace?name=shop.apps.test"):
         page = views.browse(path)[1]
-        assert ("Ingress shop/web" in page, "spec.allowedRecordSets" in page, "elsewhere" in page) == (
+        assert ("Ingress shop/web" in page, "dns-api zone grant" in page, "elsewhere" in page) == (
             True,
             True,
             False,

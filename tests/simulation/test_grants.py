@@ -218,6 +218,15 @@ def test_grant_says_how_to_end_an_eviction(cluster: Cluster) -> None:
     publish(cluster, SHOP, "api.shop")
 
 
+def test_refusals_recommend_the_missing_grant(cluster: Cluster) -> None:
+    follow_advice(cluster.cli, publish(cluster, SHOP, "*.shop", code=1), "zone grant")
+    publish(cluster, SHOP, "*.shop")
+    child = f"zone create pay.{DOMAIN} --provider hosted --name-server ns.example.net -n {PAY}"
+    follow_advice(cluster.cli, run(cluster, child, 1), "zone grant")
+    run(cluster, child)
+    assert listed(cluster) == ["namespace shop: *.shop (A)", "namespace pay: pay (NS)"]
+
+
 def test_plan_and_apply_say_who_loses_what(cluster: Cluster) -> None:
     run(cluster, f"{GRANT} shop shop '*.shop' --type A,TXT")
     publish(cluster, SHOP, "api.shop")

@@ -56,7 +56,7 @@ def test_refused_hostname_is_reported_everywhere_until_it_is_granted(site: Site)
     (event,) = events(site, OUTSIDER)
     assert (event["type"], event["reason"]) == ("Warning", "HostnameRefused")
     assert event["message"].startswith("shop.example.test is refused (NotAllowedByZone)")
-    assert "spec.allowedRecordSets" in event["message"]
+    assert "dns-api zone grant" in event["message"]
     # `kubectl describe` finds Events by UID.
     assert event["involvedObject"]["uid"] == (site.cluster.get(obj) or {})["metadata"]["uid"]
     (finding,) = findings(site)

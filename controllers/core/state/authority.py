@@ -28,6 +28,7 @@ from controllers.api.condition import (
 )
 from controllers.api.derived import is_generated_delegation
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
+from controllers.api.grant_advice import format_grant_command
 from controllers.api.group import MOVE_TO
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet, accepted_reason
@@ -308,7 +309,8 @@ class ZoneDirectory:
         if not owns_parent or not self._is_from_source(item) or not is_at_or_below(item.name, cut):
             return "Ask its owner to delete that RecordSet"
         name = _relative(item.name, cut)
-        return f"Grant {name} to namespace {item.record_set_namespace} in this Zone's spec.allowedRecordSets"
+        command = format_grant_command(child.key, item.record_set_namespace, name, [item.type])
+        return f"Grant {name} to namespace {item.record_set_namespace} in this Zone with {command}"
 
     def _missing_move_consent(self, zone: Zone, holder: ZoneUnit) -> Iterator[ConditionResult]:
         """Yield an error unless the Zone that holds the domain in another namespace is passing the domain to `zone`.
@@ -402,7 +404,7 @@ class ZoneDirectory:
             )
         return _denied(
             f"Zone {_zone_key(parent)} does not consent to the child zone {child.spec.domain_name}. Ask its owner to grant "
-            f"type NS for {name} to namespace {namespace} in spec.allowedRecordSets."
+            f"type NS for {name} to namespace {namespace} with {format_grant_command(_zone_key(parent), namespace, name, [RecordType.NS])}."
         )
 
     def _captured_name_servers(self, child: Zone, parent: ZoneUnit) -> list[str]:

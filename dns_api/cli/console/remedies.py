@@ -118,6 +118,9 @@ def find_remedy(text: str) -> Remedy | None:
             return Remedy("Open the zone", f"/zones/{key}")
         case ["zone", "set", key] if _ZONE_KEY.fullmatch(key):
             return _find_setting(f"/zones/{key}", first.flags)
+        case ["zone", "grant", key, namespace, name] if _ZONE_KEY.fullmatch(key) and "--remove" not in first.flags:
+            form = {"namespace": namespace, "name": _PLACEHOLDER.sub("", name), "type": first.flags.get("--type", "")}
+            return Remedy("Grant the name", f"/zones/{key}/grants?{urlencode(form | {'extent': 'name'})}", "share_zone")
         case [group, verb, key] if (group, verb) in _ZONE_PAGES and _ZONE_KEY.fullmatch(key) and not first.flags:
             label, page, needs = _ZONE_PAGES[group, verb]
             return Remedy(label, f"/zones/{key}{page}", needs)

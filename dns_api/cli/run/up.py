@@ -36,7 +36,9 @@ from dns_api.standalone.up.terminal import Terminal
 from dns_api.standalone.up.web_console import DEFAULT_PORT
 from lib.base import system
 from lib.base.paths import exists, is_dir
+from lib.kube.client import Client
 from lib.kube.errors import KubeError
+from lib.kube.objects import Manifest
 from server.listening.sockets import ListenError as DnsListenError
 
 EXPECTED_ERRORS = (CallError, DnsListenError, KubeError, DataDirError, ApiListenError, DyndnsListenError, TimeoutError)
@@ -237,8 +239,17 @@ def up_command(
         apps=apps,
         health=replace(health, config_file=str(config_file)),
         audit=audit,
+        check_zone_edit=_check_zone_edit,
     )
     return _Settings(up_config, dns_options, servers)
+
+
+async def _check_zone_edit(client: Client, old: Manifest, new: Manifest) -> list[str]:
+    if old["spec"] == new["spec"]:
+        return []
+    from dns_api.operations.change.lost_grants import check_replaced_zone  # Slow to import.
+
+    return await check_replaced_zone(client, old, new)
 
 
 def _run(settings: _Settings, reloader: _Reloader, early: EarlyStart | None) -> None:

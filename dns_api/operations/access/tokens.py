@@ -9,6 +9,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 from urllib.parse import urlsplit
 
+from controllers.api.grant_advice import format_grant_command
 from controllers.api.group import NAMESPACES, SECRETS
 from dns_api.operations.change.result import Deed, Result, Verb, done
 from dns_api.operations.input.values import InputError
@@ -143,7 +144,7 @@ async def _find_binding(client: Client, request: TokenRequest, notes: list[str])
         binding = Binding(request.role, request.namespace or key.namespace, key)
         if binding.namespace != key.namespace and not await _has_grant(client, zone, binding.namespace):
             problem = f"the zone {zone.domain} grants no names to namespace {binding.namespace} yet"
-            notes.append(f"{problem}; share the zone with that namespace")
+            notes.append(f"{problem}; grant some with {format_grant_command(key, binding.namespace, 'NAME')}")
     if binding.namespace in RESERVED_NAMESPACES:
         raise InputError("namespace", f"the namespace {binding.namespace} is reserved for dns-api", "choose another")
     return binding

@@ -9,6 +9,7 @@ from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from controllers.api.grant_advice import format_grant_command
 from controllers.api.group import API_VERSION, SECRETS, SERVICES
 from controllers.api.managed_by import find_adoption_obstacle
 from controllers.api.update_key import (
@@ -237,10 +238,11 @@ async def _describe_ungranted_types(client: Client, key: UpdateKey) -> list[str]
         return []
     records = (record for grant in zone.spec.allowed_record_sets for record in grant.granted)
     granted = {each for record in records for each in record.types}
-    refused = ", ".join(sorted(set(key.spec.types) - granted - {"*"}))
-    if not refused:
+    missing = sorted(set(key.spec.types) - granted - {"*"})
+    if not missing:
         return []
-    fix = f"add a grant to its allowedRecordSets, or create the key in namespace {zone_key.namespace}"
+    refused, command = ", ".join(missing), format_grant_command(zone_key, key.meta.namespace, "NAME", missing)
+    fix = f"grant them with {command}, or create the key in namespace {zone_key.namespace}"
     return [f"updates of type {refused} will be refused, because Zone {zone_key} does not grant them; {fix}"]
 
 

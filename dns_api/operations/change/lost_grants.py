@@ -20,8 +20,9 @@ from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.selection import below_domains
 from dns_api.operations.read.store import Record, list_records, short_name, summarize_status
 from lib.base.text import format_list
-from lib.kube.errors import Forbidden
-from lib.kube.objects import ObjectKey
+from lib.kube.client import Client
+from lib.kube.errors import Forbidden, KubeError
+from lib.kube.objects import Manifest, ObjectKey
 from lib.zonemodel.name import relative_to
 from lib.zonemodel.records import RecordType
 
@@ -49,6 +50,16 @@ async def describe_lost_grants(
     if any(RecordType.NS in each.types for each in changed):
         async for text in _describe_frozen_children(reader, old, new):
             yield text
+
+
+async def check_replaced_zone(client: Client, old: Manifest, new: Manifest) -> list[str]:
+    """Return the warnings for a Zone that is already written. A failure is a warning too, because the write stands."""
+    key = ObjectKey.parse(old)
+    try:
+        versions = StoredZone.parse(old), StoredZone.parse(new)
+        return [each async for each in describe_lost_grants(Reader(client, key.namespace), *versions)]
+    except (KubeError, ValueError) as error:
+        return [f"the grants of Zone {key} were not compared: {error}"]
 
 
 def _describe_loss(access: Access, kept: Sequence[Access], tenants: Mapping[str, Tenant]) -> Iterator[str]:

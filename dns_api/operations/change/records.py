@@ -15,6 +15,7 @@ from typing import Final
 
 from controllers.api.action import DELETION
 from controllers.api.condition import Reason
+from controllers.api.grant_advice import format_grant_command
 from controllers.api.group import (
     DELETED_BY_ANNOTATION,
     KEEP_RECORDS,
@@ -32,13 +33,14 @@ from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import CommandError, StalePlanError
 from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
+from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.objects import parse_conditions, parse_meta
 from dns_api.operations.read.store import ObjectStatus, Record, StoredRecordSet, summarize_status
 from dns_api.operations.read.waiting import wait_for
 from lib.base.ratelimit import map_concurrently
 from lib.kube.client import Client
 from lib.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound
-from lib.kube.objects import Manifest
+from lib.kube.objects import Manifest, ObjectKey
 from lib.zonemodel.hostname import hostnames_of
 from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.rdata import canonical_rdata
@@ -324,7 +326,13 @@ def is_served(obj: Manifest | None) -> WaitState:
         return WaitState(True)
     reason = next(iter(pending_reasons(obj, plain=True)), status)
     if status == Reason.NOT_ALLOWED_BY_ZONE:  # A tenant cannot look up the grants in the Zone.
-        reason += " Ask the Zone's owner which names and types your namespace can use."
+        reason += " Ask the Zone's owner which names and types your namespace can use"
+        # An eviction and a limit have the same reason, but a grant does not help there.
+        if "by the referenced Zone" in reason:
+            spec, namespace = obj["spec"], obj["metadata"]["namespace"]
+            command = format_grant_command(ObjectKey(*zone_ref_key(obj)), namespace, spec["name"], [spec["type"]])
+            reason += f", or to grant this one with {command}"
+        reason += "."
     # A RecordSet that overrides an included record is in conflict until the manager has deleted the copy of that
     # record. This conflict is temporary, so keep waiting.
     is_overriding = status == Reason.RECORD_SET_CONFLICT and f"/{COPY_PREFIX}" in reason

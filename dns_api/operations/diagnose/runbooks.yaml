@@ -201,10 +201,10 @@ NotAccepted:
   action: Check its Accepted condition.
 NotAllowed:
   meaning: The ZoneClass or Zone does not allow the RecordWithdrawal.
-  action: Ask the Zone's owner to grant the name, with type A or AAAA, in `spec.allowedRecordSets`.
+  action: Ask the Zone's owner to grant the name, with `dns-api zone grant ZONE NAMESPACE NAME --type A,AAAA`.
 NotAllowedByZone:
   meaning: The Zone does not allow this namespace to use the record name or type, the namespace has reached the grant's `maxRecordSets`, or the Zone evicts the records.
-  action: Ask the Zone's owner to change `spec.allowedRecordSets` or `spec.evictions`. Unless they are evicted, published records are kept but no longer updated.
+  action: Ask the Zone's owner to grant the name with `dns-api zone grant ZONE NAMESPACE NAME`, or to lift the eviction. Unless they are evicted, published records are kept but no longer updated.
 NotAllowedByZoneClass:
   meaning: The ZoneClass does not allow the Zone's namespace, domain or adoption.
   action: Ask the ZoneClass's owner for a grant in `spec.allowedZones`, or label the namespace to match an existing grant.

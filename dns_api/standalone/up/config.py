@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -15,6 +15,8 @@ if TYPE_CHECKING:  # The name servers start before the controllers are imported.
     from controllers.audit.resolver import AuditConfig
     from controllers.providers.registration import EnabledProvider
     from controllers.providers.shared.health.monitor import HealthConfig
+    from lib.kube.client import Client
+    from lib.kube.objects import Manifest
 
 SYSTEM_NAMESPACE: Final = "dns-api-system"
 SERVER_SERVICE: Final = "dns-api-server"
@@ -28,6 +30,7 @@ class UpConfig:
 
     `manifests` are files and directories to apply and watch. `config_file` is where settings go, even if it is absent.
     `example` is a directory of manifests to create once, in a new installation.
+    `check_zone_edit` returns the warnings for a manifest that has changed a Zone from one version to another.
     """
 
     data_dir: Path
@@ -44,6 +47,7 @@ class UpConfig:
     example: Path | None = None
     prune: bool = False
     providers: tuple[EnabledProvider, ...] = ()
+    check_zone_edit: Callable[[Client, Manifest, Manifest], Awaitable[list[str]]] | None = None
 
     @property
     def kubeconfig(self) -> Path:

@@ -6,11 +6,13 @@ An invalid manifest does not block other files, but it suspends pruning.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from controllers.api.group import ZONES
 from dns_api.standalone.store.errors import DataDirError
 from dns_api.standalone.up.config import FIELD_MANAGER
 from dns_api.standalone.up.prune import Pruner
@@ -24,8 +26,8 @@ from lib.kube.documents import (
     parse_file,
     prepare_for_apply,
 )
-from lib.kube.errors import KubeError
-from lib.kube.objects import ObjectMeta
+from lib.kube.errors import KubeError, NotFound
+from lib.kube.objects import Manifest, ObjectMeta
 
 POLL_INTERVAL_S: Final = 1.0
 DEFAULT_NAMESPACE: Final = "default"
@@ -40,12 +42,17 @@ class ManifestDocument(Document):
 
 FileVersion = tuple[int, int]
 ResultCallback = Callable[[int, Sequence[DocumentError]], None]
+ZoneEditCallback = Callable[[Manifest, Manifest], Awaitable[None]]
+"""Takes a Zone as it was before a manifest was applied, and as it is now."""
 
 
 class ManifestSource:
     """A set of manifest files and directories to apply and watch."""
 
-    def __init__(self, client: Client, paths: Sequence[Path], pruner: Pruner) -> None:
+    def __init__(
+        self, client: Client, paths: Sequence[Path], pruner: Pruner, on_zone_edit: ZoneEditCallback | None = None
+    ) -> None:
+        self._on_zone_edit = on_zone_edit
         self._client = client
         self._discovery = Discovery(client)
         self._paths = paths
@@ -146,16 +153,27 @@ class ManifestSource:
             ref = await self._discovery.resolve_kind(content["apiVersion"], content["kind"])
             if ref.namespaced:
                 content["metadata"].setdefault("namespace", DEFAULT_NAMESPACE)
+            previous = await self._read_zone(content)
             obj = await self._client.apply(ref, content, manager=FIELD_MANAGER, force=True, field_validation="Strict")
         except KubeError as error:
             self._failed.add(document.path)
             return DocumentError(document.location, (error.message,))
+        if previous and self._on_zone_edit:
+            await self._on_zone_edit(previous, obj)
         if document.path in self._uids:
             meta = ObjectMeta.parse(obj)
             self._uids[document.path].add(meta.uid)
             self._pruner.record(ref, meta, document.path)
             if meta.deleting:
                 self._terminating.append(document)
+        return None
+
+    async def _read_zone(self, content: Manifest) -> Manifest | None:
+        """Return the stored Zone that a manifest defines, if there is one. Raises KubeError."""
+        metadata = content["metadata"]
+        if (content["apiVersion"], content["kind"]) == (ZONES.api_version, ZONES.kind):
+            with suppress(NotFound):
+                return await self._client.get(ZONES, namespace=metadata["namespace"], name=metadata["name"])
         return None
 
 

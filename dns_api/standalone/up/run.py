@@ -10,6 +10,7 @@ import asyncio
 import signal
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
+from functools import partial
 from typing import Any, Final
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
@@ -38,7 +39,7 @@ from dns_api.standalone.up.web_console import ConsoleLauncher, bind
 from lib.base.paths import exists
 from lib.kube.client import Client
 from lib.kube.errors import KubeError, NotFound
-from lib.kube.objects import ObjectKey, ResourceRef
+from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from server.config import Address
 from server.registration import expire_registrations
@@ -211,7 +212,7 @@ async def run_components(config: UpConfig, servers: NameServers, terminal: Termi
         await controllers.start_dyndns(stack)
         dyndns_url = controllers.dyndns_url
         pruner = Pruner(client, config.data_dir / "applied-objects", enabled=config.prune)
-        source = ManifestSource(client, config.manifests, pruner)
+        source = ManifestSource(client, config.manifests, pruner, partial(_warn_of_edit, client, config, terminal))
         created: list[ManifestDocument] = []
         if config.example is not None:
             created, example_problems = await Example(client, config.example, config.data_dir, pruner).set_up()
@@ -247,6 +248,11 @@ async def _blame_failing_writes(api: ApiServer) -> AsyncIterator[None]:
         if problem := await api.find_write_problem():
             raise DataDirUnusableError(problem) from error
         raise
+
+
+async def _warn_of_edit(client: Client, config: UpConfig, terminal: Terminal, old: Manifest, new: Manifest) -> None:
+    for warning in await config.check_zone_edit(client, old, new) if config.check_zone_edit else ():
+        terminal.print_warning(warning)
 
 
 async def _publish_endpoints(client: Client, servers: NameServers) -> dict[str, tuple[Address, ...]]:

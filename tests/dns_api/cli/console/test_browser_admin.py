@@ -153,6 +153,41 @@ async def test_sources_are_fields(user: User, cli: Cli) -> None:
 
 
 @on_each_screen
+async def test_names_are_granted_and_removed(user: User, cli: Cli, namespace: str) -> None:
+    page, team = user.page, f"{namespace}-team"
+    await run(cli, "apply", "-f", "-", stdin=to_yaml(new_namespace(team)))
+    await page.reload()
+    await user.click("Grants")
+    await user.fill(namespace=team, name="sh op")
+    await page.get_by_label("TXT", exact=True).uncheck()
+    await user.click("Review")
+    await expect(page.get_by_label("Name", exact=True)).to_have_attribute("aria-invalid", "true")
+    await user.fill(name="Shop")
+    await user.click("Review", "Back", "Review")
+    await user.sees("shop, *.shop (A, AAAA, CNAME)")
+    assert "allowedRecordSets" not in (await stored(cli, "zone", "zone"))["spec"]
+    await user.click("Grant")
+    await user.audit(f"every name below shop.{user.domain}")
+    assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth")
+
+    await run(cli.in_namespace(team), "record", "add", f"api.shop.{user.domain}", "A", "192.0.2.1")
+    await user.click(f"Remove *.shop from {team}")
+    await user.sees(f"freezes api.shop.{user.domain} A of namespace {team}")
+    await user.click("Remove")
+    await expect(page.locator("tbody tr")).to_have_count(1)
+    assert f"namespace {team}: shop (A, AAAA, CNAME)" in await run(cli, "zone", "show", "zone")
+
+
+@for_each_role
+async def test_only_an_admin_is_offered_to_change_grants(user: User, cli: Cli, role: str) -> None:
+    await run(cli, "zone", "grant", "zone", "blog", "blog")
+    await user.page.reload()
+    await user.click("Grants")
+    await user.sees(f"only blog.{user.domain}")
+    await expect(user.page.locator("main form button")).to_have_count(2 if role == "owner" else 0)
+
+
+@on_each_screen
 async def test_unsharing_and_deleting_ask(user: User, cli: Cli, namespace: str) -> None:
     page, team, zone = user.page, f"{namespace}-team", user.page.url
     await run(cli, "zone", "set", "zone", "--allow-all-namespaces", "--yes")

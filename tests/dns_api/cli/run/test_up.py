@@ -27,7 +27,7 @@ from server.plane.factory import has_native
 from tests.dns_api.cli.command import ROOT, TIMEOUT_S, Cli, Process, run_process, spawn, with_defaults
 from tests.product.product import EXAMPLE, Product
 from tests.server.client import DnsClient
-from tests.support.objects import config_map, to_yaml
+from tests.support.objects import config_map, to_yaml, zone, zone_class
 from tools.polling import poll_until
 from tools.ports import free_port
 
@@ -177,6 +177,19 @@ def test_invalid_manifest_is_reported_and_applied_once_fixed(tmp_path: Path, env
         broken.write_text(to_yaml(config_map("fixed")), encoding="utf-8")
         process.stdout.read_until("applied     1 manifest")
         assert "configmap/fixed" in cli.ok("get", "cm", "-o", "name")
+
+
+@pytest.mark.slow
+def test_edited_manifest_that_takes_a_grant_away_is_reported(tmp_path: Path, environment: dict[str, str]) -> None:
+    file, shared = tmp_path / "zone.yaml", zone("example.test")
+    shared["spec"]["allowedRecordSets"] = [{"namespaces": {"from": "All"}}]
+    file.write_text(to_yaml(zone_class(), shared), encoding="utf-8")
+    with running("--data-dir", str(tmp_path / "d"), "-f", str(file), environment=environment) as process:
+        process.stdout.read_until("Stop with Ctrl-C.")
+        cli = Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")})
+        assert "is managed by" in cli.fails("zone", "grant", "example.test", "shop", "shop")
+        file.write_text(to_yaml(zone_class(), zone("example.test")), encoding="utf-8")
+        assert "away from all namespaces: any hostname" in process.stdout.read_until("applied ")
 
 
 @pytest.mark.parametrize("option", ["--api", "--dns", "--http"])
