@@ -189,7 +189,7 @@ def test_edited_manifest_that_takes_a_grant_away_is_reported(tmp_path: Path, env
         cli = Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")})
         assert "is managed by" in cli.fails("zone", "grant", "example.test", "shop", "shop")
         file.write_text(to_yaml(zone_class(), zone("example.test")), encoding="utf-8")
-        assert "away from all namespaces: any hostname" in process.stdout.read_until("applied ")
+        assert "away from all namespaces: any hostname" in process.stdout.read_until("takes a grant")
 
 
 @pytest.mark.parametrize("option", ["--api", "--dns", "--http"])

@@ -306,6 +306,12 @@ SITUATIONS = [
         others=PUBLIC_VIEW,
     ),
     Situation("create", checks.earlier_credentials, "gets access to the new zone", others=OLD_KEYS),
+    Situation(
+        "unshare",
+        checks.lost_grants,
+        "away from all namespaces",
+        others=[zone(allowedRecordSets=[{"namespaces": {"from": "All"}}])],
+    ),
     Situation("edit", checks.guarded_zones, "change guard will block", WWW, MOVED, class_spec=GUARD),
     Situation("remove", checks.guarded_zones, "change guard will block", WWW, class_spec=GUARD),
 ]
@@ -399,6 +405,8 @@ class Site:
         await self.arrange(Operation(situation.kind), situation)
         if situation.kind == "create":
             return zone()
+        if situation.kind == "unshare":
+            return zone(allowedRecordSets=[])
         fields = situation.new or {**(situation.old or {}), "disabled": True}
         return record_set("it", fields | {"provider": situation.provider})
 
