@@ -17,6 +17,8 @@ from tools.ports import free_port
 from tools.process import ROOT
 
 EXAMPLE = ("--example", str(ROOT / "examples/hosted"))
+# `dns-api up` does not have the kinds of these projects.
+FOREIGN_GROUPS = "kustomize|cert-manager|traefik|gateway.networking|networking.istio|externaldns"
 
 
 @pytest.mark.slow
@@ -81,8 +83,9 @@ def test_documented_manifests_pass_admission(tmp_path: Path) -> None:
         document
         for page in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))
         for block in code_blocks(read_page(page), "yaml")
-        if re.match("apiVersion: (?!kustomize|cert-manager|traefik)", block)
+        if block.startswith("apiVersion: ")
         for document in block.split("---\n")
+        if not re.match(f"apiVersion: ({FOREIGN_GROUPS})", document)
     ]
     providers = [each for each in manifests if "\nkind: Provider\n" in each]
     snapshots = [each for each in manifests if "\nkind: HostedZone\n" in each]
