@@ -97,6 +97,12 @@ def test_tenant(users: Users) -> None:
     assert "does not exist" in tenant.fails(*add, "--zone=web/absent")
     assert "shop.cli.test A is served" in tenant.ok(*add, "--zone=web/cli")
     assert "NotAllowedByZone" in tenant.fails("record", "add", "mail.cli.test", "A", "192.0.2.2")
+    grant = ("zone", "grant", "cli.test", "shop", "mail")
+    assert "ask its owner" in tenant.fails(*grant)
+    owner.ok(*grant)
+    tenant.ok("record", "add", "mail.cli.test", "A", "192.0.2.3")
+    assert "freezes mail.cli.test A of namespace shop" in owner.run(*grant, "--remove", "--dry-run").output
+    tenant.ok("record", "delete", "mail.cli.test", "A")
     assert "ask its owner" in tenant.fails("zone", "history", "cli.test")
     assert "Shared" in tenant.ok("zone", "list")
     tenant.ok("key", "create", "shop", "--zone=web/cli")
