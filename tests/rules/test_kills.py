@@ -14,7 +14,8 @@ WITHOUT_ROW = {
     """,
     "It writes one object.": """
         dnssec:confirm-no-ds dnssec:disable dnssec:enable dnssec:generate dnssec:import dnssec:reset dnssec:rollover
-        record:add record:delete token:delete withdrawal:waive zone:confirm zone:evict zone:include zone:retransfer zone:sources
+        record:add record:delete token:delete withdrawal:waive zone:confirm zone:evict zone:grant zone:include
+        zone:retransfer zone:sources
     """,
     "It runs a daemon.": "console manager server up update-gateway",
 }

@@ -119,8 +119,8 @@ def test_preview_shows_what_all_zones_publish_afterwards(provider: str, tmp_path
             cli.ok(*line.split(), "--yes")
         for label, ingress_class, address in INGRESSES:
             add_ingress(cluster, label, ingress_class, address)
-        waiting_for_grant = Change("shop", "blog", "192.0.2.30")
-        cluster.apply(View(cluster, "public", "shop.test", provider).record_set(waiting_for_grant))
+        for waiting_for_grant in (Change("shop", "blog", "192.0.2.30"), Change("shop", "cart", "192.0.2.31")):
+            cluster.apply(View(cluster, "public", "shop.test", provider).record_set(waiting_for_grant))
         cluster.primary.add_zone("copy.test", SECONDARY_TEXT)
         settle(cluster)
         problems = [f"{row.line}: {each}" for row in ROWS for each in compare(cluster, cli, row, tmp_path)]

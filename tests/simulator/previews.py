@@ -65,6 +65,7 @@ ROWS: Final = (
     Row(f"zone set {LAB} --delegate --delegation-ttl 60"),
     Row(f"dnssec enable {LAB}", changes_records=False),
     Row(f"dnssec disable {LAB}", changes_records=False),
+    Row("zone grant public shop cart"),
     Row("zone set public --allow-all-namespaces"),
     Row("zone evict public shop", "public"),
     Row("zone evict public shop --lift"),
