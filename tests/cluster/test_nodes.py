@@ -220,7 +220,7 @@ def test_changed_settings_lose_no_name(site: Site, records: str) -> None:
     assert answers(site.public) == {"red.hosts": {"192.0.2.1"}}
 
 
-@pytest.mark.parametrize("count", [20, pytest.param(2000, marks=pytest.mark.endurance)])
+@pytest.mark.parametrize("count", [20, pytest.param(2000, marks=[pytest.mark.endurance, pytest.mark.timeout(1800)])])
 def test_heartbeats_cause_no_writes(site: Site, count: int) -> None:
     addresses = {f"node-{each}": f"198.18.{each // 250}.{each % 250 + 1}" for each in range(count)}
     with ThreadPoolExecutor(8) as kubelets:
