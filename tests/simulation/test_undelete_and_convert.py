@@ -51,7 +51,8 @@ def post(cluster: Cluster, domain: str, page: str) -> list[str]:
     view = View(cluster, domain, domain)
     texts = [cluster.user.run(request(view, f"{ROUTE}/{page}", {}, is_post=True))]
     if token := re.search(r'name="confirm" value="(\w+)"', texts[0]):
-        texts.append(cluster.user.run(request(view, f"{ROUTE}/{page}", {"confirm": token[1]}, is_post=True)))
+        form = {"confirm": token[1], "typed-name": domain}
+        texts.append(cluster.user.run(request(view, f"{ROUTE}/{page}", form, is_post=True)))
     return texts
 
 
