@@ -468,6 +468,22 @@ ADVICE: Final = (
         zone="default/lan",
     ),
     Advice(
+        "token for a namespace without a grant",
+        "token create alice --role edit --zone platform/cloud -n shop",
+        "zone grant",
+        fill={"NAME": "cart"},
+        zone="platform/cloud",
+        check=("record add cart A 203.0.113.7 --zone platform/cloud -n shop", "is served"),
+    ),
+    Advice(
+        "key for a type that only another namespace is granted",
+        f"key create certs --zone {LAN} --acme -n shop",
+        "zone grant",
+        given=[f"zone grant {LAN} rival _acme-challenge.rival --type TXT"],
+        fill={"NAME": "_acme-challenge.till"},
+        check=(f"record add _acme-challenge.till TXT proof --zone {LAN} -n shop", "is served"),
+    ),
+    Advice(
         "wrong delegation",
         "trace lab.shop.test SOA --zone platform/lab",
         "record set",

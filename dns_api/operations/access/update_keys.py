@@ -27,6 +27,7 @@ from dns_api.operations.input.values import REVERSE_SUFFIXES, InputError, parse_
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.read.credentials import list_parts, read_key
+from dns_api.operations.read.grants import Tenant
 from dns_api.operations.read.installation import find_up_address
 from dns_api.operations.read.reader import Reader, fetch_zone
 from dns_api.operations.read.store import ObjectStatus, Record, get_zone, list_records, require_writable
@@ -228,7 +229,7 @@ async def _find_zone(client: Client, text: str, namespace: str, warnings: list[s
 
 
 async def _describe_ungranted_types(client: Client, key: UpdateKey) -> list[str]:
-    """Warn about the types of a tenant's key that the Zone grants to nobody, such as TXT under a plain `from: All`."""
+    """Warn about the types of a tenant's key that the tenant has no grant for, such as TXT under a plain `from: All`."""
     zone_key = key.spec.zone_ref.resolve_key(key.meta.namespace)
     if zone_key.namespace == key.meta.namespace:
         return []
@@ -236,7 +237,9 @@ async def _describe_ungranted_types(client: Client, key: UpdateKey) -> list[str]
         zone = await fetch_zone(client, zone_key)
     except Forbidden, NotFound:
         return []
-    records = (record for grant in zone.spec.allowed_record_sets for record in grant.granted)
+    tenant = await Tenant.read(client, key.meta.namespace)
+    grants = (each for each in zone.spec.allowed_record_sets if tenant.may_be_selected(each.namespaces))
+    records = (record for grant in grants for record in grant.granted)
     granted = {each for record in records for each in record.types}
     missing = sorted(set(key.spec.types) - granted - {"*"})
     if not missing:
