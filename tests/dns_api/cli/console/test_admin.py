@@ -17,6 +17,7 @@ import dns.update
 import pytest
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from controllers.api.zone import CATALOG_NOT_FOLLOWED
 from dns_api.cli.console.cluster import Cluster, Problem, find_problems
 from dns_api.operations.diagnose.finding import Finding, Status
 from dns_api.operations.diagnose.health import Health
@@ -279,6 +280,24 @@ def test_deletion_policies_belong_to_cloud_zones() -> None:
         edit_spec(spec, {"zone-deletion-policy": ["Delete"]})
 
 
+async def test_secondary_of_a_catalog_says_that_its_members_are_not_followed(
+    url: str, namespace: str, domain: str, tmp_path: Path
+) -> None:
+    text = (
+        "@ 60 SOA invalid. admin 7 60 60 600 60\n@ 60 NS invalid.\nversion 60 TXT 2\none.zones 60 PTR member.example.\n"
+    )
+    async with run_daemon("knot", tmp_path, Role(domain, secondary=1), text) as primary, sign_in(url) as session:
+        form = {"zone": domain, "namespace": namespace, "primaries": f"127.0.0.1:{primary.port}"}
+        refusal = html.unescape((await session.send("/zones/new", form | {"catalog": "on"}))[1])
+        assert CATALOG_NOT_FOLLOWED in refusal
+        await asyncio.to_thread(poll_until, lambda: is_listening(primary.port), "the primary")
+        await session.send("/zones/new", form)
+        async with asyncio.timeout(TIMEOUT_S):
+            while "Serial 7" not in (page := (await session.send(f"/zones/{namespace}/{domain}"))[1]):
+                pass  # The status follows the snapshot.
+        assert "its members are not followed" in page
+
+
 async def test_secondary_zone_is_created_and_converted(
     url: str, namespace: str, domain: str, up: Up, tmp_path: Path
 ) -> None:
@@ -295,6 +314,7 @@ async def test_secondary_zone_is_created_and_converted(
         while "Serial 7" not in (page := (await session.send(path))[1]):
             pass  # The status follows the snapshot.
         assert "1–50 of 62" in page
+        assert "members are not followed" not in page
         assert "Add record" not in page
         assert "Add record" in await confirm(session, f"{path}/convert", {})
         assert resolve(up, f"h7.{domain}", "A") == ["60 192.0.2.7"]
