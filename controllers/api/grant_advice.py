@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Sequence
+from typing import Final
 
 from lib.kube.objects import ObjectKey
+
+_NAME: Final = re.compile(r"(`dns-api zone grant \S+ \S+ )([^\s`]+)")
 
 
 def format_grant_command(zone: ObjectKey, namespace: str, name: str, types: Sequence[str] = ()) -> str:
@@ -13,4 +17,23 @@ def format_grant_command(zone: ObjectKey, namespace: str, name: str, types: Sequ
     words = ["dns-api", "zone", "grant", str(zone), namespace, name]
     if types:
         words += ["--type", ",".join(types)]
-    return f"`{shlex.join(words)}`"
+    command = f"`{shlex.join(words)}`"
+    # A team that asks for one wildcard record would get far more, which the owner must know before running the command.
+    return f"{command} (a wildcard grants every name in its place)" if name.startswith("*") else command
+
+
+def without_granted_name(text: str) -> str:
+    """Return a text without the name in its grant commands, so that advice about different names can be compared."""
+    return _NAME.sub(r"\1", text)
+
+
+def merge_grant_advice(texts: Sequence[str]) -> str:
+    """Return one text whose commands grant the names of all `texts`, which must differ only in those names."""
+    names = dict.fromkeys(match[2] for text in texts for match in _NAME.finditer(text))
+    return _NAME.sub(lambda match: match[1] + " ".join(names), texts[0])
+
+
+def advise_manifest_instead(text: str, zone: ObjectKey) -> str:
+    """Reword the advice to grant a name in a Zone that does not exist, where the command would fail."""
+    command = rf"with `dns-api zone grant {re.escape(str(zone))} [^`]+`"
+    return re.sub(command, "by creating it from a manifest with that grant", text)

@@ -23,6 +23,7 @@ from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.controllers.providers.route53.fake.zone import HostedZone, parse_record_set
 from tests.dns_api.cli.command import with_overrides
 from tests.readme.shell import code_blocks, read_page
+from tests.support.advice import find_commands
 from tests.support.objects import new_namespace
 from tools.chart import CHART, NAMESPACE
 from tools.polling import poll_until
@@ -218,6 +219,19 @@ def test_changed_settings_lose_no_name(site: Site, records: str) -> None:
     site.install(grants, records, enabled=False)
     poll_until(lambda: "SourceDisabled" in site.kubectl.ok("get", "ers", "-A"), "SourceDisabled", TIMEOUT_S)
     assert answers(site.public) == {"red.hosts": {"192.0.2.1"}}
+
+
+def test_refused_node_gets_its_name_with_the_advised_grant(site: Site) -> None:
+    site.join("red", "192.0.2.1", "2001:db8::1")
+    site.kubectl.ok("create", "-f", "-", stdin=json.dumps(new_namespace("infra")))
+    site.install(namespace="infra")
+    site.until_event("red", "NotAllowedByZone")
+    command = find_commands(site.kubectl.ok("describe", "node", "red"))[-1]
+    # Helm manages the Zones, and its next upgrade would remove the grant.
+    assert "is managed by" in site.dns_api(*command).stderr
+    assert site.dns_api(*command, "--force").returncode == 0
+    published = {"red.nodes": {"192.0.2.1", "2001:db8::1"}}
+    poll_until(lambda: published in (answers(site.public), answers(site.private)), "the Node's records", TIMEOUT_S)
 
 
 @pytest.mark.parametrize("count", [20, pytest.param(2000, marks=[pytest.mark.endurance, pytest.mark.timeout(1800)])])

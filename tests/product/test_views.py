@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import html
 import json
 import re
 from collections.abc import Iterator
@@ -20,7 +21,7 @@ import pytest
 from controllers.api.group import HOSTED_ZONES
 from lib.zonemodel.hosted_zone import SERVER_GROUP_LABEL
 from tests.dns_api.cli.command import Cli
-from tests.dns_api.cli.console.session import form_value, sign_in
+from tests.dns_api.cli.console.session import FormParser, confirm, form_value, sign_in
 from tests.product.commands import patch
 from tests.product.product import READY, START_S, Product
 from tests.server.client import DnsClient
@@ -238,7 +239,7 @@ def test_tenant_cannot_take_over_a_name_in_another_view(views: Views) -> None:
     poll_until(lambda: is_served_inside("203.0.113.2"), "the victim's change")
 
 
-def test_console_shows_a_refused_hostname(views: Views) -> None:
+def test_console_shows_a_refused_hostname_and_grants_it(views: Views) -> None:
     views.cli.ok("zone", "create", "apps.test", "--name-server=ns.example.net")
     metadata = {"namespace": "shop", "name": "web", "annotations": {"external-dns.kubernetes.io/target": "192.0.2.9"}}
     ingress: dict[str, Any] = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata}
@@ -248,10 +249,20 @@ def test_console_shows_a_refused_hostname(views: Views) -> None:
     poll_until(lambda: "shop.apps.test: Refused" in views.browse("/")[1], "the problem on the first page")
     for path in ("/", "/zones/default/apps.test", "/trace?name=shop.apps.test"):
         page = views.browse(path)[1]
-        assert ("Ingress shop/web" in page, "dns-api zone grant" in page, "elsewhere" in page) == (
+        assert ("Ingress shop/web" in page, ">Grant the name<" in page, "elsewhere" in page) == (
             True,
             True,
             False,
         )
     assert "shop.apps.test" not in views.browse("/zones/default/public")[1]
+
+    async def press_button() -> None:
+        async with sign_in(views.console_url) as session:
+            (link,) = re.findall(r'href="[^"]*(/zones/[^"]*)"[^>]*>Grant the name<', (await session.send("/"))[1])
+            forms = FormParser((await session.send(html.unescape(link)))[1]).forms
+            await confirm(session, link.partition("?")[0], next(each for each in forms if "extent" in each))
+
+    asyncio.run(press_button())
+    assert "namespace shop: shop (A)\n" in views.cli.ok("zone", "show", "apps.test")
+    poll_until(lambda: "shop.apps.test is live" in views.cli.ok("get", "events", "-n", "shop"), "the hostname")
     views.cli.ok("delete", "ingress", "web", "-n", "shop")

@@ -6,7 +6,6 @@ import re
 import shlex
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from html.parser import HTMLParser
 from pathlib import Path
 from typing import Final
 
@@ -15,6 +14,7 @@ import pytest
 import dns_api.cli.console
 from controllers.api.group import SECRETS, ZONES
 from dns_api.cli.console.command import VIEWS
+from tests.dns_api.cli.console.session import FormParser
 from tests.simulation.console_pages import request
 from tests.simulator.cluster import PRIMARY_PORT, Cluster, Features, run_cluster
 from tests.simulator.site import PLATFORM, View, create_namespaces
@@ -74,37 +74,6 @@ OTHER_FORMS: Final = {
 each_form = pytest.mark.parametrize("form", EDIT_FORMS, ids=lambda each: f"{each.page}-{next(iter(each.edits))}")
 
 
-class _FormParser(HTMLParser):
-    """Collects what a browser would send for each form of a page."""
-
-    def __init__(self, text: str) -> None:
-        super().__init__()
-        self.forms: list[dict[str, str]] = []
-        self._open, self._name, self._is_selected = "", "", False
-        self.feed(text)
-
-    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        found, self._open = {name: text or "" for name, text in attrs}, tag
-        if tag == "form":
-            self.forms.append({})
-        elif tag == "input" and (found.get("type") != "checkbox" or "checked" in found):
-            self.forms[-1][found["name"]] = found.get("value", "on")
-        elif tag in ("select", "textarea"):
-            self._name = found["name"]
-            self.forms[-1] |= {self._name: ""} if tag == "textarea" else {}
-        elif tag == "option":
-            self._is_selected = "selected" in found or self._name not in self.forms[-1]
-            if self._is_selected and "value" in found:
-                self.forms[-1][self._name], self._is_selected = found["value"], False
-
-    def handle_data(self, data: str) -> None:
-        if self._open == "textarea" or (self._open == "option" and self._is_selected):
-            self.forms[-1][self._name] = data
-
-    def handle_endtag(self, tag: str) -> None:
-        self._open = ""
-
-
 class Tab:
     """A browser tab. `fields` are those of the form that it shows."""
 
@@ -116,7 +85,7 @@ class Tab:
 
     def _send(self, fields: Mapping[str, str], *, is_post: bool = True) -> str:
         text = self._view.cluster.user.run(request(self._view, self._route, fields, is_post=is_post))
-        self.fields = next((each for each in _FormParser(text).forms if any("was-" in name for name in each)), {})
+        self.fields = next((each for each in FormParser(text).forms if any("was-" in name for name in each)), {})
         return text
 
     def submit(self, typed: Mapping[str, str]) -> str:

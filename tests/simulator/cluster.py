@@ -109,6 +109,7 @@ class Features:
     second_gateway: bool = False
     conversion_apis: bool = True
     admission: bool = True
+    record_set_namespace: str | None = None
 
     @property
     def managers(self) -> Sequence[str]:
@@ -390,7 +391,7 @@ class Cluster:
         return not process.is_paused and not process.is_dead and not process.has_ended
 
     def _manager_config(self, name: str) -> ManagerConfig:
-        apps = AppsConfig(sources=self.features.sources)
+        apps = AppsConfig(sources=self.features.sources, record_set_namespace=self.features.record_set_namespace)
         health = HealthConfig(AllowedNetworks.parse([CHECKED_NETWORK, CHECKED_IPV6_NETWORK]))
         return ManagerConfig(
             name,

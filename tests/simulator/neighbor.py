@@ -9,6 +9,7 @@ from typing import Final
 
 from controllers.manager import Manager
 from dns_api.standalone.up.controllers import serve_conversions
+from dns_api.standalone.up.kubeconfig import write_kubeconfig
 from lib.kube.client import Client
 from lib.kube.transport import config_with_token
 from tests.simulator.cluster import API, API_PORT, Cluster, _Api, _installed_data
@@ -34,6 +35,8 @@ class Neighbor(Cluster):
         self.client = self.user.run(self._connect("test").__aenter__())
         self._process = self.world.spawn(self._name, self._run(), address=self._address, disk=self.folder / API)
         self.world.run_until(lambda: self._api is not None)
+        assert self._api is not None
+        write_kubeconfig(self.folder / "kubeconfig", self._api.url, ca_pem=self._api.security.ca_pem, token=self._token)
 
     def stop(self) -> None:
         self._process.kill()

@@ -58,6 +58,8 @@ class EndpointFailure:
     message: str
     is_partial: bool = False
     """Whether only new record types are refused, so that any other records still follow their sources."""
+    fix: str | None = None
+    """The advice for the source's team, if it is more specific than the usual advice for the reason."""
 
 
 EndpointConversionResult = tuple[Fragment, ...] | EndpointFailure

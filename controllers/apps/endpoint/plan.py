@@ -48,6 +48,7 @@ from controllers.api.endpoint_group import (
     SELECTED_BY_ANNOTATION,
     WAS_PROXIED_ANNOTATION,
 )
+from controllers.api.grant_advice import format_grant_command
 from controllers.api.group import RECORD_SETS
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_programmed
@@ -319,6 +320,9 @@ def _plan_fragments(
     refused = {
         each.type: failure for each in fragments if (failure := _check_grant(zone, each.name, each.type, inputs))
     }
+    if refused:
+        fix = _advise_on_grant(zone, list(refused), inputs)
+        refused = {kind: replace(each, fix=fix) for kind, each in refused.items()}
     granted = [each for each in fragments if each.type not in refused]
     if refused and _refusal_fails_plan(set(refused), {each.type for each in granted}, zone, inputs):
         # A Zone without RecordSets for the hostname has nothing to freeze, even if another view publishes the hostname.
@@ -545,6 +549,26 @@ def _check_grant(
             message = f"Namespace {namespace}, type {kind}: {result.message}"
             return EndpointFailure(EndpointReason.NOT_ALLOWED_BY_ZONE, message)
     return None
+
+
+def _advise_on_grant(zone: Zone, types: Sequence[RecordType], inputs: HostnameInputs) -> str | None:
+    commands = format_missing_grants(zone, types, inputs)
+    return f"Ask the Zone's owner to grant the name with {commands}, or use a granted one." if commands else None
+
+
+def format_missing_grants(zone: Zone, types: Sequence[str], inputs: HostnameInputs, *, adopts: bool = False) -> str:
+    """Return the commands that grant the hostname with these types, or "" if no grant is known to be missing.
+
+    There are two commands if the RecordSets go to a shared namespace, which lacks the grant too.
+    """
+    name, commands = relative_name(inputs.hostname, zone), []
+    evaluate = inputs.context.evaluate_grant
+    for namespace, labels in inputs.grantees.items():
+        if namespace == zone.meta.namespace or labels is None:
+            continue
+        if missing := [each for each in types if not evaluate(zone, labels, name, each, adopts=adopts).accepted]:
+            commands.append(format_grant_command(zone.key, namespace, name, sorted(missing)))
+    return " and ".join(commands)
 
 
 def _build_record_set(

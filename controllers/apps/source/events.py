@@ -14,6 +14,7 @@ from typing import Final
 
 from controllers.api.condition import ORDINARY_CHANGE_S
 from controllers.api.endpoint import LEFT_OUT_BY_CHOICE, EndpointReason, EndpointRecordSet, HostnameState, Publication
+from controllers.api.grant_advice import merge_grant_advice, without_granted_name
 from controllers.apps.endpoint.status.state import explain
 from controllers.apps.shared.context import AppContext
 from controllers.apps.source.grace import Notices
@@ -210,11 +211,14 @@ def _describe(states: States) -> Iterator[_StateEvent]:
     Events for the state Waiting come last, so they are dropped first if the caller limits the number of Events.
     """
     groups: dict[tuple[HostnameState, str], list[str]] = {}
+    explanations: dict[str, str] = {}
     for name, each in sorted(states.items(), key=lambda item: (item[1].state is HostnameState.WAITING, item[0])):
         remark = f". {each.message}" if each.message else ""
-        explanation = remark if each.is_live else f" ({each.reason}): {each.message} Fix: {each.fix}"
-        groups.setdefault((each.state, explanation), []).append(name)
-    for (state, explanation), names in groups.items():
+        explanations[name] = remark if each.is_live else f" ({each.reason}): {each.message} Fix: {each.fix}"
+        # Hostnames that lack the same grant share an Event too. Otherwise, they would crowd out all other problems.
+        groups.setdefault((each.state, without_granted_name(explanations[name])), []).append(name)
+    for (state, _), names in groups.items():
+        explanation = merge_grant_advice([explanations[name] for name in names[:MAX_LISTED_HOSTNAMES]])
         subject = f"{format_list(names, MAX_LISTED_HOSTNAMES)} {'is' if len(names) == 1 else 'are'}"
         is_unsafe = states[names[0]].reason == EndpointReason.HANDOVER_UNSAFE
         is_normal = state in (HostnameState.LIVE, HostnameState.WAITING) and not is_unsafe

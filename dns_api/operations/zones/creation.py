@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
+from controllers.api.grant_advice import advise_manifest_instead
 from controllers.api.group import ZONES
 from controllers.api.server_group import group_of_class
 from controllers.api.zone_class import ZoneClass
@@ -161,5 +162,6 @@ async def wait_for_new_zone(
     is_discarded = parse_conditions(zone.manifest).is_rejected or _is_hopeless(zone)
     if is_discarded:
         await delete_zone(client, Deletion(zone))
+        problems = [advise_manifest_instead(each, zone.key) for each in problems]
         problems += await finish_deletion(client, zone, timeout_s)
     raise wait_error(problems, discarded=is_discarded)

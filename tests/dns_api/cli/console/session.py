@@ -6,6 +6,7 @@ import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from html.parser import HTMLParser
 
 import aiohttp
 
@@ -27,6 +28,37 @@ class Session:
         async with self.http.request(method, self.root + path, data=data, headers=headers) as response:
             assert "default-src 'none'" in response.headers["Content-Security-Policy"]
             return response.status, await response.text()
+
+
+class FormParser(HTMLParser):
+    """Collects what a browser would send for each form of a page."""
+
+    def __init__(self, text: str) -> None:
+        super().__init__()
+        self.forms: list[dict[str, str]] = []
+        self._open, self._name, self._is_selected = "", "", False
+        self.feed(text)
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        found, self._open = {name: text or "" for name, text in attrs}, tag
+        if tag == "form":
+            self.forms.append({})
+        elif tag == "input" and (found.get("type") != "checkbox" or "checked" in found):
+            self.forms[-1][found["name"]] = found.get("value", "on")
+        elif tag in ("select", "textarea"):
+            self._name = found["name"]
+            self.forms[-1] |= {self._name: ""} if tag == "textarea" else {}
+        elif tag == "option":
+            self._is_selected = "selected" in found or self._name not in self.forms[-1]
+            if self._is_selected and "value" in found:
+                self.forms[-1][self._name], self._is_selected = found["value"], False
+
+    def handle_data(self, data: str) -> None:
+        if self._open == "textarea" or (self._open == "option" and self._is_selected):
+            self.forms[-1][self._name] = data
+
+    def handle_endtag(self, tag: str) -> None:
+        self._open = ""
 
 
 def form_value(html: str, name: str) -> str:
