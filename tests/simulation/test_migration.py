@@ -29,6 +29,7 @@ from tests.simulator.backends import WEBHOOK_PORT
 from tests.simulator.cluster import Object, run_cluster
 from tests.simulator.promises import QUIET_S
 from tests.simulator.site import OTHER_TEAM, PLATFORM, SHOP, Change, View, create_namespaces
+from tests.support.advice import follow_advice
 from tests.support.objects import new_namespace
 
 pytestmark = pytest.mark.slow
@@ -220,9 +221,7 @@ def test_refusal_gives_the_grant_for_a_new_weighted_name_of_another_cluster() ->
         zone.add("api.eu", THEIRS, "green", SetIdentifier="green", Weight=50)
         zone.apply(ingress("api.eu", OLD, set_identifier="blue", aws_weight="50"))
         (refusal,) = publications(zone.cluster)
-        (stored,) = zone.cluster.list(ZONES)
-        grants = [*stored["spec"]["allowedRecordSets"], yaml.safe_load(refusal["fix"].partition(": ")[2])]
-        zone.cluster.patch(stored, {"spec": {"allowedRecordSets": grants}})
+        follow_advice(zone.cluster.cli, refusal["fix"], "zone grant")
         zone.cluster.world.poll_until(lambda: zone.addresses("api.eu") == {OLD, THEIRS}, lambda: "both members")
 
 
