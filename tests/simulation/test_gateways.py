@@ -120,9 +120,11 @@ def test_next_leader_repeats_the_result_of_an_update_whose_response_was_lost(cli
         return dns.message.from_wire(response, False).rcode().name
 
     assert clients.results([cluster.user.start_task(send())], 5.0) == ["NOERROR"]
-    cluster.processes[leader].send_signal(signal.SIGTERM)
+    stopped = cluster.processes[leader]
+    stopped.send_signal(signal.SIGTERM)
     cluster.world.sleep(10.0)
-    assert cluster.leading_gateway != leader
+    # The standby or the restarted gateway leads now. Neither has the update in its memory.
+    assert cluster.processes[cluster.leading_gateway] is not stopped
     assert clients.results([cluster.user.start_task(send())], 5.0) == ["NOERROR"]
 
 

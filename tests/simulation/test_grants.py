@@ -254,3 +254,12 @@ def test_restore_says_who_loses_a_newer_grant(cluster: Cluster, tmp_path: Path) 
     run(cluster, f"{GRANT} shop shop --type A")
     assert "away from namespace shop: shop (A)" in run(cluster, f"restore {tmp_path}/backup.json")
     assert stored(cluster) == []
+
+
+@pytest.mark.parametrize("option", ["", "--remove --yes"])
+def test_command_returns_once_the_manager_applies_the_grants(cluster: Cluster, option: str) -> None:
+    run(cluster, f"{GRANT} {SHOP} shop")
+    output = run(cluster, f"{GRANT} {SHOP} shop www {option}")
+    (zone,) = cluster.list(ZONES)
+    assert zone["status"]["observedGeneration"] == zone["metadata"]["generation"]
+    assert "pending" not in output

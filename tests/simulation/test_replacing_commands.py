@@ -149,6 +149,7 @@ def test_result_names_what_the_plan_left_out(cluster: Cluster) -> None:
 
 
 def test_rollback_says_that_it_skipped_a_record(cluster: Cluster) -> None:
+    run(cluster, f"key create dhcp --zone {DOMAIN} --name pc")
     cluster.world.sleep(5)
     run(cluster, f"record add pc.{DOMAIN} A 192.0.2.2")
     run(cluster, f"record add new.{DOMAIN} A 192.0.2.3")

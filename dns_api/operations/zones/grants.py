@@ -12,6 +12,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from controllers.api.condition import ConditionType
+from controllers.api.group import ZONES
 from controllers.api.pattern import MAX_PATTERN_CHARS
 from controllers.api.zone import DELEGATING_TYPES, AllowedRecordSets
 from dns_api.operations.change.diff import Row
@@ -19,10 +21,12 @@ from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.steps import PatchZone
 from dns_api.operations.input.values import InputError, parse_type
 from dns_api.operations.output.errors import CommandError
+from dns_api.operations.read.conditions import WaitState
 from dns_api.operations.read.grant_names import Extent, Names, parse_pattern
 from dns_api.operations.read.grants import NAME_LABEL, Access, Tenant, group_by_types, list_access, list_named
-from dns_api.operations.read.objects import StoredZone
+from dns_api.operations.read.objects import StoredZone, parse_conditions
 from dns_api.operations.read.store import relative_name, require_writable
+from dns_api.operations.read.waiting import wait_for
 from dns_api.operations.zones.eviction import describe_eviction, evictions_of
 from lib.kube.client import Client
 from lib.kube.names import validate_dns1123_label
@@ -96,7 +100,18 @@ async def _build_step(
     old, new = (
         [each.what for each in list_access(version) if each.namespace == namespace] for version in (zone, step.result)
     )
-    return replace(step, rows=[Row(f"Grant to {namespace}", "", old, new)] if old != new else [])
+    rows = [Row(f"Grant to {namespace}", "", old, new)] if old != new else []
+    return replace(step, rows=rows, until=None if step.is_empty else _wait_until_enforced)
+
+
+async def _wait_until_enforced(client: Client, zone: StoredZone, timeout_s: float) -> list[str]:
+    """Wait until the manager has composed the zone with its new grants. Until then, it would apply the old ones."""
+
+    def evaluate(found: Manifest | None) -> WaitState:
+        is_current = found is not None and parse_conditions(found).find_current(ConditionType.ACCEPTED) is not None
+        return WaitState(is_current, "the manager has not read the new grants")
+
+    return await wait_for(client, ZONES, [zone.manifest], evaluate, timeout_s)
 
 
 def _copy_grants(zone: StoredZone) -> list[Manifest]:

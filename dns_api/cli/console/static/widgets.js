@@ -28,9 +28,16 @@ addEventListener("click", async ({ target }) => {
   if (!button) return;
   if ("save" in button.dataset) return save(button.dataset.save, button.dataset.file);
   const result = (await copy(button.dataset.copy)) ? "Copied" : "Not copied";
-  button.textContent = document.getElementById("announcer").textContent = result;
-  setTimeout(() => (button.textContent = "Copy"), CONFIRMATION_MS);
+  document.getElementById("announcer").textContent = result;
+  relabel(button, result);
+  setTimeout(relabel, CONFIRMATION_MS, button, "Copy");
 });
+
+/** Voice control finds a button by the text that it shows, so the accessible name must begin with that text. */
+function relabel(button, text) {
+  button.ariaLabel = button.ariaLabel.replace(button.textContent, text);
+  button.textContent = text;
+}
 
 const FORMAT = new Intl.DateTimeFormat(undefined, {
   year: "numeric", month: "short", day: "numeric", hour: "numeric", minute: "2-digit", timeZoneName: "short",

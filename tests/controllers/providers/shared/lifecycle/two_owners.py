@@ -182,6 +182,7 @@ def next_request(inputs: Inputs, replies: tuple[object, ...]) -> Request:
         ttl_adjustments={},
         proxy_decisions={},
         observe_ttls=lambda _: None,
+        observe_adoptions=lambda _: None,
         was_programmed=lambda _: inputs.was_programmed,
         last_condition=lambda _: None,
         is_propagating=lambda _: False,
