@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from dns_api.operations.change.predict.state import PARSERS
 from tests.helm.chart import PROVIDERS, RBAC_CASES, find_object, names, only_providers
 from tests.helm.rbac import Permission, granted_permissions
 from tools.chart import NAMESPACE, render
@@ -36,6 +37,19 @@ def test_permissions_match_golden_files(case: str) -> None:
     if os.environ.get("UPDATE_GOLDEN"):
         golden.write_text(text, encoding="utf-8")
     assert text == golden.read_text(encoding="utf-8")
+
+
+def test_view_role_can_list_what_a_plan_reads() -> None:
+    role = find_object(render("people.aggregateClusterRoles=true"), "ClusterRole", "dns-api-view")
+    listable = {
+        (group, resource)
+        for rule in role["rules"]
+        if "list" in rule["verbs"]
+        for group in rule["apiGroups"]
+        for resource in rule["resources"]
+    }
+    # The built-in role has the Namespaces.
+    assert {(ref.group, ref.plural) for ref in PARSERS} - listable == {("", "namespaces")}
 
 
 def test_manager_reads_only_the_listed_tsig_secrets() -> None:

@@ -1,5 +1,6 @@
 {{- if and .Values.rbac.create (or .Values.people.aggregateClusterRoles (.Values.console).groups) }}
 # For the built-in roles and the console's groups. Writing ZoneClasses, identities and waivers needs an explicit grant.
+# Providers are cluster-scoped, so only a ClusterRoleBinding grants them. `dns-api plan` validates against their schemas.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -13,7 +14,7 @@ metadata:
     {{- end }}
 rules:
 - apiGroups: [dns.appthrust.io]
-  resources: [zoneclasses, zones, recordsets, recordwithdrawals, recordwithdrawalwaivers, zoneunits, zonehistories{{ if .Values.updateGateway.enabled }}, updatekeys{{ end }}]
+  resources: [providers, zoneclasses, zones, recordsets, recordwithdrawals, recordwithdrawalwaivers, zoneunits, zonehistories{{ if .Values.updateGateway.enabled }}, updatekeys{{ end }}]
   verbs: [get, list, watch]
 - apiGroups: [endpoint.dns.appthrust.io]
   resources: [endpointrecordsets]
