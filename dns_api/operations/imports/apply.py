@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -265,7 +265,9 @@ async def propose_import(
     deferred = [each for each in result.skipped if each.reason is SkipReason.ZONE_ID] if destination.is_new else []
     may_be_foreign = destination.creates_class and not await _are_servers_ours(reader, request, options.domains)
     # Someone who imports into a zone that they have opened asks for its records, and not for its settings.
-    warnings = () if options.zone else _header_warnings(zone_class, request, may_be_foreign=may_be_foreign)
+    existing = None if destination.is_new else zone
+    found = _header_warnings(client, existing, zone_class, request, may_be_foreign=may_be_foreign)
+    warnings = [] if options.zone else [each async for each in found]
     result = replace(
         result,
         record_sets=_select_stored(result, planned),
@@ -515,17 +517,24 @@ async def _is_source_ahead(client: Client, zone: StoredZone, source_serial: int 
 
 async def _find_class_obstacle(client: Client, patch: PatchHeader) -> str | None:
     """Return the reason why an import must not change a Zone's class."""
-    key = patch.zone.class_key
+    try:
+        if claim := await _find_class_claim(client, patch.zone):
+            return claim
+        await patch.validate(client, is_thorough=True)
+    except Forbidden:
+        return f"you may not change the settings {patch.zone.class_key}"
+    return None
+
+
+async def _find_class_claim(client: Client, zone: StoredZone) -> str | None:
+    """Say which tool manages a Zone's class, or which other Zone uses it. Raises KubeError."""
+    key = zone.class_key
     zone_class = await client.get(ZONE_CLASSES, **key._asdict())
     if owner := find_owner(zone_class):
         return f"the settings {key} are managed by {owner.name}"
-    try:
-        for other in await zones_of_class(client, zone_class):
-            if other.key != patch.zone.key:
-                return f"the settings {key} are also used by Zone {other.key}"
-        await patch.validate(client, is_thorough=True)
-    except Forbidden:
-        return f"you may not change the settings {key}"
+    for other in await zones_of_class(client, zone_class):
+        if other.key != zone.key:
+            return f"the settings {key} are also used by Zone {other.key}"
     return None
 
 
@@ -542,7 +551,14 @@ async def _are_servers_ours(reader: Reader, request: ZoneRequest, imported_domai
     return not any(map(domains.isdisjoint, parents))
 
 
-def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest, *, may_be_foreign: bool) -> Iterator[str]:
+async def _header_warnings(
+    client: Client,
+    existing: StoredZone | None,
+    zone_class: ZoneClass | None,
+    request: ZoneRequest,
+    *,
+    may_be_foreign: bool,
+) -> AsyncIterator[str]:
     """Say so if the zone will not have the source's SOA and NS records, or probably should not."""
     if request.with_class or zone_class is None or not request.apex.parameters["nameServers"]:
         return
@@ -558,6 +574,10 @@ def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest, *, may_
         if header and format_header(header) == format_header(source_header(request.apex, request.domain)):
             return
     fix = "; to import them, use `zone import --with-zone-class`" if header else ""
+    with suppress(Forbidden, NotFound):
+        # --with-zone-class refuses to change such a class.
+        if header and existing and (claim := await _find_class_claim(client, existing)):
+            fix = f"; {claim}, so an import cannot change them"
     yield f"the SOA and apex NS records come from ZoneClass {zone_class.key}, not from the source{fix}"
 
 

@@ -236,6 +236,23 @@ async def test_records_are_imported_with_a_warning_if_the_serial_cannot_be_raise
     assert [each.record.name for each in imported.proposal.changes] == ["www"]
 
 
+@pytest.mark.parametrize(
+    ("class_meta", "advice"),
+    [
+        (None, "to import them, use `zone import --with-zone-class`"),
+        (GITOPS, "the settings own/c are managed by Flux, so an import cannot change them"),
+    ],
+)
+async def test_with_zone_class_is_recommended_only_if_it_can_change_the_class(
+    api: FakeApi, client: Client, class_meta: Manifest | None, advice: str
+) -> None:
+    store(api, zone(), zone_class(meta=class_meta))
+    imported = await plan(client, SOA + "@ 60 NS other.example.net.\n" + WWW)
+    assert f"the SOA and apex NS records come from ZoneClass own/c, not from the source; {advice}" in (
+        imported.result.warnings
+    )
+
+
 async def test_class_keeps_what_the_source_does_not_define(api: FakeApi, client: Client) -> None:
     store(api, zone(), zone_class(meta=GITOPS, negativeTTL=5, soa={"retry": 6}))
     assert (await plan(client, WWW, with_class=True)).proposal.steps_of(PatchHeader)[0].parameters == {}
