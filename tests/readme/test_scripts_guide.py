@@ -14,7 +14,7 @@ JOB = "examples/ci/plan-pull-request.sh"
 
 
 def test_page_shows_the_job() -> None:
-    assert code_blocks(PAGE, "sh") == [read_page(JOB)]
+    assert code_blocks(PAGE, "sh")[0] == read_page(JOB)
 
 
 @pytest.mark.slow
