@@ -118,6 +118,20 @@ def test_tenant(users: Users) -> None:
     tenant.ok("record", "delete", "shop.cli.test", "CNAME")
 
 
+def test_plan_with_a_role_in_one_namespace(users: Users) -> None:
+    owner, guest = users["owner"], users["guest"]
+    share_zone(owner, "plan")
+    add = ("record", "add", "shop.plan.test", "A", "192.0.2.2", "--zone=web/plan", "--dry-run", "-o", "yaml")
+    manifest = users["tenant"].ok(*add)
+
+    good = guest.run("plan", "-f", "-", stdin=manifest)
+    assert (good.code, "assumed: Zone web/plan accepts the changes" in good.output) == (2, True), good.output
+    bad = guest.run("plan", "-f", "-", stdin=manifest.replace("192.0.2.2", "192.0.2.256"))
+    assert (bad.code, "192.0.2.256" in bad.output) == (1, True), bad.output
+    foreign = guest.run("plan", "-f", "-", stdin=manifest.replace("namespace: shop", "namespace: web"))
+    assert (foreign.code, "not one in which you have a role" in foreign.output) == (1, True), foreign.output
+
+
 @asynccontextmanager
 async def open_console(user: Cli) -> AsyncIterator[Session]:
     connection = connect(Path(user.environment["KUBECONFIG"]), None)

@@ -44,7 +44,7 @@ class Account:
             name: text for name, text in os.environ.items() if not name.startswith(("AWS_", "PYTEST_", "MAKE"))
         }
         process = await asyncio.create_subprocess_exec(
-            *("make", "--old-file=setup", "test-cloud", f"TEST_ENV={Path(sys.executable).parents[1]}"),
+            *("make", "--old-file=setup", "test-cloud", f"BIN={Path(sys.executable).parent}"),
             *(f"PROVIDER={self.provider}", f"ZONE={DOMAIN}", f"ONLY={selection}"),
             cwd=ROOT,
             env=inherited | self.environment,

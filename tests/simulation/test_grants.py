@@ -202,7 +202,8 @@ def test_bad_input_changes_nothing(cluster: Cluster) -> None:
 
 def test_views_and_managed_zones_need_an_explicit_choice(cluster: Cluster) -> None:
     cluster.patch(cluster.list(ZONES)[0], {"metadata": {"labels": {"kustomize.toolkit.fluxcd.io/name": "dns"}}})
-    assert "is managed by" in run(cluster, f"{GRANT} shop shop", 1)
+    refusal = run(cluster, f"{GRANT} shop shop", 1)
+    assert ("is managed by" in refusal, "`--dry-run -o yaml`" in refusal) == (True, True)
     assert "allowedRecordSets" in cluster.cli.ok(*shlex.split(f"{GRANT} shop shop --dry-run -o yaml"))
     assert stored(cluster) == []
     view = f"--name lan --server-group internal --name-server ns.example.net -n {PLATFORM}"

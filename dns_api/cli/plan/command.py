@@ -14,8 +14,9 @@ from dns_api.cli.objects.apply import FilenamesOption, RecursiveOption, expand_d
 from dns_api.operations.change.manifests import ApplyOptions
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
-from dns_api.operations.plan.report_builder import build_report, find_unserved, list_objects, list_related
+from dns_api.operations.plan.report_builder import build_report, find_unserved, list_related
 from dns_api.operations.plan.simulated_apply import DryRun
+from dns_api.operations.plan.visible_objects import list_visible_objects
 from dns_api.operations.read.reader import CachingReader
 from lib.base.timestamp import format_now
 from lib.kube.client import Client
@@ -65,7 +66,9 @@ async def _plan(
     try:
         dry_run = DryRun(await list_related(reader, documents, settings.namespace), settings, format_now())
     except Forbidden:
-        dry_run = DryRun(await list_objects(reader, allow_filtered=True), settings, format_now(), is_filtered=True)
+        named = (each.content["metadata"].get("namespace") for each in documents)
+        namespaces = [settings.namespace, *(each for each in named if each and isinstance(each, str))]
+        dry_run = DryRun(await list_visible_objects(client, namespaces), settings, format_now(), is_filtered=True)
     for ref, message in dry_run.unreadable:
         if ref is ZONE_UNITS:
             raise CommandError(f"{message}; cannot compute a plan without this ZoneUnit")

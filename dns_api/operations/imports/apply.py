@@ -579,6 +579,9 @@ async def _header_warnings(
         if header and existing and (claim := await _find_class_claim(client, existing)):
             fix = f"; {claim}, so an import cannot change them"
     yield f"the SOA and apex NS records come from ZoneClass {zone_class.key}, not from the source{fix}"
+    kept = {each.name for each in header.name_servers} if header else None
+    if kept and (dropped := [each["name"] for each in servers if each["name"] not in kept]):
+        yield f"the NS records will not name {', '.join(dropped)}; add each server that stays to the zone's name servers"
 
 
 def _find_overridden(records: Sequence[Record], changes: Sequence[Change]) -> list[Record]:

@@ -35,18 +35,11 @@ if TYPE_CHECKING:
     from dns_api.operations.change.predict.affected_sources import Sources
 
 
-async def list_objects(reader: Reader, *, allow_filtered: bool = False) -> Objects:
-    """List the objects of every kind that affects the composition of zones, in all namespaces.
-
-    With `allow_filtered`, accept a list of only the namespaces in which the user has a role.
-    """
+async def list_objects(reader: Reader) -> Objects:
+    """List the objects of every kind that affects the composition of zones, in all namespaces."""
 
     async def one(ref: ResourceRef) -> dict[ObjectKey, dict[str, Any]]:
-        if allow_filtered:
-            listed = (await reader.client.list(ref, allow_filtered=True)).items
-        else:
-            listed = await reader.list_objects(ref)
-        return {ObjectKey.parse(obj): obj for obj in listed}
+        return {ObjectKey.parse(obj): obj for obj in await reader.list_objects(ref)}
 
     found = await map_concurrently(one, list(PARSERS), len(PARSERS))
     return dict(zip(PARSERS, found, strict=True))

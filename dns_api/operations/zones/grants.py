@@ -26,6 +26,7 @@ from dns_api.operations.read.grant_names import Extent, Names, parse_pattern
 from dns_api.operations.read.grants import NAME_LABEL, Access, Tenant, group_by_types, list_access, list_named
 from dns_api.operations.read.objects import StoredZone, parse_conditions
 from dns_api.operations.read.store import relative_name, require_writable
+from dns_api.operations.read.store import find_owner
 from dns_api.operations.read.waiting import wait_for
 from dns_api.operations.zones.eviction import describe_eviction, evictions_of
 from lib.kube.client import Client
@@ -96,6 +97,9 @@ async def _build_step(
     client: Client, zone: StoredZone, namespace: str, grants: list[Manifest], *, force: bool
 ) -> PatchZone:
     patch = {} if grants == _copy_grants(zone) else {"allowedRecordSets": grants or None}
+    if patch and (owner := find_owner(zone.manifest)):
+        advice = f"{owner.cli_hint or owner.hint} (`--dry-run -o yaml` prints the new allowedRecordSets)"
+        replace(owner, cli_hint=advice).require_editable(f"Zone {zone.key}", force)
     step = await PatchZone.build(client, zone, patch, force=force)
     old, new = (
         [each.what for each in list_access(version) if each.namespace == namespace] for version in (zone, step.result)

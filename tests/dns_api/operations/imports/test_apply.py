@@ -253,6 +253,12 @@ async def test_with_zone_class_is_recommended_only_if_it_can_change_the_class(
     )
 
 
+async def test_name_servers_that_only_the_source_has_are_named(api: FakeApi, client: Client) -> None:
+    store(api, zone(), zone_class())
+    imported = await plan(client, SOA + f"@ 60 NS {GLUE}.\n@ 60 NS other.example.net.\n" + WWW)
+    assert any(each.startswith("the NS records will not name other.example.net;") for each in imported.result.warnings)
+
+
 async def test_class_keeps_what_the_source_does_not_define(api: FakeApi, client: Client) -> None:
     store(api, zone(), zone_class(meta=GITOPS, negativeTTL=5, soa={"retry": 6}))
     assert (await plan(client, WWW, with_class=True)).proposal.steps_of(PatchHeader)[0].parameters == {}
