@@ -119,7 +119,7 @@ def _run_commands(installation: Installation) -> Sample:
     return {
         RECORD_ADD: cost_s("record", "add", name, "A", str(address(number, 1))),
         ZONE_SHOW: cost_s("zone", "show", domain(number)),
-        TRACE: cost_s("trace", name, f"--resolver={UNREACHABLE}"),
+        TRACE: cost_s("trace", name, f"--resolver={UNREACHABLE}", exit_code=1),
         PLAN: cost_s("plan", f"--filename={manifest}", exit_code=PLAN_HAS_CHANGES),
         ZONE_DELETE: cost_s("zone", "delete", domain(number), "--yes"),
     }

@@ -14,7 +14,6 @@ import secrets
 import ssl
 import subprocess
 import urllib.error
-import urllib.error
 import urllib.request
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -335,7 +335,9 @@ def test_takeover_precedes_an_older_request_and_leaves_other_owners_alone() -> N
         useless = (f"--take-over={each}" for each in (f"{OTHER_TEAM}/www", f"{SHOP}/@", "misspelt/api", f"{SHOP}/free"))
         notes = site.cluster.cli.ok(*command, *useless)
         assert notes.count("has no effect") == 3
-        assert all(each in notes for each in (f"{SHOP} publishes", "does not share that name", "misspelt does not exist"))
+        assert all(
+            each in notes for each in (f"{SHOP} publishes", "does not share that name", "misspelt does not exist")
+        )
         assert "only one namespace" in site.cluster.cli.run(*command, "--take-over=a/x", "--take-over=b/x").stderr
         for request in (NEW, IPV6, PLAIN_BALANCER):
             expose(site, "green", request)

@@ -25,8 +25,7 @@ from dns_api.operations.read.conditions import WaitState
 from dns_api.operations.read.grant_names import Extent, Names, parse_pattern
 from dns_api.operations.read.grants import NAME_LABEL, Access, Tenant, group_by_types, list_access, list_named
 from dns_api.operations.read.objects import StoredZone, parse_conditions
-from dns_api.operations.read.store import relative_name, require_writable
-from dns_api.operations.read.store import find_owner
+from dns_api.operations.read.store import find_owner, relative_name, require_writable
 from dns_api.operations.read.waiting import wait_for
 from dns_api.operations.zones.eviction import describe_eviction, evictions_of
 from lib.kube.client import Client
