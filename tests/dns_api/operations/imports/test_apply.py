@@ -280,7 +280,7 @@ async def test_record_set_hides_the_glue_in_the_plan(api: FakeApi, client: Clien
         ([], SOA + NS, {"with_class": True}, []),
         ([], SOA + "@ 60 NS ns1\nns1 60 A 192.0.2.53\n", {}, []),
         ([zone_class()], WWW, {}, []),
-        ([zone_class()], SOA + NS, {}, ["not from the source; to import them"]),
+        ([zone_class()], SOA + NS, {}, ["not from the source; to import them", "will not name ns.example.net"]),
         ([zone(provider=ROUTE53), zone_class(provider=ROUTE53)], SOA + NS, {}, ["not from the source$"]),
     ],
 )
