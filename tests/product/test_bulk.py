@@ -92,7 +92,7 @@ def assert_concurrent(bulk: Bulk, method: str) -> None:
 def test_import_writes_each_part_once_and_prune_is_concurrent(bulk: Bulk) -> None:
     early_writes = 3 * LONE_CHANGES // MAX_PART_ITEMS
     assert bulk.writes("recordsets/status") == SIZE
-    assert bulk.writes("zoneunits") <= PARTS + early_writes + 4
+    assert bulk.writes("zoneunits") <= 2 * PARTS + early_writes + 4  # The creation, and the provider's finalizer.
     assert bulk.writes("zoneunits/status") <= PARTS + early_writes + 4
 
     bulk.load(1, "--prune", "--max-prune", "100", "--yes")

@@ -394,7 +394,6 @@ ROWS: Final = (
         "/grants",
         {"namespace": SHOP, "name": "shop", "type": "A"},
         answers=WWW,
-        status="pending",
     ),
     Row("sources", "zone sources {z} --select all", "/sources", {"select": "all"}, answers=WWW, status="pending"),
     Row("include", "zone include other {z}", given=["zone create {z} {hosted} --name other --server-group internal"]),

@@ -21,7 +21,6 @@ import structlog
 from controllers.api.group import (
     CORE_FINALIZER,
     CORE_FINALIZERS,
-    PROVIDER_FINALIZER,
     PROVIDER_FINALIZERS,
     RECONCILE_REQUEST,
     RECORD_SETS,
@@ -261,8 +260,7 @@ class ZoneUnitWriter:
         annotations = {WRITE_IN_PROGRESS: "true"} if mark else {}
         if spec.part == 0 and (request := _get_reconcile_request(inputs)) is not None:
             annotations[RECONCILE_REQUEST] = request
-        finalizers = [CORE_FINALIZER, *(_finalizers_of_provider(inputs) if spec.part else ())]
-        metadata: dict[str, Any] = {"namespace": inputs.key.namespace, "name": name, "finalizers": finalizers}
+        metadata: dict[str, Any] = {"namespace": inputs.key.namespace, "name": name, "finalizers": [CORE_FINALIZER]}
         if annotations:
             metadata["annotations"] = annotations
         manifest = {
@@ -539,15 +537,6 @@ def _as_conflict(error: NotFound) -> Conflict:
 def _needs_finalizer(meta: ObjectMeta) -> bool:
     """Return whether the finalizer is missing and can still be added."""
     return CORE_FINALIZER not in meta.finalizers and not meta.deleting
-
-
-def _finalizers_of_provider(inputs: ZoneInputs) -> list[str]:
-    """Return the built-in providers' finalizer for a new additional part, if another such part has it already.
-
-    The provider would otherwise write each part of a large import once more, only to add the finalizer.
-    """
-    is_used = any(PROVIDER_FINALIZER in unit.meta.finalizers for unit in inputs.units if unit.spec.part)
-    return [PROVIDER_FINALIZER] if is_used else []
 
 
 def _get_reconcile_request(inputs: ZoneInputs) -> str | None:

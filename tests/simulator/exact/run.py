@@ -146,11 +146,11 @@ class Run:
             self.world.sleep(faults.TAKEOVER_S)
             request(manifest)
 
-    def command(self, *arguments: str, stdin: str | None = None, code: int = 0) -> Result:
-        """Run a command. Raises BrokenPromiseError unless it exits with `code`."""
+    def command(self, *arguments: str, stdin: str | None = None, code: int = 0, or_code: int | None = None) -> Result:
+        """Run a command. Raises BrokenPromiseError unless it exits with `code` or `or_code`."""
         self.note(f"  dns-api {shlex.join(arguments)}")
         result = self.cluster.run_patiently(*arguments, stdin=stdin)
-        if result.code != code:
+        if result.code not in (code, or_code):
             raise BrokenPromiseError(f"command_does_what_it_says: the exit code is not {code}: {result}")
         return result
 

@@ -14,7 +14,7 @@ from tests.dns_api.cli.command import Result
 from tests.simulator.cluster import Object
 from tests.simulator.exact import manifests
 from tests.simulator.exact.checks import parse_value
-from tests.simulator.exact.content import Key, look_up
+from tests.simulator.exact.content import Key, cut_above, look_up
 from tests.simulator.exact.run import BrokenPromiseError, Run, require, step
 from tests.simulator.exact.steps import copies, records
 from tests.simulator.exact.tenancy import OWNER, Claim, Spec, Tenancy
@@ -29,6 +29,7 @@ _DIFF_LINE: Final = re.compile(r"^ *([-+]) (\S+) (\d+) (\S+) (.*)$", re.MULTILIN
 _DERIVED_LINES: Final = re.compile(r"^Derived records in .*\n(  .*\n)*", re.MULTILINE)
 _EXIT_REFUSED: Final = 1
 _EXIT_CHANGES: Final = 2
+_EXIT_LEFT_UNDONE: Final = 3
 _MISTAKES: Final = 3
 
 
@@ -119,8 +120,11 @@ def _record_arguments(run: Run, verb: str, claim: Claim) -> list[str]:
 
 def _run_record_command(run: Run, arguments: list[str], old: list[Claim], new: list[Claim]) -> None:
     """Run a command, first as a dry run. Both must show that `new` replaces `old`."""
+    # A value that a delegation hides is reported as left undone, unless it is glue.
+    may_be_hidden = any(cut_above(run.main.content, each.name) is not None for each in new)
     for flags in (["--dry-run"], []):
-        _check_shown(run.command(*arguments, *flags), _lines(run, old), _lines(run, new))
+        result = run.command(*arguments, *flags, or_code=_EXIT_LEFT_UNDONE if may_be_hidden else None)
+        _check_shown(result, _lines(run, old), _lines(run, new))
 
 
 def _check_refused(run: Run, arguments: list[str], claim: Claim) -> None:
