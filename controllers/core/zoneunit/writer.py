@@ -47,7 +47,7 @@ from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
 _log = structlog.get_logger(__name__)
 
-MAX_UNMARKED_PARTS: Final = 8
+MAX_UNMARKED_PARTS: Final = 4
 """If a bulk write changes more parts, the provider waits for all. It would otherwise publish again after every few."""
 
 
