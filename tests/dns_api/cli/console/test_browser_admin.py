@@ -50,7 +50,7 @@ async def type_in_fields(page: Page, first: str, second: str) -> None:
 
 async def copied(user: User, what: str) -> str:
     await user.click(f"Copy {what}")
-    await expect(user.page.locator(f'[aria-label="Copy {what}"]').last).to_have_text("Copied")
+    await expect(user.page.locator(f'[aria-label="Copied {what}"]').last).to_have_text("Copied")
     return await user.page.evaluate("navigator.clipboard.readText()")
 
 
