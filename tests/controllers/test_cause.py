@@ -88,7 +88,7 @@ def decide(programmed: ConditionResult) -> set[str]:
 
     desired: Any = SimpleNamespace(spec=claim.spec, existing=claim, up_to_date=True, programmed=False)
     no_zone: Any = SimpleNamespace(zone_for=lambda _: None, context=None)
-    hostname = _record_set_state(desired, cast("Any", None), (), no_zone)
+    hostname = _record_set_state(desired, cast("Any", SimpleNamespace(zone=None)), (), no_zone)
 
     conclusions = {
         "only progress": adds_only_progress(CLAIM, claim.status),

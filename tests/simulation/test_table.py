@@ -37,7 +37,8 @@ def test_promise_holds(promise: str, path: str) -> None:
 
 def test_every_provider_and_source_is_a_path() -> None:
     assert {each.name for each in REGISTRATIONS} == {each.provider for each in PATHS.values()}
-    assert {each.name for each in SOURCES} <= PATHS.keys()
+    # A path lets any team publish any hostname, which a Node cannot. tests/cluster/test_nodes.py covers that source.
+    assert {each.name for each in SOURCES} - {"node"} <= PATHS.keys()
 
 
 def test_every_writer_of_record_sets_has_a_path() -> None:

@@ -61,7 +61,10 @@ def listed_subcommands(text: str) -> list[str]:
 @pytest.mark.parametrize(
     ("group", "everyday"),
     [
-        ("zone", ["create", "list", "show", "set", "delete", "history", "undo", "rollback", "import", "export"]),
+        (
+            "zone",
+            ["create", "list", "show", "set", "grant", "delete", "history", "undo", "rollback", "import", "export"],
+        ),
         ("dnssec", ["enable", "disable", "status", "rollover"]),
     ],
 )

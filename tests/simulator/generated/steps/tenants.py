@@ -209,13 +209,25 @@ def evict(run: Run, dice: Dice) -> None:
         edits.write(run, dice, record, edits.new_answer(run, record))
 
 
-@step(1.5)
+def _grant_spare_name(run: Run, zone: Zone) -> None:
+    """Adding a grant and removing it again must leave the other grants as they were."""
+    manifest = run.view(zone).zone()
+    before = run.cluster.get(manifest)
+    arguments = (OUTSIDER, "spare", "--force", "--yes")
+    if run.insist(zone, "zone grant", *arguments) and run.insist(zone, "zone grant", *arguments, "--remove"):
+        after = run.cluster.get(manifest)
+        assert after["spec"].get("allowedRecordSets") == before["spec"].get("allowedRecordSets")
+
+
+@step(1.5, "zone grant")
 def revoke_grant(run: Run, dice: Dice) -> None:
     """The shop's records and its child zone stay as they are."""
     shared = [each for each in run.open_zones if "tenants" in each.features and "revoked" not in each.events]
     # A child that loses its consent rightly cannot finish its move.
     zone = dice.pick("zone", (each for each in shared if not any(child.move for child in run.model.children_of(each))))
     run.settle()
+    if dice.chance("spare name", 0.5):
+        _grant_spare_name(run, zone)
     changes = {"spec": {"allowedRecordSets": grants(OTHER_TEAM, CAPPED)}}
     run.retry(partial(run.cluster.patch, run.view(zone).zone(), changes))
     zone.events.add("revoked")
