@@ -9,7 +9,6 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS
-from controllers.registry import REGISTRATIONS
 from dns_api.operations.change.predict.state import PARSERS, Objects
 from lib.base.ratelimit import map_concurrently
 from lib.kube.client import Client
@@ -52,6 +51,8 @@ async def _list_in(client: Client, ref: ResourceRef, namespaces: list[Manifest])
     if ref is PROVIDERS:
         with suppress(Forbidden):
             return (await client.list(ref)).items
+        from controllers.registry import REGISTRATIONS  # Slow to import.
+
         return [each.provider_manifest() for each in REGISTRATIONS]  # A role in a namespace cannot grant this kind.
     lists = [await client.list(ref, namespace=each["metadata"]["name"]) for each in namespaces]
     return [item for each in lists for item in each.items]
