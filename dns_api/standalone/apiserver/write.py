@@ -167,9 +167,7 @@ def _prepare_update(
     warnings = normalize_object(api, target, proposed, live, options)
     with attach_warnings(warnings):
         proposed = _apply_update_strategy(api, target, live, proposed)
-        # An object that loses its last finalizer is removed, so nobody needs to know who owns its fields.
-        is_removed = target.resource.custom and record.terminating and not has_finalizers(target, proposed)
-        if not applied and not is_removed:
+        if not applied:
             update_managed_fields(api, target, live, proposed, options.manager, api.now())
         if json_equal(proposed, live):
             return live, live, warnings
