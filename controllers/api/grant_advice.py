@@ -1,4 +1,4 @@
-"""The command that messages recommend for a missing grant."""
+"""The messages about a missing grant, and the command that they recommend."""
 
 from __future__ import annotations
 
@@ -9,7 +9,16 @@ from typing import Final
 
 from lib.kube.objects import ObjectKey
 
+NAMESPACE_DENIED: Final = "RecordSet namespace is not allowed by the referenced Zone."
+NAME_DENIED: Final = "RecordSet name is not allowed by the referenced Zone."
+TYPE_DENIED: Final = "RecordSet type is not allowed for this RecordSet name by the referenced Zone."
+
 _NAME: Final = re.compile(r"(`dns-api zone grant \S+ \S+ )([^\s`]+)")
+
+
+def reports_missing_grant(text: str) -> bool:
+    """Return whether a grant would end a refusal. An eviction and a limit have the reason NotAllowedByZone too."""
+    return any(each in text for each in (NAMESPACE_DENIED, NAME_DENIED, TYPE_DENIED))
 
 
 def format_grant_command(zone: ObjectKey, namespace: str, name: str, types: Sequence[str] = ()) -> str:

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.grant_advice import NAME_DENIED, NAMESPACE_DENIED, TYPE_DENIED
 from controllers.api.grants import GrantLimits, covers, grant_limits, matches_name
 from controllers.api.meta import selector_matches
 from controllers.api.record_set import RecordSet
@@ -25,9 +26,6 @@ from lib.zonemodel.hostname import PROOF_LABELS
 from lib.zonemodel.name import ancestors
 from lib.zonemodel.records import RecordType
 
-NAMESPACE_DENIED: Final = "RecordSet namespace is not allowed by the referenced Zone."
-NAME_DENIED: Final = "RecordSet name is not allowed by the referenced Zone."
-TYPE_DENIED: Final = "RecordSet type is not allowed for this RecordSet name by the referenced Zone."
 CLASS_DENIED: Final = "Zone namespace is not allowed by the referenced ZoneClass."
 DOMAIN_DENIED: Final = "Zone domain is not allowed for this namespace by spec.allowedZones.domains of the ZoneClass."
 ADOPTION_DENIED: Final = (

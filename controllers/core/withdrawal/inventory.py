@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from controllers.api.condition import ConditionStatus, Reason
+from controllers.api.grant_advice import NAME_DENIED, NAMESPACE_DENIED
 from controllers.api.record_withdrawal import (
     ADDRESS_LABEL,
     MAX_WITHDRAWALS,
@@ -29,7 +30,7 @@ from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
 from controllers.core.declaration.zone_rule import validate_references
 from controllers.core.providercontract.contract import Contract
-from controllers.core.state.grant import NAME_DENIED, NAMESPACE_DENIED, evaluate_grants
+from controllers.core.state.grant import evaluate_grants
 from controllers.core.state.inputs import Resolution, ZoneInputs
 from controllers.core.withdrawal.waiver import find_waiver
 from lib.kube.objects import ObjectKey

@@ -15,7 +15,7 @@ from typing import Final
 
 from controllers.api.action import DELETION
 from controllers.api.condition import Reason
-from controllers.api.grant_advice import format_grant_command
+from controllers.api.grant_advice import format_grant_command, reports_missing_grant
 from controllers.api.group import (
     DELETED_BY_ANNOTATION,
     KEEP_RECORDS,
@@ -327,8 +327,7 @@ def is_served(obj: Manifest | None) -> WaitState:
     reason = next(iter(pending_reasons(obj, plain=True)), status)
     if status == Reason.NOT_ALLOWED_BY_ZONE:  # A tenant cannot look up the grants in the Zone.
         reason += " Ask the Zone's owner which names and types your namespace can use"
-        # An eviction and a limit have the same reason, but a grant does not help there.
-        if "by the referenced Zone" in reason:
+        if reports_missing_grant(reason):
             spec, namespace = obj["spec"], obj["metadata"]["namespace"]
             command = format_grant_command(ObjectKey(*zone_ref_key(obj)), namespace, spec["name"], [spec["type"]])
             reason += f", or to grant this one with {command}"

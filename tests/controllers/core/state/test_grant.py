@@ -11,11 +11,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from controllers.api.condition import ConditionResult, ConditionStatus, Reason
+from controllers.api.grant_advice import NAME_DENIED, NAMESPACE_DENIED, TYPE_DENIED
 from controllers.core.state.grant import (
     CLASS_DENIED,
-    NAME_DENIED,
-    NAMESPACE_DENIED,
-    TYPE_DENIED,
     evaluate_grants,
     evaluate_record_set_grant,
     evaluate_zone_grant,
