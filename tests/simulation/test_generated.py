@@ -177,6 +177,12 @@ def test_generator_rolls_back_no_wildcard_that_another_tenant_waits_for() -> Non
 
 
 @pytest.mark.slow
+def test_run_waits_until_route53_has_removed_a_disabled_delegation() -> None:
+    """Step 128 adds a record below the delegation that step 126 has disabled, which is refused until then."""
+    assert run_seed(802909094, range(101, 129)).findings == []
+
+
+@pytest.mark.slow
 def test_model_lets_an_alias_keep_the_addresses_of_an_overtaken_edit() -> None:
     """Step 169 points an alias at a CNAME. In step 177, that CNAME leads to an address for a moment."""
     assert run_seed(1110016, range(101, 178)).findings == []

@@ -15,6 +15,7 @@ import dns.rrset
 from dns.rdatatype import RdataType
 
 from controllers.api.group import RECORD_SETS
+from dns_api.operations.read.objects import parse_conditions
 from tests.product.harness import condition, is_programmed
 from tests.simulator.cluster import Cluster, Object
 from tests.simulator.exact import manifests
@@ -144,6 +145,11 @@ class Observations:
             for each in self._cluster.list(RECORD_SETS):
                 if "deletionTimestamp" in each["metadata"]:
                     yield f"the deletion of {each['metadata']['name']} does not end: {each.get('status')}"
+                # Disabled records keep their name, like deleted ones, until Route 53 has confirmed their removal.
+                elif (
+                    each["spec"].get("disabled") and not is_programmed(each) and not parse_conditions(each).is_rejected
+                ):
+                    yield f"the removal of the disabled {each['metadata']['name']} does not end: {each.get('status')}"
         if model.main.provider == HOSTED:
             yield from self._wrong_proofs(model.main)
 
