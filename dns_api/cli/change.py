@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from typing import Final
 
 import typer
 
@@ -13,6 +14,7 @@ from dns_api.cli.connection import CommandFailure, run_for_result
 from dns_api.cli.progress import line_progress
 from dns_api.cli.result import finish
 from dns_api.cli.write_flags import WriteFlags
+from dns_api.operations.change.concern import Severity
 from dns_api.operations.change.diff import format_rows
 from dns_api.operations.change.outcome import carry_out, preview
 from dns_api.operations.change.proposal import Proposal, WriteContext
@@ -34,14 +36,20 @@ Question = Callable[[Plan], str]
 Advise = Callable[[Client, Plan, Result], AsyncIterator[str | CommandError]]
 """Yields the notes for the result of a plan that was applied without an error, and an error if it is not in effect."""
 
+_HARMS: Final = {
+    Severity.EXPOSURE: "This makes private data public.",
+    Severity.OUTAGE: "This affects names that are in use.",
+}
+
 
 def ask_always(plan: Plan) -> str:
     return "Apply this plan?"
 
 
-def ask_if_exposed(plan: Plan, question: str = "") -> str:
-    """Return a question that says so if a plan exposes private data, or else empty text."""
-    return f"This makes private data public. {question or 'Continue?'}" if plan.exposures else ""
+def ask_if_harmful(plan: Plan, question: str = "") -> str:
+    """Return a question that says so if a plan exposes private data or takes other names offline, or else empty text."""
+    harms = [text for severity, text in _HARMS.items() if plan.has(severity)]
+    return " ".join([*harms, question or "Continue?"]) if harms else ""
 
 
 def run_change(
@@ -51,7 +59,7 @@ def run_change(
 
     Args:
         propose: Reads the current state. It is called again after a prompt, which can stay open for hours.
-        ask: None for a command that has no question of its own. Any command asks before it exposes private data.
+        ask: None for a command that has no question of its own. Any command asks before a harmful change.
         attempts: How often to try after a concurrent edit. Only an edit that is safe to repeat may have several.
     """
     connection = flags.connect()
@@ -66,7 +74,7 @@ def run_change(
         if flags.yes or flags.dry_run or plan.is_empty:
             return ""
         own_question = ask(plan) if ask else ""
-        return ask_if_exposed(plan, own_question) or own_question
+        return ask_if_harmful(plan, own_question) or own_question
 
     async def write(client: Client, plan: Plan, confirmed: str | None = None) -> Result:
         timeout_s = flags.timeout_s + plan.proposal.delay_s

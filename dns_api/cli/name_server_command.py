@@ -228,7 +228,7 @@ def _offer_records(edit: NameServerEdit, records: RecordFlags, flags: ApiFlags) 
         return result if result.error else replace(result, notes=[note])
 
     result = done([]) if records.update_zones is False else run_for_result(flags.connect(), prepare)
-    is_agreed = records.update_zones and not any(each.exposures for each in plans)
+    is_agreed = records.update_zones and not any(each.harms for each in plans)
     if plans and (is_agreed or _ask(edit)):
         return run_for_result(flags.connect(), write)
     if plans or records.update_zones is False:

@@ -35,6 +35,8 @@ class SkipReason(StrEnum):
     UNREADABLE = "unreadable record"
     OCCLUDED = "occluded by a delegation or DNAME"
     NAME = "unsupported owner name"
+    OUTSIDE = "outside the zone"
+    NAME_SERVER = "not a name server of the zone"
     WILDCARD_DELEGATION = "NS at a wildcard"
     APEX_CNAME = "CNAME at the apex"
     CONFLICT = "conflict with other data"
@@ -107,7 +109,6 @@ class SourceZone:
         provider_fields: Provider-specific RecordSet spec fields for each record set. A value of None removes the field.
         view: The name of the view, if the input has several zones with the same origin.
         routed_texts: The owner and text of each TXT value with a routing policy. Such values cannot be imported.
-        outside: The name and type of each record set that was dropped, because it is not in the zone.
         is_fragment: Whether these are only some records to add to an existing zone, and not a whole zone.
         gap: Why the zone may have records that this source lacks. Only a reader that knows that it has the whole zone
             sets this to empty text, which allows pruning.
@@ -128,7 +129,6 @@ class SourceZone:
     view: str = ""
     routed: list[RoutedSet] = field(default_factory=list)
     routed_texts: list[tuple[WireName, str]] = field(default_factory=list)
-    outside: list[tuple[str, str]] = field(default_factory=list)
     is_fragment: bool = False
     gap: str = "the source is not known to be the whole zone"
     default_ttl_sets: frozenset[tuple[str, str]] = frozenset()

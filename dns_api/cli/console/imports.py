@@ -26,7 +26,6 @@ from dns_api.operations.imports.formats.master_file import read_pasted_text
 from dns_api.operations.imports.formats.mistakes import find_unreadable_lines, split_errors
 from dns_api.operations.imports.importer import format_problems
 from dns_api.operations.input.values import InputError
-from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.zones.lifecycle import ZoneRequest
 from lib.base.text import pluralize
@@ -86,9 +85,7 @@ async def _propose_import(request: Request, zone: StoredZone, text: str, mistake
         raise _count(mistakes)
     problems = format_problems(replace(imported.result, skipped=()))
     warnings = [re.sub("^(warning|changed): ", "", each) for each in problems]
-    # The page after the import no longer shows the warnings, so the result has to name these records.
-    outside = [CommandError(f"{name}. {kind} is not in the zone {zone.domain}") for name, kind in source.outside]
-    return replace(imported.proposal, warnings=warnings, skipped=[*list_leftovers(imported.result), *outside])
+    return replace(imported.proposal, warnings=warnings, skipped=list_leftovers(imported.result))
 
 
 def _count(mistakes: Sequence[object]) -> InputError:

@@ -12,7 +12,7 @@ import typer
 
 from controllers.api.meta import NamespacedRef
 from controllers.providers.shared.source_zone import SourceZone
-from dns_api.cli.change import ask_if_exposed, format_plan, is_confirmed
+from dns_api.cli.change import ask_if_harmful, format_plan, is_confirmed
 from dns_api.cli.connection import print_notice
 from dns_api.cli.progress import show_progress
 from dns_api.operations.change.outcome import carry_out, preview
@@ -140,9 +140,9 @@ async def apply_import(
     with omit_repeats([*result.warnings, *result.relative_warnings]):
         plan = await review(reader, imported.proposal, is_thorough=options.dry_run)
         typer.echo(format_plan(plan, None if options.dry_run else MAX_PLAN_LINES))
-        for text in plan.exposures:  # The question about these comes before the report.
+        for text in plan.harms:  # The question about these comes before the report.
             typer.echo(f"warning: {escape_line(text)}", err=True)
-        report.problems += (f"warning: {escape_line(each)}" for each in plan.warnings if each not in plan.exposures)
+        report.problems += (f"warning: {escape_line(each)}" for each in plan.warnings if each not in plan.harms)
         plan.require_acceptable()
         _suggest_zone_dir(imported)
         pruning_error = find_excessive_pruning(imported, options)
@@ -153,7 +153,7 @@ async def apply_import(
         confirmed = None
         if pruning_error:
             _confirm(f"This deletes {imported.pruned}. Continue?", pruning_error)
-        if question := "" if options.yes else ask_if_exposed(plan):
+        if question := "" if options.yes else ask_if_harmful(plan):
             _confirm(
                 question, CommandError("nothing was changed in this zone", "use --yes to continue without a prompt")
             )

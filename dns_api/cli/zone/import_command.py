@@ -98,7 +98,7 @@ IMPORT_HELP: Final = (
     "A few lines without an SOA record go into the existing zone --origin.\n\n"
     "With --route53 or --cloudflare, the zone stays at its provider. If no ZoneClass fits, --apply creates one for "
     "your account. A Cloudflare token is then stored in a Secret, but AWS keys are never stored.\n\n"
-    "Unsupported records are skipped and listed on standard error. "
+    "Unsupported records, and those outside the zone, are skipped and listed on standard error. "
     "If the zone stays at its provider, the records of external-dns, other owners and ACME clients are left alone. "
     "The SOA and apex NS records are configured in the ZoneClass.\n\n"
     "Exit codes: 0 success; 1 invalid source, or --apply failed; 2 usage error; 3 record sets were skipped (or changed, with --strict)."
@@ -194,7 +194,10 @@ class ApplyFlags:
     ] = None
     dry_run: Annotated[bool, typer.Option("--dry-run", help="With --apply, only print and check the plan.")] = False
     yes: Annotated[
-        bool, typer.Option("--yes", "-y", help="With --apply, do not ask before private addresses become public.")
+        bool,
+        typer.Option(
+            "--yes", "-y", help="With --apply, do not ask before private addresses become public or names go offline."
+        ),
     ] = False
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long --apply waits.")] = "5m"
     verify_server: Annotated[

@@ -196,7 +196,9 @@ async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
         for wildcard, names in after.taken_from_wildcards(effect.zone.domain).items():
             problem = f"{wildcard} will no longer give an address to {format_list(names, _MAX_LISTED)}"
             cause = "because a wildcard does not answer for a name that has records at or below it"
-            yield Concern(f"{problem}, {cause}; add an address for each name that is in use")
+            # A file that has both the wildcard and the new name gives the same answers on any name server.
+            severity = Severity.WARNING if wildcard in effect.restated else Severity.OUTAGE
+            yield Concern(f"{problem}, {cause}; add an address for each name that is in use", severity)
 
 
 async def _read_children(evidence: Evidence, parent: Effect) -> list[StoredZone]:

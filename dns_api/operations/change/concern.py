@@ -13,7 +13,10 @@ class Severity(Enum):
     HIDDEN = auto()
     """A warning that a record will be saved but not served, for example because it is below a delegation."""
     OUTAGE = auto()
-    """A warning that the change affects existing records that the user did not mention, for example by hiding them."""
+    """A warning that the change affects existing records that the user did not mention, for example by hiding them.
+
+    Every command asks before such a change.
+    """
     EXPOSURE = auto()
     """A warning that a public zone gets private addresses or names. Every command asks before such a change."""
     REJECTION = auto()

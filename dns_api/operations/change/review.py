@@ -57,9 +57,9 @@ class Plan:
         return [each.text for each in self.concerns if each.severity is Severity.REJECTION]
 
     @property
-    def exposures(self) -> list[str]:
-        """The warnings about private data, which are among `warnings` too."""
-        return [each.text for each in self.concerns if each.severity is Severity.EXPOSURE]
+    def harms(self) -> list[str]:
+        """The warnings that need a confirmation, which are among `warnings` too."""
+        return [each.text for each in self.concerns if each.severity in (Severity.EXPOSURE, Severity.OUTAGE)]
 
     def has(self, severity: Severity) -> bool:
         return any(each.severity is severity for each in self.concerns)

@@ -2,30 +2,37 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
-from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
+from controllers.api.group import ZONES
 from controllers.api.server_group import is_private
 from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import parse_server
 from controllers.providers.shared.source_zone import SkipReason, SourceZone
-from dns_api.operations.change.builder import Apex, ImportTarget, ZoneImportError, read_apex, source_header
+from dns_api.operations.change.builder import Apex, ImportTarget, read_apex
 from dns_api.operations.change.diff import Row, Section, compare_lines, with_remarks
 from dns_api.operations.change.manifests import FIELD_MANAGER
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.record_deeds import describe_changes
 from dns_api.operations.change.records import Change, apply_changes, check_changes, find_overridden_copies, is_served
-from dns_api.operations.change.result import Deed, Verb
+from dns_api.operations.change.result import Deed
 from dns_api.operations.change.waiting import wait_error, wait_unless_blocked
 from dns_api.operations.diagnose.comparison import Comparison
 from dns_api.operations.diagnose.verify import VerifyRequest, relies_on_delegation, verify_zone
 from dns_api.operations.diagnose.zone_servers import list_ready_servers
-from dns_api.operations.imports.convergence import Convergence, format_glue, format_header, plan_records
+from dns_api.operations.imports.convergence import Convergence, format_glue, plan_records
 from dns_api.operations.imports.fragment import merge_fragment
+from dns_api.operations.imports.header import (
+    HeaderPlan,
+    PatchHeader,
+    complete_apex,
+    find_foreign_servers,
+    find_unused_header,
+    plan_header,
+)
 from dns_api.operations.imports.importer import ZoneImport, import_zone
 from dns_api.operations.imports.proxy import merge_proxy_settings
 from dns_api.operations.imports.pruning import PrunedShare
@@ -34,12 +41,11 @@ from dns_api.operations.output.notices import inform, warn
 from dns_api.operations.output.progress import ProgressCallback
 from dns_api.operations.read.apex import is_hosted
 from dns_api.operations.read.connection import RFC2136
-from dns_api.operations.read.glue import Glue, build_glue, glue_of, header_of, read_zone_class
+from dns_api.operations.read.glue import Glue, glue_of, read_zone_class
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.providers import find_registration
 from dns_api.operations.read.reader import Reader, fetch_zone
-from dns_api.operations.read.selection import with_domain
-from dns_api.operations.read.store import Record, find_owner, list_records, require_writable, short_name
+from dns_api.operations.read.store import Record, list_records, require_writable, short_name
 from dns_api.operations.read.tracking import read_owner_id
 from dns_api.operations.read.views import server_group_of
 from dns_api.operations.read.waiting import wait_for
@@ -52,17 +58,13 @@ from dns_api.operations.zones.lifecycle import (
     NoZoneClassError,
     ZoneRequest,
     find_zone,
-    is_dedicated,
     parse_name_server,
-    zones_of_class,
 )
 from dns_api.operations.zones.unmanaged import read_listing
 from lib.base.text import pluralize
 from lib.kube.client import Client
-from lib.kube.errors import Forbidden, NotFound
+from lib.kube.errors import Forbidden
 from lib.kube.objects import Manifest, ObjectKey
-from lib.zonemodel.name import ancestors
-from lib.zonemodel.protocol.record import is_newer
 from lib.zonemodel.rrset import ZoneData
 
 _SLOW_VALIDATION: Final = 1000
@@ -93,43 +95,6 @@ class ImportOptions:
 
 
 @dataclass(frozen=True, slots=True)
-class PatchHeader(Step):
-    """Give a zone's class the SOA and NS records of a source. `parameters` is a merge patch, which can be empty."""
-
-    zone: StoredZone
-    parameters: Manifest
-
-    @property
-    def is_empty(self) -> bool:
-        return not self.parameters
-
-    def deeds(self) -> Sequence[Deed]:
-        return [Deed(Verb.SAVE, f"the SOA and NS settings of {self.zone.domain}")] if self.parameters else []
-
-    def effects(self) -> Sequence[Effect]:
-        return ()
-
-    def sections(self) -> Sequence[Section]:
-        return ()  # What is served also depends on the RecordSets, so their step shows it.
-
-    async def preview_objects(self, client: Client) -> Sequence[Manifest]:
-        return await self._patch(client, dry_run=True)
-
-    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
-        await self._patch(client, dry_run=True)
-        return ()
-
-    async def write(self, context: WriteContext) -> None:
-        await self._patch(context.client, dry_run=False)
-
-    async def _patch(self, client: Client, *, dry_run: bool) -> list[Manifest]:
-        if not self.parameters:
-            return []
-        patch = {"spec": {"parameters": self.parameters}}
-        return [await client.patch_merge(ZONE_CLASSES, patch, **self.zone.class_key._asdict(), dry_run=dry_run)]
-
-
-@dataclass(frozen=True, slots=True)
 class ImportRecords(Step):
     """Write the RecordSets of a source, which can be very many. `rows` has what stops and starts being served."""
 
@@ -152,9 +117,10 @@ class ImportRecords(Step):
         return describe_changes(self.records.changes)
 
     def effects(self) -> Sequence[Effect]:
-        return [
-            Effect(self.zone, self.records.changes, is_chosen=self.is_chosen, expected_domains=self.expected_domains)
-        ]
+        effect = Effect(
+            self.zone, self.records.changes, is_chosen=self.is_chosen, expected_domains=self.expected_domains
+        )
+        return [replace(effect, restated=self.records.unchanged_names)]
 
     def sections(self) -> Sequence[Section]:
         return [Section(self.rows)]
@@ -241,13 +207,13 @@ async def propose_import(
         zone = destination.zone
 
     if request.with_class:
-        request = replace(request, apex=_complete_apex(request.apex, zone_class))
+        request = replace(request, apex=complete_apex(request.apex, zone_class))
     if destination.is_new:
         # In a new Zone, the name servers' addresses become RecordSets too, as they do in printed manifests.
-        header = _HeaderPlan({}, [], [], None)
+        header = HeaderPlan({}, [], [], None)
         old_glue: Glue = {}
     else:
-        header = await _plan_header(client, zone, zone_class, request)
+        header = await plan_header(client, zone, zone_class, request)
         old_glue = glue_of(zone_class, request.domain)
 
     new_glue = old_glue if header.glue is None else header.glue
@@ -263,17 +229,18 @@ async def propose_import(
 
     # An alias within the zone needs the zone's ID, which the provider has yet to assign.
     deferred = [each for each in result.skipped if each.reason is SkipReason.ZONE_ID] if destination.is_new else []
-    may_be_foreign = destination.creates_class and not await _are_servers_ours(reader, request, options.domains)
+    foreign = []
+    if zone_class and destination.creates_class:
+        foreign = await find_foreign_servers(reader, zone_class, request, options.domains)
     # Someone who imports into a zone that they have opened asks for its records, and not for its settings.
-    existing = None if destination.is_new else zone
-    found = _header_warnings(client, existing, zone_class, request, may_be_foreign=may_be_foreign)
-    warnings = [] if options.zone else [each async for each in found]
+    existing, is_opened = None if destination.is_new else zone, options.zone is not None
+    unused = await find_unused_header(client, existing, zone_class, request, is_brief=is_opened)
     result = replace(
         result,
         record_sets=_select_stored(result, planned),
         left_alone={**result.left_alone, **planned.left_alone},
-        skipped=(*(each for each in result.skipped if each not in deferred), *planned.skipped),
-        warnings=(*result.warnings, *warnings, *header.warnings),
+        skipped=(*(each for each in result.skipped if each not in deferred), *planned.skipped, *unused.skipped),
+        warnings=(*result.warnings, *foreign, *unused.warnings, *header.warnings),
     )
     steps: list[Step] = [
         PatchHeader(zone, header.parameters),
@@ -311,7 +278,7 @@ def _cloud_zone_id(source: SourceZone, request: ZoneRequest, options: ImportOpti
     return options.adopted_id or (source.zone_id if stays_at_provider else None)
 
 
-def _explain(destination: _Destination, header: _HeaderPlan, *, kept: int, deferred: int) -> Iterator[str]:
+def _explain(destination: _Destination, header: HeaderPlan, *, kept: int, deferred: int) -> Iterator[str]:
     if destination.creation:
         yield from destination.creation.account_notes
     if destination.creation and isinstance(connection := destination.creation.request.connection, ServerConnection):
@@ -398,17 +365,6 @@ def _select_stored(result: ZoneImport, planned: Convergence) -> tuple[Manifest, 
     )
 
 
-def _complete_apex(apex: Apex, zone_class: ZoneClass | None) -> Apex:
-    """Take from the class what a source without an SOA record or apex NS records does not define."""
-    current = dict(zone_class.spec.parameters or {}) if zone_class else {}
-    parameters = dict(apex.parameters)
-    parameters["nameServers"] = parameters["nameServers"] or current.get("nameServers", [])
-    if apex.serial is None:
-        parameters["soa"] = {**current.get("soa", {}), **parameters["soa"]}
-        parameters |= {"negativeTTL": current["negativeTTL"]} if "negativeTTL" in current else {}
-    return Apex(apex.serial, parameters)
-
-
 def _require_same_settings(zone: StoredZone, request: ZoneRequest) -> None:
     """Refuse flags that only a new Zone could follow."""
     key, provider = zone.key, zone.spec.provider.name
@@ -451,139 +407,6 @@ def import_target(zone: StoredZone) -> ImportTarget:
     return ImportTarget(key.name, key.namespace, spec.zone_class_ref, spec.provider)
 
 
-@dataclass(frozen=True, slots=True)
-class _HeaderPlan:
-    """A change to the ZoneClass, with its SOA and NS lines. `glue` is None if the name servers stay as they are."""
-
-    parameters: Manifest
-    old_lines: list[str]
-    new_lines: list[str]
-    glue: Glue | None
-    warnings: Sequence[str] = ()
-
-
-async def _plan_header(
-    client: Client, zone: StoredZone, zone_class: ZoneClass | None, request: ZoneRequest
-) -> _HeaderPlan:
-    """Plan the changes to the class of an existing Zone. Transfer rules and DNSSEC settings are never touched."""
-    serial = request.apex.serial
-    is_source_ahead = is_hosted(zone) and await _is_source_ahead(client, zone, serial)
-
-    def keep_class(reason: str) -> _HeaderPlan:
-        problem = f"the serial is not raised above the source's {serial}, because {reason}"
-        fix = "if the zone has secondaries, they may ignore changes until the minimum serial in its settings is higher"
-        return _HeaderPlan({}, [], [], None, [f"{problem}; {fix}"] if is_source_ahead else [])
-
-    old = header_of(zone_class, request.domain)
-    if zone_class is None or old is None:
-        if request.with_class:
-            raise CommandError(f"--with-zone-class needs ZoneClass {zone.class_key} to be a readable hosted class")
-        return keep_class("you cannot read the zone's settings")
-    if not request.with_class and not is_dedicated(zone_class, request.domain):
-        return keep_class(f"the settings {zone.class_key} were not created for this zone")
-
-    plan = _HeaderPlan({}, [], [], None)
-    new = source_header(request.apex, request.domain) if request.with_class else old
-    if format_header(new) != format_header(old):
-        # None removes a setting that the source does not have. The serial is handled below.
-        soa = {
-            "mname": None,
-            "nsTTL": None,
-            "minimum": None,
-            **request.apex.parameters["soa"],
-            "minSerial": old.soa.min_serial,
-        }
-        parameters = {**request.apex.parameters, "soa": soa}
-        plan = _HeaderPlan(parameters, format_header(old), format_header(new), build_glue(new, zone_class.key))
-
-    if is_source_ahead:
-        plan.parameters.setdefault("soa", {})["minSerial"] = request.apex.parameters["soa"]["minSerial"]
-    if plan.parameters and (obstacle := await _find_class_obstacle(client, PatchHeader(zone, plan.parameters))):
-        if request.with_class:
-            raise CommandError(f"{obstacle}; omit --with-zone-class to import only the records")
-        return keep_class(obstacle)
-    return plan
-
-
-async def _is_source_ahead(client: Client, zone: StoredZone, source_serial: int | None) -> bool:
-    """Return whether the source's secondaries would ignore the serial that we publish (RFC 1982)."""
-    if source_serial is None:
-        return False
-    with suppress(Forbidden, NotFound):
-        published = await client.get(HOSTED_ZONES, **zone.place_key._asdict())
-        return is_newer(source_serial, published["spec"].get("serial", 0))
-    return True
-
-
-async def _find_class_obstacle(client: Client, patch: PatchHeader) -> str | None:
-    """Return the reason why an import must not change a Zone's class."""
-    try:
-        if claim := await _find_class_claim(client, patch.zone):
-            return claim
-        await patch.validate(client, is_thorough=True)
-    except Forbidden:
-        return f"you may not change the settings {patch.zone.class_key}"
-    return None
-
-
-async def _find_class_claim(client: Client, zone: StoredZone) -> str | None:
-    """Say which tool manages a Zone's class, or which other Zone uses it. Raises KubeError."""
-    key = zone.class_key
-    zone_class = await client.get(ZONE_CLASSES, **key._asdict())
-    if owner := find_owner(zone_class):
-        return f"the settings {key} are managed by {owner.name}"
-    for other in await zones_of_class(client, zone_class):
-        if other.key != zone.key:
-            return f"the settings {key} are also used by Zone {other.key}"
-    return None
-
-
-async def _are_servers_ours(reader: Reader, request: ZoneRequest, imported_domains: frozenset[str]) -> bool:
-    """Return whether the source's name servers have addresses in it, or names in other imported or existing zones."""
-    servers = request.apex.parameters["nameServers"]
-    if any("addresses" in each for each in servers):
-        return True
-    domains = imported_domains - {request.domain}
-    parents = [{each["name"], *ancestors(each["name"])} for each in servers]
-    if outside := [names for names in parents if domains.isdisjoint(names)]:
-        with suppress(Forbidden):
-            domains |= {each.domain for each in await reader.list_zones(with_domain(set().union(*outside)))}
-    return not any(map(domains.isdisjoint, parents))
-
-
-async def _header_warnings(
-    client: Client,
-    existing: StoredZone | None,
-    zone_class: ZoneClass | None,
-    request: ZoneRequest,
-    *,
-    may_be_foreign: bool,
-) -> AsyncIterator[str]:
-    """Say so if the zone will not have the source's SOA and NS records, or probably should not."""
-    if request.with_class or zone_class is None or not request.apex.parameters["nameServers"]:
-        return
-    registration = find_registration(zone_class.spec.provider.name)
-    if request.adopted_id or (registration and registration.finds_zones_by_domain):
-        return  # The existing zone keeps its own SOA and NS records.
-    servers = request.apex.parameters["nameServers"]
-    header = header_of(zone_class, request.domain)
-    if may_be_foreign and header:
-        names = ", ".join(each["name"] for each in servers)
-        yield f"the NS records still name {names}; if those belong to your previous provider, set --name-server"
-    with suppress(ZoneImportError):
-        if header and format_header(header) == format_header(source_header(request.apex, request.domain)):
-            return
-    fix = "; to import them, use `zone import --with-zone-class`" if header else ""
-    with suppress(Forbidden, NotFound):
-        # --with-zone-class refuses to change such a class.
-        if header and existing and (claim := await _find_class_claim(client, existing)):
-            fix = f"; {claim}, so an import cannot change them"
-    yield f"the SOA and apex NS records come from ZoneClass {zone_class.key}, not from the source{fix}"
-    kept = {each.name for each in header.name_servers} if header else None
-    if kept and (dropped := [each["name"] for each in servers if each["name"] not in kept]):
-        yield f"the NS records will not name {', '.join(dropped)}; add each server that stays to the zone's name servers"
-
-
 def _find_overridden(records: Sequence[Record], changes: Sequence[Change]) -> list[Record]:
     """Return the included records that are no longer served after `changes`."""
     copies = find_overridden_copies([each.manifest for each in records], [each.new for each in changes if each.new])
@@ -592,7 +415,7 @@ def _find_overridden(records: Sequence[Record], changes: Sequence[Change]) -> li
 
 
 def _compare_served(
-    records: Sequence[Record], changes: Sequence[Change], glue: Glue, header: _HeaderPlan, overridden: Sequence[Record]
+    records: Sequence[Record], changes: Sequence[Change], glue: Glue, header: HeaderPlan, overridden: Sequence[Record]
 ) -> list[Row]:
     deleted = {each.record.key for each in changes if not each.new}
     remaining = [each for each in records if each.key not in deleted] + [each.new for each in changes if each.new]

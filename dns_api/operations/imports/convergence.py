@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Final
 
 from controllers.api.condition import Reason
@@ -36,7 +37,7 @@ from lib.zonemodel.zonefile.codec import single_line
 _DERIVED: Final = Writer(Origin.OTHER_WRITER, "another Zone")
 
 
-@dataclass(slots=True)
+@dataclass
 class Convergence:
     """The changes to the RecordSets of a zone.
 
@@ -56,6 +57,11 @@ class Convergence:
     fallbacks: list[Record] = field(default_factory=list)
     extra: list[Record] = field(default_factory=list)
     pruned: PrunedShare = field(default_factory=PrunedShare)
+
+    @cached_property
+    def unchanged_names(self) -> frozenset[str]:
+        """The names at which the source has record sets that the zone has already, whoever publishes them."""
+        return frozenset(each.fqdn for each in self.unchanged).union(name for name, _ in self.left_alone)
 
 
 def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool, is_own_listing: bool = False) -> Convergence:

@@ -22,8 +22,9 @@ from dns_api.operations.change.proposal import Effect, Proposal, Step, WriteCont
 from dns_api.operations.change.records import Change, apply_changes, check_changes, is_served
 from dns_api.operations.change.result import Deed, Verb
 from dns_api.operations.change.waiting import wait_error
-from dns_api.operations.imports.apply import ImportRecords, PatchHeader, import_target
+from dns_api.operations.imports.apply import ImportRecords, import_target
 from dns_api.operations.imports.convergence import Convergence, format_glue, format_header, plan_records
+from dns_api.operations.imports.header import PatchHeader
 from dns_api.operations.imports.importer import ZoneImport, import_zone
 from dns_api.operations.output.errors import CommandError, StalePlanError
 from dns_api.operations.read.conditions import WaitState

@@ -136,13 +136,12 @@ def _read_records(text: str, name: str, parse: Callable[[str], ZoneData], unpars
         cloudflare.add_exported_records(source, zone)
     else:
         source = _without_cli53_extensions(zone, unparsed)
-    if zone.skipped:  # A stray dot, as in `www.`, or a mistake in $ORIGIN moves a record out of the zone.
-        gap = f"{name} has {pluralize(len(zone.skipped), 'record set')} outside the zone"
-        source.outside = [(name_text(owner), type_name(code)) for owner, code in zone.skipped]
-        source.skipped += _find_stray_values(zone, source)
-    source.gap = gap
     if gap:
         source.assumptions.append(gap)
+    if zone.skipped:  # A stray dot, as in `www.`, or a mistake in $ORIGIN moves a record out of the zone.
+        gap = f"{name} has {pluralize(len(zone.skipped), 'record set')} outside the zone"
+        source.skipped += _list_outside(zone, source)
+    source.gap = gap
     # An import reports skipped record sets, and never prunes them.
     for owner, kind in _NOT_EXPORTED.findall(text):
         detail = "the export could not express it, so an existing record set is kept"
@@ -178,13 +177,19 @@ def _add_alias_line(source: SourceZone, record: UnparsedRecord) -> None:
         source.add_comments(record.owner, kind, [record.comment])
 
 
-def _find_stray_values(zone: ZoneData, source: SourceZone) -> Iterator[SkippedRecordSet]:
-    """Yield the record sets that lack a value because of a stray dot, as `www` does beside a record of `www.`."""
+def _list_outside(zone: ZoneData, source: SourceZone) -> Iterator[SkippedRecordSet]:
+    """Yield a skipped record set for each one that is outside the zone.
+
+    If the zone has `www A` beside `www. A`, the stray dot has taken a value from `www`. So `www` itself is skipped.
+    """
     inside = {(source.relative(each.owner), each.rdtype) for each in zone.rrsets}
     for owner, code in zone.skipped:
         if (name := name_text(owner), code) in inside:
             detail = f'one of its values has the name "{name}.", which is outside the zone; remove the dot'
             yield SkippedRecordSet(name, type_name(code), SkipReason.UNREADABLE, detail)
+        else:
+            detail = f"give it a name in {name_text(source.origin)}, or remove it from the source"
+            yield SkippedRecordSet(source.relative(owner), type_name(code), SkipReason.OUTSIDE, detail)
 
 
 def _without_cli53_extensions(zone: ZoneData, unparsed: list[UnparsedRecord]) -> SourceZone:

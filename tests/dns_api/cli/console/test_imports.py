@@ -72,7 +72,7 @@ async def test_result_names_the_records_outside_the_zone(site: Site, namespace: 
     text = "nas 60 A 192.0.2.1\nprinter. 60 A 192.0.2.2"
     page = await confirm(owner, f"/zones/{namespace}/zone/import", {"text": text})
     assert f"Saved nas.{domain} A." in page
-    assert f"Left undone: printer. A is not in the zone {domain}" in page
+    assert f"Left undone: printer. A: outside the zone; give it a name in {domain}" in page
 
 
 async def test_plan_shows_a_comment_in_the_row_of_its_record(site: Site, namespace: str, domain: str) -> None:

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 
 def add(cli: Cli, zone: str, *lines: str) -> None:
     for each in lines:
-        result = cli.run("record", "add", *each.split(), "--zone", zone)
+        result = cli.run("record", "add", *each.split(), "--zone", zone, "--yes")
         assert result.code == (3 if "is saved, but hidden" in result.stdout else 0), result
 
 
@@ -87,6 +87,38 @@ def test_plan_names_the_records_that_manifests_would_hide(cli: Cli, domain: str,
     (warning,) = report["warnings"]
     assert f"hides db.lab.{domain} A" in warning
     assert "www.sub" not in warning
+
+
+@pytest.mark.parametrize(
+    ("existing", "added", "warning"),
+    [
+        ("db.lab A 10.0.0.1", "lab NS ns.example.net.", "hides db.lab."),
+        ("db.lab A 10.0.0.1", "lab DNAME example.net.", "hides db.lab."),
+        ("* A 10.0.0.1", "lab TXT proof", "no longer give an address to lab."),
+        ("* A 10.0.0.1", "_dmarc.lab TXT v=DMARC1", "no longer give an address to lab."),
+    ],
+)
+@pytest.mark.parametrize("command", ["record add {line} --zone {domain}", "zone import - --apply --origin {domain}"])
+def test_record_that_takes_another_name_offline_needs_a_confirmation(
+    cli: Cli, domain: str, command: str, existing: str, added: str, warning: str
+) -> None:
+    cli.ok("zone", "create", domain)
+    add(cli, domain, existing)
+    added = added.replace(" ", f".{domain}. ", 1)
+    before, arguments = cli.ok("record", "list", domain), command.format(line=added, domain=domain).split()
+    result = cli.run(*arguments, stdin=f"{added}\n" if "-" in arguments else "")
+    assert (result.code, cli.ok("record", "list", domain)) == (1, before)
+    assert result.stderr.index(warning) < result.stderr.index("This affects names that are in use. Continue?")
+    if "DNAME" not in added:  # The controller refuses a DNAME above other records.
+        cli.run(*arguments, "--yes", stdin=added)  # An import goes on to report that the hidden record does not answer.
+        assert f" {added.split()[1]} " in cli.ok("record", "list", domain)
+
+
+def test_file_with_the_wildcard_and_the_new_name_needs_no_confirmation(cli: Cli, domain: str) -> None:
+    cli.ok("zone", "create", domain)
+    add(cli, domain, "* A 10.0.0.1")
+    result = cli.run("zone", "import", "-", "--apply", "--origin", domain, stdin="* A 10.0.0.1\nlab TXT proof\n")
+    assert (result.code, "no longer give an address to lab." in result.stderr) == (0, True), result
 
 
 def test_numbers_in_names_are_sorted_by_value(cli: Cli, served_zone: str) -> None:

@@ -16,9 +16,16 @@ from controllers.providers.shared.source_zone import SourceZone
 from dns_api.operations.change.diff import format_rows
 from dns_api.operations.diagnose.comparison import Comparison, desired_record_set
 from dns_api.operations.diagnose.verify import IMPORT_SAMPLE_SIZE, sample_record_sets
-from dns_api.operations.imports.apply import ImportOptions, ImportRecords, PatchHeader, ProposedImport, propose_import
+from dns_api.operations.imports.apply import (
+    ImportOptions,
+    ImportRecords,
+    ProposedImport,
+    list_leftovers,
+    propose_import,
+)
 from dns_api.operations.imports.convergence import _breaks_routing, _merge_fields
 from dns_api.operations.imports.formats.master_file import read_master_text
+from dns_api.operations.imports.header import PatchHeader
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.zones.creation import CreateZone, _is_accepted
@@ -253,10 +260,31 @@ async def test_with_zone_class_is_recommended_only_if_it_can_change_the_class(
     )
 
 
-async def test_name_servers_that_only_the_source_has_are_named(api: FakeApi, client: Client) -> None:
+@pytest.mark.parametrize("is_opened", [False, True])
+@pytest.mark.parametrize(
+    ("servers", "warned", "skipped"),
+    [([GLUE], 0, 0), (["other.example.net"], 1, 0), ([GLUE, "other.example.net"], 0, 1)],
+    ids=["all stay", "all are replaced", "one is lost"],
+)
+async def test_name_server_that_only_the_source_has_is_reported(
+    api: FakeApi, client: Client, servers: list[str], warned: int, skipped: int, is_opened: bool
+) -> None:
     store(api, zone(), zone_class())
-    imported = await plan(client, SOA + f"@ 60 NS {GLUE}.\n@ 60 NS other.example.net.\n" + WWW)
-    assert any(each.startswith("the NS records will not name other.example.net;") for each in imported.result.warnings)
+    source = read(SOA + "".join(f"@ 60 NS {each}.\n" for each in servers) + WWW)
+    options = ImportOptions(zone=parsed_zone() if is_opened else None)
+    result = (await propose_import(Reader(client, "own"), source, ZoneRequest("z.test", "own"), options)).result
+    expected = "the NS records will not name other.example.net;"
+    assert sum(expected in each for each in result.warnings) == warned
+    assert [expected in str(each) for each in list_leftovers(result)] == [True] * skipped
+    assert result.is_exact == (not skipped)
+
+
+async def test_record_outside_the_zone_is_left_undone(api: FakeApi, client: Client) -> None:
+    store(api, zone(), zone_class())
+    imported = await plan(client, SOA + NS + WWW + "shop.example.net. 60 A 192.0.2.7\n")
+    assert list(map(str, list_leftovers(imported.result))) == [
+        "shop.example.net. A: outside the zone; give it a name in z.test, or remove it from the source"
+    ]
 
 
 async def test_class_keeps_what_the_source_does_not_define(api: FakeApi, client: Client) -> None:

@@ -8,8 +8,8 @@ import pytest
 
 from dns_api.operations.change.proposal import WriteContext
 from dns_api.operations.imports import conversion
-from dns_api.operations.imports.apply import PatchHeader
 from dns_api.operations.imports.conversion import BecomePrimary, StageRecords, propose_conversion
+from dns_api.operations.imports.header import PatchHeader
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.published import secondary_status

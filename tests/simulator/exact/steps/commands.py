@@ -122,14 +122,14 @@ def _run_record_command(run: Run, arguments: list[str], old: list[Claim], new: l
     """Run a command, first as a dry run. Both must show that `new` replaces `old`."""
     # A value that a delegation hides is reported as left undone, unless it is glue.
     may_be_hidden = any(cut_above(run.main.content, each.name) is not None for each in new)
-    for flags in (["--dry-run"], []):
+    for flags in (["--dry-run"], ["--yes"]):
         result = run.command(*arguments, *flags, or_code=_EXIT_LEFT_UNDONE if may_be_hidden else None)
         _check_shown(result, _lines(run, old), _lines(run, new))
 
 
 def _check_refused(run: Run, arguments: list[str], claim: Claim) -> None:
     """A dry run must predict the refusal, and the command must not leave a RecordSet that could take over later."""
-    for flags in (["--dry-run"], []):
+    for flags in (["--dry-run"], ["--yes"]):
         run.command(*arguments, *flags, code=_EXIT_REFUSED)
     run.check()
     if name := _find_stored_name(run, claim):
@@ -297,7 +297,7 @@ def import_earlier_export(run: Run, dice: Dice) -> None:
     text = copies.export(run, dice)
     before = _lines(run, chosen)
     mistakes = _make_mistakes(run, dice, chosen)
-    _check_shown(copies.import_text(run, text, "--prune", "--max-prune=100"), _lines(run, mistakes), before)
+    _check_shown(copies.import_text(run, text, "--prune", "--max-prune=100", "--yes"), _lines(run, mistakes), before)
     _undo_in_model(run, chosen, mistakes, keeps_annotations=False)
     _check_served_at_once(run, [each.key for each in chosen])
 
