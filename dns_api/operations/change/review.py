@@ -57,6 +57,11 @@ class Plan:
         return [each.text for each in self.concerns if each.severity is Severity.REJECTION]
 
     @property
+    def exposures(self) -> list[str]:
+        """The warnings about private data, which are among `harms` too."""
+        return [each.text for each in self.concerns if each.severity is Severity.EXPOSURE]
+
+    @property
     def harms(self) -> list[str]:
         """The warnings that need a confirmation, which are among `warnings` too."""
         return [each.text for each in self.concerns if each.severity in (Severity.EXPOSURE, Severity.OUTAGE)]
