@@ -84,6 +84,7 @@ async def _skip_installation(client: Client, system: str) -> AsyncIterator[Findi
 
 
 def _build_all_checks(reader: Reader, system: str) -> dict[str, Check]:
+    """Return the checks in the order of the report. The installation is first, because its faults make objects fail too."""
     client, namespace = reader.client, reader.namespace
     return {
         "storage": lambda: check_storage(client),
@@ -93,6 +94,8 @@ def _build_all_checks(reader: Reader, system: str) -> dict[str, Check]:
         "webhook": lambda: check_webhook(client, system),
         "rights": lambda: check_rbac(client, system),
         "manager": lambda: _as_iterator(check_lease(client, system)),
+        "servers": lambda: check_servers(client, system),
+        "services": lambda: check_services(client, system),
         "features": lambda: check_features(reader, system),
         "objects": lambda: check_objects(reader),
         "missing zones": lambda: check_missing_zones(reader),
@@ -103,8 +106,6 @@ def _build_all_checks(reader: Reader, system: str) -> dict[str, Check]:
         "rebuild": lambda: check_rebuild(reader),
         "hostnames": lambda: check_hostnames(reader),
         "audit": lambda: check_records(reader),
-        "servers": lambda: check_servers(client, system),
-        "services": lambda: check_services(client, system),
         "zones": lambda: check_zones(reader, system),
         "dnssec": lambda: check_dnssec(reader),
     }
