@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from bench.standalone_process import COMMAND
-from bench.usage import read_metric, responds
+from bench.usage import read_metric
 from controllers.api.group import DNSSEC_NAMESPACE, ENDPOINT_SLICES, GROUP, SERVICES, VERSION
 from controllers.core.webhook.manifests import CONFIGURATION_NAME
 from controllers.manifests import manifest_files
@@ -28,7 +28,7 @@ from lib.kube.objects import ResourceRef
 from server.registration import build_endpoint_slice
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.control_plane import HOST, ControlPlane, run_control_plane
-from tools.polling import poll_until
+from tools.polling import poll_until, responds
 from tools.ports import free_port
 from tools.process import ManagedProcess
 

@@ -29,6 +29,7 @@ from lib.kube.objects import Manifest, ObjectKey
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tools.chart import NAMESPACE
 from tools.control_plane import ControlPlane
+from tools.polling import responds
 
 TEAMS: Final = tuple(f"team-{number}" for number in range(10))
 ELB, IPV4 = "elb", "ipv4"
@@ -220,7 +221,7 @@ class Fleet:
     def _time_probes(self, ends_s: float) -> list[float]:
         durations_s = []
         while (started_s := time.monotonic()) < ends_s:
-            usage.responds(self.release.pods[-1].ready_url)
+            responds(self.release.pods[-1].ready_url)
             durations_s.append(time.monotonic() - started_s)
             time.sleep(POLL_INTERVAL_S)
         return durations_s

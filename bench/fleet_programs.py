@@ -16,12 +16,11 @@ import yaml
 from bench import external_dns
 from bench.cluster_process import BIN_DIR, START_TIMEOUT_S
 from bench.standalone_process import COMMAND
-from bench.usage import responds
 from lib.kube.objects import Manifest
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.chart import NAMESPACE
 from tools.control_plane import HOST, ControlPlane
-from tools.polling import poll_until
+from tools.polling import poll_until, responds
 from tools.ports import free_port
 from tools.process import ROOT, ManagedProcess
 

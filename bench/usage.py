@@ -62,12 +62,3 @@ def read_metric(url: str, name: str) -> float:
     with urllib.request.urlopen(url, timeout=_TIMEOUT_S) as response:
         lines = response.read().decode().splitlines()
     return next(float(line.split()[1]) for line in lines if line.startswith(f"{name} "))
-
-
-def responds(url: str) -> bool:
-    """Return whether a GET request succeeds."""
-    try:
-        with urllib.request.urlopen(url, timeout=_TIMEOUT_S):
-            return True
-    except OSError:
-        return False

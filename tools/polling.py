@@ -7,13 +7,17 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import ssl
 import time
+import urllib.error
+import urllib.request
 from collections.abc import Callable
 
 TIMEOUT_S = 60.0
 POLL_INTERVAL_S = 0.02
 MAX_INTERVAL_S = 0.25
 """The interval grows to this value, because a check can be a whole command."""
+REQUEST_TIMEOUT_S = 30.0
 ASYNC_INTERVAL_S, MAX_ASYNC_INTERVAL_S = 0.005, 0.05
 
 
@@ -43,6 +47,18 @@ async def wait_until(condition: Callable[[], object], what: str = "a condition",
 async def _evaluate(condition: Callable[[], object]) -> object:
     result = condition()
     return await result if inspect.isawaitable(result) else result
+
+
+def responds(request: str | urllib.request.Request, context: ssl.SSLContext | None = None) -> bool:
+    """Return whether an HTTP request succeeds."""
+    try:
+        with urllib.request.urlopen(request, timeout=REQUEST_TIMEOUT_S, context=context):
+            return True
+    except urllib.error.HTTPError as error:
+        error.close()  # It is a response too, and Python warns about one that is left open.
+    except OSError:
+        pass
+    return False
 
 
 def eventually(check: Callable[[], object]) -> None:

@@ -27,7 +27,7 @@ from tests.dns_api.cli.command import with_overrides
 from tests.product.product import Product
 from tools.chart import NAMESPACE
 from tools.control_plane import START_TIMEOUT_S, ControlPlane
-from tools.polling import poll_until
+from tools.polling import poll_until, responds
 from tools.ports import free_port
 from tools.process import ManagedProcess
 
@@ -156,7 +156,7 @@ class ClusterProduct(Product):
     def _is_ready(self) -> bool:
         for each in self._programs:
             each.assert_running()
-        return self._is_leader() and all(map(self._serves, self._http_ports))
+        return self._is_leader() and all(responds(f"http://127.0.0.1:{each}/readyz") for each in self._http_ports)
 
     def _is_leader(self) -> bool:
         try:
@@ -179,13 +179,6 @@ class ClusterProduct(Product):
             )
             for each in ours
         )
-
-    def _serves(self, port: int) -> bool:
-        try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{port}/readyz", timeout=5):
-                return True
-        except OSError:
-            return False
 
     def _end(self, how: str) -> None:
         signum = signal.SIGKILL if how == "kill" else signal.SIGTERM

@@ -11,7 +11,7 @@ import ssl
 import sys
 import urllib.request
 from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 from controllers.api.group import ENDPOINT_SLICES, NAMESPACES
@@ -28,7 +28,7 @@ from tests.dns_api.cli.command import with_overrides
 from tests.product.availability import small_history
 from tests.product.server_process import ServerProcess
 from tools.control_plane import ControlPlane, binary_dir
-from tools.polling import poll_until
+from tools.polling import poll_until, responds
 from tools.ports import free_port
 from tools.process import ManagedProcess
 
@@ -84,9 +84,7 @@ class EmbeddedApi:
         headers = {"Authorization": f"Bearer {self._security.token}"}
         request = urllib.request.Request(f"{self._url(self.port)}/readyz", headers=headers)
         context = ssl.create_default_context(cadata=self._security.ca_pem.decode())
-        with suppress(OSError), urllib.request.urlopen(request, timeout=5, context=context) as reply:
-            return bool(reply.status == 200)
-        return False
+        return responds(request, context)
 
     @staticmethod
     def _url(port: int) -> str:
