@@ -159,8 +159,10 @@ def test_sign_in_through_oauth2_proxy_and_dex(site: Site, tmp_path: Path) -> Non
         owner = browser.new_page()
         owner.goto(site.local_url)
         owner.get_by_role("link", name="Tokens").click()
-        for label, text in {"Name": "dns-team", "Zone": "example.com", "Single sign-on group": "dns-team"}.items():
-            owner.get_by_label(label, exact=True).fill(text)
+        owner.get_by_label("Name", exact=True).fill("dns-team")
+        owner.get_by_label("Zone", exact=True).select_option(label="example.com")
+        owner.locator("summary").click()
+        owner.get_by_label("Single sign-on group").fill("dns-team")
         owner.get_by_label("Role").select_option("edit")
         owner.get_by_role("button", name="Create token").click()
         owner.get_by_role("link", name="Done").click()
