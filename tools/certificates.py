@@ -17,6 +17,17 @@ from lib.base.tls import client_context
 
 HASH = hashes.SHA256()
 VALIDITY = datetime.timedelta(days=1)
+_SIGNS_CERTIFICATES = x509.KeyUsage(
+    digital_signature=False,
+    content_commitment=False,
+    key_encipherment=False,
+    data_encipherment=False,
+    key_agreement=False,
+    key_cert_sign=True,
+    crl_sign=False,
+    encipher_only=False,
+    decipher_only=False,
+)
 
 
 def _general_name(host: str) -> x509.GeneralName:
@@ -42,14 +53,18 @@ class KeyPairFiles:
 
 
 class CertificateAuthority:
-    """A CA whose certificates, like those of many clusters, lack the key identifiers that strict validation
-    requires.
+    """A CA whose certificates, like those of many clusters, lack the extensions that strict validation requires.
+
+    `is_strict` adds those extensions, for clients such as certbot that use Python's default validation.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_strict: bool = False) -> None:
+        self._is_strict = is_strict
         self._key = ec.generate_private_key(ec.SECP256R1())
         self._name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "test authority")])
         builder = self._builder(self._name, self._key.public_key())
+        if is_strict:
+            builder = builder.add_extension(_SIGNS_CERTIFICATES, critical=True)
         constraints = x509.BasicConstraints(ca=True, path_length=0)
         self._certificate = builder.serial_number(1).add_extension(constraints, critical=True).sign(self._key, HASH)
 
@@ -80,11 +95,16 @@ class CertificateAuthority:
 
     def _builder(self, subject: x509.Name, key: ec.EllipticCurvePublicKey) -> x509.CertificateBuilder:
         now = datetime.datetime.now(datetime.UTC)
-        return (
+        builder = (
             x509.CertificateBuilder(issuer_name=self._name, subject_name=subject, public_key=key)
             .not_valid_before(now - VALIDITY)
             .not_valid_after(now + VALIDITY)
         )
+        if not self._is_strict:
+            return builder
+        builder = builder.add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
+        issuer = x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key())
+        return builder.add_extension(issuer, critical=False)
 
 
 def write_certificate(directory: Path) -> ssl.SSLContext:

@@ -37,7 +37,7 @@ SERVER = "/api/v1/servers/localhost"
 @pytest.fixture(scope="module")
 def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
     """An installation whose zone example.org has two records that no client may change."""
-    folder, authority = tmp_path_factory.mktemp("api"), CertificateAuthority()
+    folder, authority = tmp_path_factory.mktemp("api"), CertificateAuthority(is_strict=True)
     pair = KeyPairFiles(folder)
     authority.write(pair, 2, "localhost")
     (folder / "ca.pem").write_bytes(authority.pem)
@@ -352,7 +352,6 @@ def test_responses_match_powerdns(shell: Shell, powerdns: Server, domain: str, z
     variables = create_key(shell, name, f"--zone {'192.0.2.0/25' if '/' in domain else domain[:-1]}")
     shell.ok(f"""kubectl patch updatekey {name} --type=merge -p '{{"spec": {{"requestsPerSecond": 1000}}}}'""")
     tls = ssl.create_default_context(cafile=shell.folder / "ca.pem")
-    tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
     ours, zone = Server(variables["PDNS_API_URL"], variables["PDNS_API_KEY"], tls), f"{SERVER}/zones/{zone_id}"
     initial = [each for each in ours.call("GET", zone)[1]["rrsets"] if each["type"] != "SOA"]
     assert powerdns.call("POST", f"{SERVER}/zones", {"name": domain, "kind": "Native", "rrsets": initial})[0] == 201

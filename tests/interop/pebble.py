@@ -21,7 +21,7 @@ from tools.process import ManagedProcess
 @contextmanager
 def run_pebble(folder: Path, dns_port: int) -> Iterator[str]:
     """Yield the URL of a Pebble that certbot and lego trust. It validates challenges against a local name server."""
-    authority, port = CertificateAuthority(), free_port()
+    authority, port = CertificateAuthority(is_strict=True), free_port()
     authority.write(KeyPairFiles(folder), 2, "localhost")
     (folder / "ca.pem").write_bytes(authority.pem)
     config = {

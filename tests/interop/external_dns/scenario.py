@@ -88,7 +88,7 @@ class SourcesInstallation(Installation):
     """The chart with the sources that external-dns has by default, and their upstream CRDs."""
 
     def __init__(self, plane: ControlPlane) -> None:
-        names = [each.name for each in OUR_SOURCES if each.name != "clusterip"]
+        names = [each.name for each in OUR_SOURCES if each.name not in ("clusterip", "node")]
         sources = (f"{source_switch(each).chart_value}=true" for each in names)
         super().__init__(plane, (*SETTINGS, *sources, "endpoint.istioNamespaces={dns}"))
 
