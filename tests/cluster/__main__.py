@@ -44,7 +44,7 @@ PARALLEL: Final = ("-n", "2", "--dist", "loadfile")
 SERIAL: Final = ("-p", "no:xdist")
 """For tests that share one API server. kubectl reports errors if another test deletes a CRD at the same time."""
 LONG: Final = ("-m", "(slow or not slow) and not endurance")
-USUAL: Final = ("-m", "not slow or cluster")
+USUAL: Final = ("-m", "(not slow or cluster) and not endurance")
 SUITES: Final[Mapping[str, tuple[str, ...]]] = {
     "behaviour of the API": (*SERIAL, *LONG, *STANDALONE, "tests/helm/test_install.py"),
     "contract, hosted, Route 53, Cloudflare": (
