@@ -212,11 +212,8 @@ class TestInNamespace:
         await network.configure()
         for each in (zone(CHILD, "child"), zone(DOMAIN)):
             await harness.apply(each)
-        held = await until_phase(harness, "Error")
-        assert (held["ds"], CHILD in held["nextAction"]) == ([], True)
-        assert f"does not delegate {CHILD}" in (await run_cli(product, "doctor", "-o", "json")).stdout
-        await harness.publish(claim("child", "NS", f"ns0.{DOMAIN}", f"ns1.{DOMAIN}", ttl=TTL_S))
-        before = await network.settle(lambda status: status["phase"] == "Secure")
+        before = await network.settle(lambda status: status.get("phase") == "Secure")
+        poll_until(lambda: resolve(VIA_OURS, CHILD, "SOA") == "secure", "the parent to delegate by itself", 60)
         spec = {
             "zoneRef": {"name": ZONE},
             "provider": PROVIDER,
