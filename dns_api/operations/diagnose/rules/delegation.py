@@ -14,7 +14,7 @@ from controllers.probe.answer import is_within
 from dns_api.operations.diagnose.directory import ZoneRecords, advise
 from dns_api.operations.diagnose.finding import Finding, Origin, Status
 from dns_api.operations.diagnose.observation import Authority, Referral, ZoneObservation
-from dns_api.operations.diagnose.zone_servers import is_example_name, published_names
+from dns_api.operations.diagnose.zone_servers import Verdict, is_example_name, published_names
 from dns_api.operations.read.conditions import pending_reasons
 from dns_api.operations.read.objects import StoredZone, parse_conditions, servers_of
 from dns_api.operations.read.store import ObjectStatus, describe_delegation
@@ -114,7 +114,9 @@ def both_sides_name_the_same_servers(seen: ZoneObservation) -> Iterator[Finding]
         return
     if seen.is_delegated_to_standby:
         return
-    if differing := sorted(seen.delegated_names.symmetric_difference(seen.own.hosts)):
+    # A server that does not answer has its own finding, and must not be added to the delegation until it does.
+    silent = {each.name for each in seen.servers_that_are(Verdict.SILENT)} - seen.delegated_names
+    if differing := sorted(seen.delegated_names.symmetric_difference(seen.own.hosts) - silent):
         message = f"the NS records of {seen.domain} differ between {parent} and the zone itself"
         message += f": only one has {format_list(differing, MAX_LISTED)}"
         yield _report(
