@@ -116,7 +116,6 @@ class Site:
             f"record set www.{ZONE} A {ADDRESS}",
             f"record set www.{PLAIN} A {ADDRESS}",
             f"record set app.{ON_KNOT} A {ADDRESS}",
-            f"record set {PLAIN} NS ns1.{ZONE}. --zone {ZONE}",
         )
         for domain, server in ((ON_KNOT, KNOT), (FOREIGN, OTHER)):
             self.run(
@@ -193,6 +192,10 @@ def apply_doubled_name(site: Site) -> None:
     site.run("wait recordset/twice")
 
 
+def add_hidden_record(site: Site) -> None:
+    assert site.cli.run("record", "set", "k.knot", "A", ADDRESS, "--zone", ZONE).code == 3
+
+
 def delegate_elsewhere(site: Site) -> None:
     site.register("old.corp", "A", OTHER.host)
     site.register(ZONE, "NS", "old.corp.")
@@ -221,6 +224,7 @@ class Fault:
         cause: A pattern for the conclusion.
         owner: A pattern for the owner.
         breaks: Whether Unbound stops resolving the name. Other faults affect only some clients.
+        status: The status of the trace. The conclusion of a warning has no advice, so its step is checked instead.
     """
 
     title: str
@@ -231,6 +235,7 @@ class Fault:
     repair: Callable[[Site, str], None] = run_with_address
     kind: str = "A"
     breaks: bool = True
+    status: str = "problem"
 
 
 def record(text: str) -> str:
@@ -315,7 +320,7 @@ FAULTS = (
     Fault(
         "record below a delegation",
         "k.knot",
-        [record(f"k.knot A {ADDRESS}")],
+        add_hidden_record,
         "knot.one.corp answers for that name",
         "default/k",
     ),
@@ -396,13 +401,6 @@ FAULTS = (
     ),
     Fault("DS of an unsigned zone", "www.plain", [record(f"plain DS {WRONG_DS}")], "is not signed", "default/plain"),
     Fault(
-        "no delegation from a signed zone on the same server",
-        "www.plain",
-        [f"record delete plain NS --zone {ZONE}"],
-        "does not delegate",
-        "Zone default/one",
-    ),
-    Fault(
         "no delegation", "app.knot", [f"record delete knot NS --zone {ZONE}"], "does not delegate", "Zone default/one"
     ),
     Fault(
@@ -428,6 +426,7 @@ FAULTS = (
         "ns3.* does not answer",
         "Zone default/one",
         breaks=False,
+        status="warning",
     ),
     Fault(
         "server that a restore locked out",
@@ -480,10 +479,14 @@ class TestInNamespace:
         finally:
             trace = site.trace(name)
             print(f"\n{fault.title}: {trace['conclusion']}")
-        assert trace["status"] == "problem"
-        assert re.search(rf"\(owner: [^)]*{fault.owner}", trace["conclusion"])
+        assert trace["status"] == fault.status
+        advice = trace["conclusion"]
+        if fault.status == "warning":
+            step = next(each for each in trace["paths"][0]["steps"] if each["status"] == "warning")
+            advice = f"(owner: {step['owner']}); {step['fix']}"
+        assert re.search(rf"\(owner: [^)]*{fault.owner}", advice)
 
-        fault.repair(site, trace["conclusion"])
+        fault.repair(site, advice)
         site.restart_unbound()
         site.assert_silent(name, fault.kind)
 

@@ -66,7 +66,7 @@ class Products:
         folder = self._folders.mktemp("product")
         with run_product(folder, *options, before=before, chart_values=chart_values) as product:
             yield product
-        assert product.logged_errors() == ""
+        assert not (errors := product.logged_errors()), errors
 
 
 class SharedProducts(Products):

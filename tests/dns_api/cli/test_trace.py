@@ -57,7 +57,7 @@ def test_dangling_cname_is_explained_and_the_advice_repairs_it(cli: Cli, served_
 )
 def test_fault_is_named(cli: Cli, served_zone: str, records: list[str], cause: str) -> None:
     for each in records:
-        cli.ok("record", "set", *shlex.split(each.replace("@", served_zone)), "--zone", "zone")
+        cli.ok("record", "set", *shlex.split(each.replace("@", served_zone)), "--zone", "zone", "--yes")
     assert re.search(cause, conclusion(cli, f"x.{served_zone}", code=1))
 
 
