@@ -7,7 +7,7 @@ import time
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -18,6 +18,7 @@ from tests.helm.chart import find_object
 from tests.pods.cluster import FEATURES, Cluster
 from tools.chart import NAMESPACE, render
 from tools.node import PROMETHEUS
+from tools.polling import responds
 from tools.ports import free_port
 from tools.process import ManagedProcess
 
@@ -34,9 +35,7 @@ class Prometheus:
             return list(json.load(response)["data"]["result"])
 
     def is_ready(self) -> bool:
-        with suppress(OSError):
-            return bool(self.query("vector(1)"))
-        return False
+        return responds(f"http://127.0.0.1:{self.port}/-/ready")
 
     def firing(self) -> list[dict[str, str]]:
         """Return the labels of the critical alerts that fire now."""
