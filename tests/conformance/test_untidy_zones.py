@@ -168,6 +168,11 @@ def read_export(site: Site) -> set[tuple[str, str, str]]:
     return records
 
 
+def with_lowercase_servers(records: set[tuple[str, str, int, str]]) -> set[tuple[str, str, int, str]]:
+    """PowerDNS compresses the names in a transfer, which gives an NS record the case of a name that precedes it."""
+    return {(name, kind, ttl_s, text.lower() if kind == "NS" else text) for name, kind, ttl_s, text in records}
+
+
 @everywhere
 def test_untidy_zone_is_imported_as_it_is_then_edited_exported_and_verified(site: Site) -> None:
     before, revision = site.records(), site.driver.revision()
@@ -206,7 +211,8 @@ def test_untidy_zone_is_imported_as_it_is_then_edited_exported_and_verified(site
         assert {text for _, text in rrset(kind, EDITS[kind])} <= values, (name, kind)
         if kind == "TXT" and DNS_SD in each.values:
             assert DNS_SD in values
-    assert {each for each in before if each[:2] not in plain and each[:2] != (site.domain, "TXT")} <= after
+    untouched = {each for each in before if each[:2] not in plain and each[:2] != (site.domain, "TXT")}
+    assert with_lowercase_servers(untouched) <= with_lowercase_servers(after)
     assert site.verify()[0] == 0
     assert {(name, kind, EDITS[kind]) for name, kind in plain if kind == "TXT"} <= read_export(site)
 

@@ -95,7 +95,7 @@ def test_plan_names_the_records_that_manifests_would_hide(cli: Cli, domain: str,
         ("db.lab A 10.0.0.1", "lab NS ns.example.net.", "hides db.lab."),
         ("db.lab A 10.0.0.1", "lab DNAME example.net.", "hides db.lab."),
         ("* A 10.0.0.1", "lab TXT proof", "no longer give an address to lab."),
-        ("* A 10.0.0.1", "_dmarc.lab TXT v=DMARC1", "no longer give an address to lab."),
+        ("* A 10.0.0.1", "_token.lab TXT proof", "no longer give an address to lab."),
     ],
 )
 @pytest.mark.parametrize("command", ["record add {line} --zone {domain}", "zone import - --apply --origin {domain}"])
@@ -108,7 +108,7 @@ def test_record_that_takes_another_name_offline_needs_a_confirmation(
     before, arguments = cli.ok("record", "list", domain), command.format(line=added, domain=domain).split()
     result = cli.run(*arguments, stdin=f"{added}\n" if "-" in arguments else "")
     assert (result.code, cli.ok("record", "list", domain)) == (1, before)
-    assert result.stderr.index(warning) < result.stderr.index("This affects names that are in use. Continue?")
+    assert result.stderr.index(warning) < result.stderr.index("This affects names that are in use. Continue?"), result
     if "DNAME" not in added:  # The controller refuses a DNAME above other records.
         cli.run(*arguments, "--yes", stdin=added)  # An import goes on to report that the hidden record does not answer.
         assert f" {added.split()[1]} " in cli.ok("record", "list", domain)
