@@ -55,6 +55,8 @@ class Site(Scenario):
 
     def fill(self) -> None:
         driver, domain = self.driver, self.domain
+        if isinstance(driver, WebhookDriver):  # The AWS provider of external-dns does not list CAA records.
+            self.stored = [each for each in self.stored if each.type in driver.backend.types]
         match driver:
             case CloudflareAccount():
                 self.stored = [each for each in self.stored if driver.add(to_cloudflare(each, domain), each.is_paid)]
