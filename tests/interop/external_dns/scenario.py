@@ -244,6 +244,7 @@ def shared_zone(zone_id: str, domain: str) -> Manifest:
         "records": [{"name": {"pattern": ".*"}, "types": ["A", "AAAA", "CNAME", "MX"]}],
     }
     zone["spec"] |= {"domainName": domain, "zoneClassRef": {"name": "route53"}, "allowedRecordSets": [grant]}
+    zone["spec"]["sources"] = {"excludeNetworks": []}  # external-dns publishes private addresses too.
     return zone
 
 
