@@ -29,7 +29,6 @@ from tests.interop.signed_network import (
     DOMAIN,
     OURS,
     SECONDARY,
-    TTL_S,
     VIA_OURS,
     Network,
     answers,
