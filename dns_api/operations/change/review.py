@@ -13,7 +13,8 @@ from dataclasses import dataclass
 from functools import cached_property, partial
 
 from dns_api.operations.change.action import as_one_action
-from dns_api.operations.change.checks import Evidence, run_checks
+from dns_api.operations.change.checks import run_checks
+from dns_api.operations.change.checks.evidence import Evidence
 from dns_api.operations.change.concern import Concern, Severity
 from dns_api.operations.change.diff import Section
 from dns_api.operations.change.predict.predictor import predict_proposal

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from controllers.api.group import SECRETS
 from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key
-from dns_api.operations.change.checks import describe_override
+from dns_api.operations.change.checks.records import describe_override
 from dns_api.operations.change.proposal import Effect, Step, WriteContext
 from dns_api.operations.change.records import Change
 from dns_api.operations.change.result import Deed, Verb

@@ -15,7 +15,8 @@ from controllers.api.managed_by import find_tool
 from controllers.api.server_group import group_of_class
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_class import ZoneClass, parse_zone_class
-from dns_api.operations.change.checks import Evidence, run_checks
+from dns_api.operations.change.checks import run_checks
+from dns_api.operations.change.checks.evidence import Evidence
 from dns_api.operations.change.concern import Concern
 from dns_api.operations.change.manifests import Write
 from dns_api.operations.change.predict.result import Prediction

@@ -15,7 +15,7 @@ from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.zone_class import ZoneClass
 from controllers.providers.hosted.parameters import ZoneHeader
 from dns_api.operations.change.builder import Apex, ZoneImportError, source_header
-from dns_api.operations.change.checks import describe_override
+from dns_api.operations.change.checks.records import describe_override
 from dns_api.operations.change.diff import Row, compare_changes, compare_lines
 from dns_api.operations.change.manifests import FIELD_MANAGER
 from dns_api.operations.change.proposal import Effect, Proposal, Step, WriteContext

@@ -16,7 +16,7 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.traits import traits_of
 from controllers.api.zone_class import ZoneClass
 from dns_api.operations.change.bulk import write_all
-from dns_api.operations.change.checks import describe_override
+from dns_api.operations.change.checks.records import describe_override
 from dns_api.operations.change.diff import Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Fate, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change, apply_changes, wait_until_deleted

@@ -15,7 +15,7 @@ from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
 from controllers.api.zone_tree import are_private_servers, declared_reach
 from controllers.providers.hosted.parameters import ZoneHeader, add_transfer_rules
 from dns_api.operations.change.builder import ApexError, head_from_parameters
-from dns_api.operations.change.checks import describe_override
+from dns_api.operations.change.checks.records import describe_override
 from dns_api.operations.change.diff import Row, Section, compare_lines
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.record_deeds import describe_changes

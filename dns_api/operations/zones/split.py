@@ -18,7 +18,7 @@ from controllers.api.translation import PORTABLE_TTLS_S
 from controllers.api.zone_sources import unsupported_defaults
 from controllers.api.zone_tree import Link, Servers, find_link, view_of_delegation
 from dns_api.operations.change.builder import record_set_object_name
-from dns_api.operations.change.checks import find_parents
+from dns_api.operations.change.checks.evidence import find_parents
 from dns_api.operations.change.diff import Section, compare_changes
 from dns_api.operations.change.occlusion import find_answered_below
 from dns_api.operations.change.proposal import Effect, Step, Wait, WriteContext

@@ -32,7 +32,7 @@ from controllers.apps.shared.context import AppContext
 from controllers.core.state.family import Lookups, read_family
 from controllers.core.state.relatives import Relatives
 from controllers.providers.hosted.dnssec.managed_parent import find_managed_parent
-from dns_api.operations.change import checks
+from dns_api.operations.change.checks.evidence import find_parents
 from dns_api.operations.change.proposal import Effect
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.zones import parent as zone_create
@@ -159,7 +159,7 @@ def ask_zone_create(tree: Sequence[Node], child: Node) -> tuple[set[str], set[st
     """Return the parents that would delegate to a new Zone, and the parents whose records it would take over."""
     others = [each.zone for each in tree if each is not child]
     delegating = zone_create.find_delegating_parents(child.zone, child.servers, others)
-    answering = checks.find_parents(Effect(child.zone, server_group=child.group), others)
+    answering = find_parents(Effect(child.zone, server_group=child.group), others)
     return {each.meta.name for each in delegating}, {each.meta.name for each in answering}
 
 
