@@ -5,7 +5,7 @@ metadata:
   labels:
     app.kubernetes.io/name: dns-api
     app.kubernetes.io/instance: dns-api
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     app.kubernetes.io/managed-by: kustomize
   annotations:
     cert-manager.io/inject-ca-from: dns-api-system/dns-api-webhook

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/name: dns-api
     app.kubernetes.io/instance: dns-api
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     app.kubernetes.io/managed-by: kustomize
     app.kubernetes.io/component: manager
 spec:
@@ -26,7 +26,7 @@ spec:
         app.kubernetes.io/instance: dns-api
         app.kubernetes.io/managed-by: kustomize
         app.kubernetes.io/name: dns-api
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
         app.kubernetes.io/component: manager
     spec:
       serviceAccountName: dns-api-manager
@@ -66,7 +66,7 @@ spec:
             app.kubernetes.io/component: manager
       containers:
       - name: manager
-        image: dns-api-manager:0.3.0
+        image: dns-api-manager:0.4.0
         imagePullPolicy: IfNotPresent
         args:
         - manager

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/name: dns-api
     app.kubernetes.io/instance: dns-api
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     app.kubernetes.io/managed-by: kustomize
     app.kubernetes.io/component: manager-metrics
 spec:

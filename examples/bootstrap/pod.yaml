@@ -13,7 +13,7 @@ spec:
   priority: 2000001000 # Without the API server, the kubelet cannot look up the class.
   containers:
   - name: server
-    image: REGISTRY/dns-api-server:0.3.0
+    image: REGISTRY/dns-api-server:0.4.0
     imagePullPolicy: IfNotPresent
     args:
     - server

@@ -83,7 +83,7 @@ def test_documented_overlay_sets_images_and_components(tmp_path: Path) -> None:
         f"{name}.dns.appthrust.io" for name in ("cloudflare", "external", "hosted", "route53")
     }
     for component in ("manager", "server"):
-        assert container(built, component)["image"] == f"registry.example.com/dns-api-{component}:0.3.0"
+        assert container(built, component)["image"] == f"registry.example.com/dns-api-{component}:0.4.0"
 
 
 def ordered(value: Any, key: str = "") -> Any:

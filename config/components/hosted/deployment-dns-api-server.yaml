@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/name: dns-api
     app.kubernetes.io/instance: dns-api
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     app.kubernetes.io/managed-by: kustomize
     app.kubernetes.io/component: server
     dns.appthrust.io/confirm-removals: 'true'
@@ -27,7 +27,7 @@ spec:
         app.kubernetes.io/instance: dns-api
         app.kubernetes.io/managed-by: kustomize
         app.kubernetes.io/name: dns-api
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
         app.kubernetes.io/component: server
     spec:
       serviceAccountName: dns-api-server
@@ -67,7 +67,7 @@ spec:
             app.kubernetes.io/component: server
       containers:
       - name: server
-        image: dns-api-server:0.3.0
+        image: dns-api-server:0.4.0
         imagePullPolicy: IfNotPresent
         args:
         - server

@@ -4,7 +4,7 @@ metadata:
   labels:
     app.kubernetes.io/name: dns-api
     app.kubernetes.io/instance: dns-api
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     app.kubernetes.io/managed-by: kustomize
   name: hosted.dns.appthrust.io-v1alpha1
 spec:
