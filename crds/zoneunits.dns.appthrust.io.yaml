@@ -1050,9 +1050,14 @@ spec:
                             retained:
                               type: boolean
                               description: Whether recordDeletionPolicy Retain kept the records. A removal skips them.
+                            shared:
+                              type: boolean
+                              description: Whether the record set also has values of another owner, and the provider cannot
+                                safely remove only these values. A removal skips them.
                       removalToken:
                         type: string
-                        description: Value that confirms the removal of exactly the listed orphans that are not retained.
+                        description: Value that confirms the removal of exactly the listed orphans that are neither retained
+                          nor shared.
               recordSets:
                 type: array
                 description: Results for the record sets of this part.

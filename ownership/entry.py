@@ -29,6 +29,9 @@ WITHDRAWN_KEY: Final = "dns-api-withdrawn"
 RETAINED_KEY: Final = "dns-api-retained"
 """Marks a record that was kept on purpose when its RecordSet was deleted. With the value `released`, any tenant may have it."""
 
+_OWN_PREFIX: Final = "dns-api-"
+_MX_PREFERENCE_KEY: Final = "record-mx-preference"
+"""dnsweaver's MX markers have this key, and only the exchange as their target. The key is also kept as metadata."""
 _SUBSTITUTE_KEY: Final = "dns-api-value"
 _SET_KEY: Final = "dns-api-set"
 _HERITAGE: Final = "heritage=dnsweaver"
@@ -66,6 +69,14 @@ class Marker:
     owner: OwnerID
     member: Member
     metadata: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def is_from_dns_api(self) -> bool:
+        """Whether dns-api wrote the marker. Each of its markers has a tenant, or says that the record was retained."""
+        keys = [key for key, _ in self.metadata]
+        if self.member.type is MemberType.MX and _MX_PREFERENCE_KEY not in keys and self.member.is_valid:
+            return True  # Only dns-api puts the preference into the target.
+        return bool(self.member.substitute or self.member.set_tag) or any(key.startswith(_OWN_PREFIX) for key in keys)
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,6 +140,11 @@ def _encode_fields(marker: Marker) -> str:
             message = f"invalid metadata {quote(key)}={quote(text)}"
             raise FormatError(f"{message}: commas are not allowed, and keys must not be empty, reserved or contain '='")
         fields[key] = text.encode().decode()
+    if marker.member.type is MemberType.MX and _MX_PREFERENCE_KEY in fields:
+        if marker.is_from_dns_api:
+            del fields[_MX_PREFERENCE_KEY]
+        else:
+            fields["record-target"] = _encode_base64url(marker.member.target.partition(" ")[2])
     owner = parse_owner_id(marker.owner)
     head = [_HERITAGE, f"instance={owner}"] if owner else [_HERITAGE]
     return ",".join([*head, *(f"{key}={text}" for key, text in sorted(fields.items()))])
@@ -148,6 +164,8 @@ def _parse_member(fields: Mapping[str, str]) -> Member:
             raise ValueError(f"{_SUBSTITUTE_KEY}: must be proxied or a digest, got {quote(substitute)}")
         return Member(kind, "", substitute=substitute)
     target = _decode_text_field(fields, "record-target")
+    if kind is MemberType.MX and _MX_PREFERENCE_KEY in fields:
+        return Member(kind, f"{_parse_uint16(fields, _MX_PREFERENCE_KEY)} {target or '.'}")
     if kind is MemberType.SRV:
         numbers = (_parse_uint16(fields, f"record-srv-{name}") for name in ("priority", "weight", "port"))
         return Member(kind, target, srv=Srv(*numbers))
@@ -232,9 +250,12 @@ class Entry:
         """The snapshot that the entry belongs in."""
         if not _STANDARD_NAME.match(self.name):
             return Layout.EXTENDED
-        if self.is_exact and (self.type not in _STANDARD_TYPES or self.marker.member.substitute):
-            return Layout.EXTENDED
-        return Layout.STANDARD
+        if not self.is_exact or (self.type in _STANDARD_TYPES and not self.marker.member.substitute):
+            return Layout.STANDARD
+        # dnsweaver has owned MX and NS records since 3.3.1, and must find its entries. Older versions stop at these
+        # types, so the entries of dns-api stay out of the standard snapshot.
+        is_readable = self.type is MemberType.NS or (self.type is MemberType.MX and self.get(_MX_PREFERENCE_KEY))
+        return Layout.STANDARD if is_readable and not self.marker.is_from_dns_api else Layout.EXTENDED
 
     @property
     def fqdn(self) -> Fqdn:

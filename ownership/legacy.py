@@ -14,7 +14,7 @@ from lib.zonemodel.name import Fqdn, relative_to, to_wire
 from ownership.backends.protocol import Backend, LegacyDiscovery, TxtRecord, add_and_verify, delete_and_verify
 from ownership.entry import AmbiguousMarker, Entry, Marker, parse_entry, parse_marker
 from ownership.errors import AmbiguousError, BackendError, ConflictError, FormatError
-from ownership.naming import OwnerID, marker_name, quote
+from ownership.naming import Layout, OwnerID, marker_name, quote
 from ownership.publish import Publisher, remove_empty_manifests
 from ownership.state import ZoneState, read_state
 
@@ -43,10 +43,15 @@ class LegacyMarker:
 
 @dataclass(frozen=True, slots=True)
 class MigrationPlan:
-    """The markers that a migration moves into the snapshot, and the ambiguous ones that it leaves."""
+    """The markers that a migration moves into the snapshot, and those that it leaves.
+
+    Attributes:
+        kept: Another program's markers that fit only the extended snapshot, which that program does not read.
+    """
 
     moved: tuple[LegacyMarker, ...]
     ambiguous: tuple[LegacyMarker, ...]
+    kept: tuple[LegacyMarker, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,10 +96,16 @@ async def fetch_markers(backend: Backend, names: Iterable[Fqdn]) -> tuple[Legacy
 
 
 def plan_migration(markers: Iterable[LegacyMarker], owner: OwnerID) -> MigrationPlan:
-    """Split the owner's markers into those that can be migrated and those that are ambiguous."""
-    own = [marker for marker in markers if marker.owner == owner]
-    moved = tuple(marker for marker in own if isinstance(marker.entry, Entry))
-    return MigrationPlan(moved, tuple(marker for marker in own if not isinstance(marker.entry, Entry)))
+    """Split the owner's markers into those that can be migrated and those that must stay."""
+    moved, ambiguous, kept = [], [], []
+    for marker in (each for each in markers if each.owner == owner):
+        if not isinstance(marker.entry, Entry):
+            ambiguous.append(marker)
+        elif marker.entry.layout is Layout.EXTENDED and not marker.entry.marker.is_from_dns_api:
+            kept.append(marker)
+        else:
+            moved.append(marker)
+    return MigrationPlan(tuple(moved), tuple(ambiguous), tuple(kept))
 
 
 async def migrate(
@@ -106,7 +117,9 @@ async def migrate(
     """
     migration = plan_migration(markers, owner)
     entries = [marker.entry for marker in migration.moved if isinstance(marker.entry, Entry)]
-    await Publisher(backend, owner).add(entries)
+    publisher = Publisher(backend, owner)
+    if (await publisher.add(entries)).state.needs_split(owner):
+        await publisher.add(())  # Entries that have returned to the standard snapshot now leave the extended one.
     state = await read_state(backend, (owner,))
     if not state.may_delete:
         return MigrationResult(migration, 0, state.deletion_blocked_reason)

@@ -9,6 +9,9 @@ atomically, so an owner writes its entries for a shared value first, and reads t
 |---|---|---|
 | delete it | removes its entry | deletes it |
 | change it | marks its entry as withdrawn | changes it. An entry that is marked does not count. |
+
+dnsweaver owns single values, and adds them to record sets that exist. So one record set can also have values that only
+this owner lists beside values that only another owner lists. A deletion removes the former and leaves the latter.
 """
 
 from __future__ import annotations
@@ -56,8 +59,13 @@ class RecordSetPolicy:
         return tuple(unit_id for unit_id, members in units.items() if self.find_entries(members))
 
     def find_shared(self, units: Units) -> tuple[str, ...]:
-        """Return the IDs of the units that a deletion must leave to another owner."""
+        """Return the IDs of the units that must not be deleted whole, because a value may be another owner's."""
         return tuple(unit_id for unit_id, members in units.items() if self._may_be_foreign(members))
+
+    def find_exclusive(self, members: Members) -> set[Member]:
+        """Return those of the values that this owner lists and no other owner does."""
+        own = {entry.member for entry in self.own if entry.member in members}
+        return own.difference(entry.member for entry in self._foreign_entries())
 
     def _may_be_foreign(self, members: Members) -> bool:
         if self.owners_of(members):

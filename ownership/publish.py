@@ -212,6 +212,10 @@ class Publisher:
         """Build the next revision in a layout, or return None if none is needed."""
         previous = state.get_snapshot(self._owner, layout)
         entries = {entry for entry in desired if entry.layout is layout}
+        if layout is Layout.EXTENDED and previous is not None:
+            # An entry that moves to the standard snapshot leaves this one only in the publish after it has arrived.
+            standard = state.get_snapshot(self._owner)
+            entries |= set(previous.entries).intersection(desired).difference(standard.entries if standard else ())
         if previous is None:
             is_needed = bool(entries) or layout is Layout.STANDARD
         else:

@@ -81,7 +81,7 @@ def plan_release(
     # An unversioned marker covers all types at its name, so a release of some types must leave it.
     whole_names = dict.fromkeys(each for each in marked.ambiguous if each.covers_whole_name and not selection.types)
     ambiguous = tuple(each for each in marked.ambiguous if each not in whole_names)
-    plan = ReleasePlan(entries, (*marked.moved, *whole_names), ambiguous)
+    plan = ReleasePlan(entries, (*marked.moved, *marked.kept, *whole_names), ambiguous)
     return replace(plan, unmatched=_find_unmatched(plan, selection))
 
 

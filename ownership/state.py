@@ -210,9 +210,12 @@ class ZoneState:
         return sorted_entries(entry for each in snapshots if each is not None for entry in each.entries)
 
     def needs_split(self, owner: OwnerID) -> bool:
-        """Return whether the owner's standard snapshot has entries that its next publish moves to the extended one."""
-        found = self.snapshots.get((owner, Layout.STANDARD))
-        return found is not None and any(entry.layout is Layout.EXTENDED for entry in found.snapshot.entries)
+        """Return whether one of the owner's snapshots has entries that a publish moves to the other one."""
+        for layout in Layout:
+            found = self.snapshots.get((owner, layout))
+            if found is not None and any(entry.layout is not layout for entry in found.snapshot.entries):
+                return True
+        return False
 
     @property
     def may_delete(self) -> bool:

@@ -49,6 +49,17 @@ class OrphanedRecords(Model):
     retained: Annotated[
         bool | None, Field(description="Whether recordDeletionPolicy Retain kept the records. A removal skips them.")
     ] = None
+    shared: Annotated[
+        bool | None,
+        Field(
+            description="Whether the record set also has values of another owner, and the provider cannot safely "
+            "remove only these values. A removal skips them."
+        ),
+    ] = None
+
+    @property
+    def is_removable(self) -> bool:
+        return not self.retained and not self.shared
 
 
 class OwnershipStatus(Model):
@@ -66,7 +77,9 @@ class OwnershipStatus(Model):
     ] = ()
     removal_token: Annotated[
         str | None,
-        Field(description="Value that confirms the removal of exactly the listed orphans that are not retained."),
+        Field(
+            description="Value that confirms the removal of exactly the listed orphans that are neither retained nor shared."
+        ),
     ] = None
 
     @property
@@ -85,9 +98,15 @@ class OwnershipStatus(Model):
         return self.problem is not None and self.problem.reason is TrackingFault.DUPLICATE_OWNER
 
 
+def _format_orphan(orphan: OrphanedRecords) -> str:
+    if orphan.shared:
+        return f"{orphan.name} {orphan.type} (only {' and '.join(orphan.values)}; another owner has the other values)"
+    return f"{orphan.name} {orphan.type}" + (" (retained)" if orphan.retained else "")
+
+
 def format_orphans(ownership: OwnershipStatus) -> str:
     """Return the names and types of the first orphans, for a message."""
-    names = [f"{each.name} {each.type}" + (" (retained)" if each.retained else "") for each in ownership.orphans]
+    names = list(map(_format_orphan, ownership.orphans))
     shown = names[:MAX_ORPHANS_IN_MESSAGE]
     more = (ownership.orphan_count or 0) - len(shown)
     return ", ".join(shown) + (f" and {more:,} more" if more > 0 else "")

@@ -14,7 +14,7 @@ import pytest
 from lib.zonemodel.name import Fqdn
 from ownership.backends.zone_file import open_zone_file
 from ownership.codec.snapshot import decode_page
-from ownership.entry import ALIAS_KEY, build_entry, parse_entry, sorted_entries
+from ownership.entry import ALIAS_KEY, TENANT_KEY, Entry, build_entry, parse_entry, sorted_entries
 from ownership.errors import FormatError, OutcomeUnknownError
 from ownership.legacy import migrate, restore
 from ownership.member import Member, MemberType, proxied_member
@@ -161,3 +161,48 @@ async def test_restore_keeps_the_snapshot_until_the_catalog_is_verified(tmp_path
         chunks = [(await dns.asyncquery.tcp(each, HOST, 30, primary.port)).answer[0][0].strings for each in queries]
     assert [len(chunk) for chunk in chunks] == [100, 15, 2]
     assert {name.decode() for chunk in chunks for name in chunk} == {*existing, *(each.fqdn for each in entries)}
+
+
+MX_MARKER = (
+    "heritage=dnsweaver,instance=test,record-mx-preference=10,record-target=bXguZXhhbXBsZS5uZXQ,record-type=MX,"
+    "record-version=2"
+)
+NS_MARKER = "heritage=dnsweaver,instance=test,record-target=bnMuZXhhbXBsZS5uZXQ,record-type=NS,record-version=2"
+THEIR_ENTRIES = sorted_entries(parse_entry(f"_dnsweaver.lab.{ZONE}", each) for each in (MX_MARKER, NS_MARKER))
+
+
+def test_transfer_between_instances_keeps_their_mx_format() -> None:
+    backend = FakeBackend()
+    run(write_standard_snapshot(backend, TEST, *THEIR_ENTRIES))
+    run(release(backend, TEST, (), PROD))
+
+    snapshot = run(read_state(backend)).get_snapshot(PROD)
+    assert snapshot is not None
+    assert [each.value for each in snapshot.entries] == [
+        each.replace("=test", "=prod") for each in (MX_MARKER, NS_MARKER)
+    ]
+
+
+@pytest.mark.parametrize("entry", THEIR_ENTRIES, ids=["MX", "NS"])
+def test_entry_that_dns_api_recovers_leaves_the_standard_snapshot(entry: Entry) -> None:
+    recovered = entry.with_metadata({TENANT_KEY: "0" * 20})
+
+    assert (entry.layout, recovered.layout) == (Layout.STANDARD, Layout.EXTENDED)
+    assert recovered == build_entry(TEST, entry.fqdn, entry.member, {TENANT_KEY: "0" * 20})
+
+
+def test_interrupted_return_from_the_extended_snapshot_keeps_every_entry(monkeypatch: pytest.MonkeyPatch) -> None:
+    for steps in itertools.count(1):
+        backend = FakeBackend()
+        with monkeypatch.context() as patch:  # Where `migrate` of version 0.3.0 put these entries.
+            patch.setattr(Entry, "layout", property(lambda _: Layout.EXTENDED))
+            run(Publisher(backend, TEST).add(THEIR_ENTRIES))
+        finished = run_until(migrate(backend, TEST, ()), steps)
+        assert run(read_state(backend)).get_entries(TEST) == THEIR_ENTRIES
+        if not finished:
+            run(migrate(backend, TEST, ()))
+        snapshots = run(read_state(backend)).snapshots
+        assert snapshots[TEST, Layout.STANDARD].snapshot.entries == THEIR_ENTRIES
+        assert snapshots[TEST, Layout.EXTENDED].snapshot.entries == ()
+        if finished:
+            break

@@ -942,9 +942,14 @@ spec:
                                 retained:
                                   type: boolean
                                   description: Whether recordDeletionPolicy Retain kept the records. A removal skips them.
+                                shared:
+                                  type: boolean
+                                  description: Whether the record set also has values of another owner, and the provider cannot
+                                    safely remove only these values. A removal skips them.
                           removalToken:
                             type: string
-                            description: Value that confirms the removal of exactly the listed orphans that are not retained.
+                            description: Value that confirms the removal of exactly the listed orphans that are neither retained
+                              nor shared.
                   drainUntil:
                     type: string
                     description: When the delegation to the old place leaves the last cache (RFC 3339).
@@ -996,9 +1001,14 @@ spec:
                         retained:
                           type: boolean
                           description: Whether recordDeletionPolicy Retain kept the records. A removal skips them.
+                        shared:
+                          type: boolean
+                          description: Whether the record set also has values of another owner, and the provider cannot safely
+                            remove only these values. A removal skips them.
                   removalToken:
                     type: string
-                    description: Value that confirms the removal of exactly the listed orphans that are not retained.
+                    description: Value that confirms the removal of exactly the listed orphans that are neither retained nor
+                      shared.
             default:
               observedGeneration: 0
     additionalPrinterColumns:

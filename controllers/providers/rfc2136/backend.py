@@ -16,7 +16,7 @@ from controllers.api.delegation import (
 from controllers.probe.address import parse_server
 from controllers.probe.client import DnsClient
 from controllers.providers.rfc2136.client import Primary, PrimaryClient
-from controllers.providers.rfc2136.codec import build_update
+from controllers.providers.rfc2136.codec import Rfc2136Codec, build_update
 from controllers.providers.rfc2136.config import NAME
 from controllers.providers.rfc2136.contract import Parameters, evaluate_parameters
 from controllers.providers.rfc2136.name_servers import (
@@ -38,7 +38,7 @@ from controllers.providers.shared.lifecycle.model import (
     RemoteZone,
 )
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend, Identities, Intervals
-from controllers.providers.shared.lifecycle.rrset import RRsetCodec, applied_receipt, merge_edits
+from controllers.providers.shared.lifecycle.rrset import applied_receipt, merge_edits
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import Fqdn
 
@@ -112,7 +112,7 @@ def describe_provider(identities: Identities | None, network: DnsClient, interva
     return ApiProvider(
         name=NAME,
         title="RFC 2136 server",
-        codec=RRsetCodec(),
+        codec=Rfc2136Codec(),
         identities=identities,
         parse_parameters=evaluate_parameters,
         adopted_zone_id=None,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 import dns.name
 import dns.rdata
@@ -11,7 +12,7 @@ import dns.rdatatype
 import dns.rrset
 import dns.update
 
-from controllers.providers.shared.lifecycle.rrset import Edit, RRset
+from controllers.providers.shared.lifecycle.rrset import Edit, RRset, RRsetCodec, remove_values
 from lib.zonemodel.name import label_text
 from lib.zonemodel.records import CORE_TYPES, RecordType
 
@@ -25,6 +26,11 @@ def read_rrsets(section: Sequence[dns.rrset.RRset]) -> Iterator[RRset]:
         rdatas = [rdata.to_wire() or b"" for rdata in rrset]
         name = ".".join(label_text(label) for label in rrset.name.labels if label)
         yield RRset(name, record_type, rrset.ttl, tuple(sorted(rdatas)))
+
+
+class Rfc2136Codec(RRsetCodec):
+    # The prerequisites of `build_update` make the server refuse an edit if another owner has just changed the values.
+    abilities = replace(RRsetCodec.abilities, remove_values=remove_values)
 
 
 def build_update(domain: str, edits: Sequence[Edit]) -> dns.update.UpdateMessage:

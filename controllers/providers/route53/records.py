@@ -20,6 +20,9 @@ from controllers.providers.route53.codec import (
     build_record,
     fingerprint,
     format_values,
+    parse_record,
+    parse_value,
+    raw_values,
     txt_strings,
     txt_values,
     value_to_member,
@@ -86,11 +89,26 @@ def _unmanageable(record: Route53Record) -> str | None:
     return UNSUPPORTED_POLICY if record.routing_id is not None and record.policy is None else None
 
 
+def _remove_values(item: Item, removals: Sequence[tuple[Route53Record, Collection[Member]]]) -> Change:
+    # Unlike an UPSERT, a DELETE fails if another owner has changed the record set since the listing.
+    request = []
+    for record, removed in removals:
+        members = {text: value_to_member(record.type, parse_value(record.type, text)) for text in raw_values(record)}
+        values = [{"Value": text} for text, member in members.items() if member not in removed]
+        remaining = parse_record({**record.raw, "ResourceRecords": values})
+        request += [ApiChange(ChangeAction.DELETE, record), ApiChange(ChangeAction.CREATE, remaining)]
+    return Change(item, tuple(request), sum((each.size for each in request), BatchSize()))
+
+
 class Route53Records(Codec):
     """`Item.desired` is a Route53Record, or a tuple of them for a routing policy. `Change.request` has ApiChanges."""
 
     abilities = CodecAbilities(
-        peers=_Route53Peers(), resolve_targets=_resolve_targets, target_names=_target_names, unmanageable=_unmanageable
+        peers=_Route53Peers(),
+        resolve_targets=_resolve_targets,
+        target_names=_target_names,
+        unmanageable=_unmanageable,
+        remove_values=_remove_values,
     )
 
     def convert(self, source: UnitRecordSet, domain: Fqdn) -> Item:

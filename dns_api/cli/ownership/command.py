@@ -238,8 +238,9 @@ def migrate_command(
 ) -> None:
     """Move an owner's legacy per-record markers into its snapshot.
 
-    Markers are deleted only after the snapshot has been read back. Ambiguous markers and other owners' markers
-    are kept. Existing entries that dnsweaver cannot read move to the extended snapshot.
+    Markers are deleted only after the snapshot has been read back. Ambiguous markers, other owners' markers,
+    and markers that dnsweaver could not read in its snapshot are kept. Existing entries that are in the wrong
+    snapshot for dnsweaver move to the other one.
 
     Exit codes: 0 success; 1 ambiguous, failed or incomplete; 2 usage error.
     """

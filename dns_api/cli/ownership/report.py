@@ -181,6 +181,7 @@ def collect_findings(state: ZoneState, markers: Iterable[LegacyMarker]) -> Itera
         )
     yield from _find_shared(state)
     yield from _find_incompatible(state)
+    yield from _find_wildcard_texts(state)
 
 
 def _find_incompatible(state: ZoneState) -> Iterator[OwnershipFinding]:
@@ -189,7 +190,17 @@ def _find_incompatible(state: ZoneState) -> Iterator[OwnershipFinding]:
             detail = "dnsweaver rejects this owner ID; rename it with `dns-api ownership release --to`"
             yield OwnershipFinding(False, INCOMPATIBLE, owner, detail)
         elif state.needs_split(owner):
-            detail = "dnsweaver rejects some entries; move them with `dns-api ownership migrate`"
+            detail = "some entries are in the wrong snapshot for dnsweaver; move them with `dns-api ownership migrate`"
+            yield OwnershipFinding(False, INCOMPATIBLE, owner, detail)
+
+
+def _find_wildcard_texts(state: ZoneState) -> Iterator[OwnershipFinding]:
+    """Find the wildcard TXT records that answer a query for a marker, or for the catalog below the apex."""
+    entries = state.exact_entries
+    queried = {state.zone, *(entry.fqdn for entry in entries if entry.layout is Layout.STANDARD)}
+    for fqdn, owner in sorted({(entry.fqdn, entry.owner) for entry in entries if entry.type is MemberType.TXT}):
+        if fqdn.startswith("*.") and fqdn.removeprefix("*.") in queried:
+            detail = f"the TXT record {fqdn} stops a dnsweaver that uses DNS UPDATE; replace it with exact names"
             yield OwnershipFinding(False, INCOMPATIBLE, owner, detail)
 
 
@@ -218,7 +229,7 @@ def print_migration(
 ) -> None:
     """Print a migration, as a dry run if `result` is None. Raises typer.Exit if it is ambiguous or incomplete.
 
-    `splits` says that entries move to the extended snapshot.
+    `splits` says that entries move from one of the owner's snapshots to the other.
     """
     ambiguities = state.ambiguities if state is not None else ()
     incomplete_reason = result.incomplete_reason if result is not None else ""
@@ -226,16 +237,22 @@ def print_migration(
         "dryRun": result is None,
         "moved": [marker_to_json(each) for each in migration.moved],
         "unclear": [marker_to_json(each) for each in migration.ambiguous],
+        "kept": [marker_to_json(each) for each in migration.kept],
         "deleted": result.deleted if result is not None else 0,
         "left": incomplete_reason or None,
     }
     if output is OutputFormat.TABLE:
         print_lines(format_markers((*migration.moved, *migration.ambiguous)))
     print_lines(_advise(migration.ambiguous), err=True)
+    kept = (
+        f"note: {each.record.name} stays a marker, because dnsweaver's snapshot cannot hold it"
+        for each in migration.kept
+    )
+    print_lines(kept, err=True)
     moved = f"{pluralize(len(migration.moved), 'marker')} into the snapshot"
     deeds = [Deed(Verb.MOVE, moved)] if migration.moved else []
     if splits:
-        deeds.append(Deed(Verb.MOVE, "the entries that dnsweaver cannot read into the extended snapshot"))
+        deeds.append(Deed(Verb.MOVE, "the entries that were in the wrong snapshot for dnsweaver"))
     problems = [incomplete_reason, *map(format_ambiguity, ambiguities), _describe_skipped(migration.ambiguous)]
     _finish(done(deeds, is_dry_run=result is None), problems, output, document)
 

@@ -34,7 +34,7 @@ class RemoveOrphans(Step):
 
     @property
     def removed(self) -> list[OrphanedRecords]:
-        return [each for each in self.place.ownership.orphans if not each.retained]
+        return [each for each in self.place.ownership.orphans if each.is_removable]
 
     def deeds(self) -> Sequence[Deed]:
         return [Deed(Verb.CONFIRM, f"the removal of the orphaned records of {self.place.zone.domain}")]
@@ -87,6 +87,8 @@ def propose_orphan_removal(zone: StoredZone) -> Proposal:
     notes = [f"This deletes {pluralize(len(step.removed), 'orphaned record set')} from {place.title}."]
     if retained := [each for each in place.ownership.orphans if each.retained]:
         notes.append(f"It skips {pluralize(len(retained), 'record set')} that the deletion policy has retained.")
+    if shared := [each for each in place.ownership.orphans if each.shared and not each.retained]:
+        notes.append(f"It skips {pluralize(len(shared), 'record set')} in which another owner has values.")
     if unlisted := (place.ownership.orphan_count or 0) - len(place.ownership.orphans):
         notes.append(f"Afterwards, the Zone lists more of the other {unlisted:,}.")
     warnings = [f"{place.problem} {_UNRELIABLE}"] if place.problem else []

@@ -13,11 +13,12 @@ from typing import Any, Protocol, runtime_checkable
 from controllers.api.proxy import ProxyDecision
 from controllers.api.replacement import involves_cname
 from controllers.providers.shared.lifecycle.errors import ProviderError
-from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord, RemoteZone, ZoneSearch
+from controllers.providers.shared.lifecycle.model import Change, Item, Listing, RemoteRecord, RemoteZone, ZoneSearch
 from controllers.providers.shared.lifecycle.state import RecordSetState, Stored, ZoneChange
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.records import RecordType
 from ownership.backends.protocol import Backend as OwnershipBackend
+from ownership.member import Member
 
 
 class RoutingPeers(Protocol):
@@ -102,6 +103,9 @@ class CodecAbilities:
         is_proxied: Returns whether the service hides the values of a record or an `Item.desired` from DNS clients.
         created_at: Returns a record's creation time. After a lost response, this keeps an equal but older record from
             being mistaken for the record that the request created.
+        remove_values: Returns the change that removes the given values from each of the record sets that it gets, and
+            keeps their other values for another owner. The service must refuse the change unless the record sets are
+            still as listed. Without this, such values stay as orphans. A service with one value per record needs none.
     """
 
     peers: RoutingPeers | None = None
@@ -114,6 +118,7 @@ class CodecAbilities:
     unmanageable: Callable[[Any], str | None] = lambda record: None
     is_proxied: Callable[[Any], bool] = lambda records: False
     created_at: Callable[[Any], datetime | None] = lambda record: None
+    remove_values: Callable[[Item, Sequence[tuple[Any, Collection[Member]]]], Change] | None = None
 
 
 class ZoneAdministration(Protocol):

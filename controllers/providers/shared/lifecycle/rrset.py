@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any, Final
@@ -209,6 +209,14 @@ class RRsetCodec(Codec):
 
     def keeps_targets(self, item: Item, records: Sequence[RRset]) -> bool:
         return set(records[0].values) <= set(item.desired.values)
+
+
+def remove_values(item: Item, removals: Sequence[tuple[RRset, Collection[Member]]]) -> Change:
+    """`CodecAbilities.remove_values` for a backend that applies an Edit only if `Edit.old` is unchanged."""
+    ((existing, removed),) = removals
+    rdatas = tuple(rdata for rdata in existing.rdatas if _to_member(existing.type, rdata) not in removed)
+    remaining = replace(existing, rdatas=rdatas, raw=None)
+    return Change(item, Edit(existing.name, existing.type, existing, remaining), existing.size + remaining.size)
 
 
 def with_ttl(item: Item, ttl_s: int | None) -> Item:

@@ -8,11 +8,11 @@ two units at Cloudflare. This module does no I/O.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final
 
-from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
+from controllers.providers.shared.lifecycle.model import Change, Item, Listing, RemoteRecord
 from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMemory
 from controllers.providers.shared.lifecycle.peers import desired_members_of, set_identifier_of, split_by_set_identifier
 from controllers.providers.shared.lifecycle.plan import Plan, States
@@ -85,6 +85,22 @@ class OwnershipContext:
         if self.policy(key).owners_of(merge(self.units(key, [record]))) or self.view.find_doubt(key):
             return True
         return bool(self.describe_unreadable()) and not self.find_entries(record)
+
+    def plan_removal(self, item: Item, records: Sequence[RemoteRecord], values: Members) -> Change | None:
+        """Return a change that removes some of the `values` from the records, and no other value.
+
+        Records that have only such values are deleted first, and the next sync edits the others. Return None if no
+        record has any of the values, or if the service cannot remove single values.
+        """
+        units = self.units(item.name_and_type, records)
+        if whole := [record for record in records if units[record.id] <= values]:
+            return self.codec.delete(item, whole)
+        removals = []
+        for record in records:
+            if removed := units[record.id] & values:
+                removals.append((record, {replace(each, set_tag="") for each in removed if each is not None}))
+        remove_values = self.codec.abilities.remove_values
+        return remove_values(item, removals) if removals and remove_values is not None else None
 
     def describe_unreadable(self) -> str:
         """Describe the unreadable ownership snapshots that this owner cannot repair, or return "" if there are none.

@@ -8,17 +8,16 @@ is deleted only if a user confirms the removal, or if a new RecordSet replaces i
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Sequence
-from dataclasses import dataclass
-from itertools import chain
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.ownership import MAX_LISTED_ORPHANS, MAX_ORPHAN_VALUE_CHARS, MAX_ORPHAN_VALUES, OrphanedRecords
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.lifecycle.events import ORPHAN_NAMESPACE
-from controllers.providers.shared.lifecycle.holders import Holders
+from controllers.providers.shared.lifecycle.holders import Holder, Holders
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
-from controllers.providers.shared.lifecycle.ownership.context import OwnershipContext
+from controllers.providers.shared.lifecycle.ownership.context import OwnershipContext, merge
 from controllers.providers.shared.lifecycle.peers import is_peer
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import Codec
@@ -33,11 +32,17 @@ _TOKEN_DIGITS: Final = 16
 
 @dataclass(frozen=True, slots=True)
 class Orphan:
-    """The orphaned records of one name and type."""
+    """The orphaned records of one name and type.
+
+    Attributes:
+        entries: The entries for the orphaned values. A record can also have values of another owner.
+        is_shared: A record has values of another owner, and the service cannot remove only the orphaned ones.
+    """
 
     key: RecordKey
     records: tuple[RemoteRecord, ...]
     entries: frozenset[Entry]
+    is_shared: bool = False
 
     @property
     def is_retained(self) -> bool:
@@ -47,7 +52,13 @@ class Orphan:
         name, record_type = self.key
         texts = sorted(entry.member.text[:MAX_ORPHAN_VALUE_CHARS] for entry in self.entries)
         values = tuple(texts[:MAX_ORPHAN_VALUES])
-        return OrphanedRecords(name=name, type=record_type.value, values=values, retained=self.is_retained or None)
+        return OrphanedRecords(
+            name=name,
+            type=record_type.value,
+            values=values,
+            retained=self.is_retained or None,
+            shared=self.is_shared or None,
+        )
 
 
 def plan_deletion(records: Sequence[RemoteRecord], codec: Codec, zone: Fqdn) -> Plan:
@@ -68,8 +79,18 @@ def plan_deletion(records: Sequence[RemoteRecord], codec: Codec, zone: Fqdn) -> 
     return Plan(item, RecordSetState(ids=tuple(each.id for each in records)), records, codec.delete(item, records))
 
 
+def plan_confirmed(orphan: Orphan, ownership: OwnershipContext, zone: Fqdn) -> tuple[Plan | None, frozenset[Entry]]:
+    """Return the plan that removes an orphan's values, and the entries to drop for the values that must stay."""
+    policy, members = ownership.policy(orphan.key), {entry.member for entry in orphan.entries}
+    values = set() if ownership.view.find_doubt(orphan.key) else policy.find_exclusive(members)
+    plan = plan_deletion(orphan.records, ownership.codec, zone)
+    change = ownership.plan_removal(plan.item, orphan.records, values)
+    dropped = frozenset(entry for entry in orphan.entries if entry.member not in values)
+    return None if change is None else replace(plan, change=change, stands_alone=True), dropped
+
+
 def find_orphans(ownership: OwnershipContext, holders: Holders, plans: Sequence[Plan]) -> list[Orphan]:
-    """Return the records that this owner's snapshot lists, but that no item declares. Retained records come last.
+    """Return the records that this owner's snapshot lists, but that no item declares. Removable records come first.
 
     The listing must have the whole zone, and `plans` must cover all items. Otherwise, the result would be wrong.
     """
@@ -78,30 +99,46 @@ def find_orphans(ownership: OwnershipContext, holders: Holders, plans: Sequence[
         by_key.setdefault(plan.item.name_and_type, []).append(plan)
     orphans = []
     for key in ownership.memory.list_keys():
-        undeclared = _find_undeclared(holders, key, by_key.get(key, ()))
-        entries = ownership.policy(key).own.intersection(chain.from_iterable(map(ownership.find_entries, undeclared)))
-        if entries:
-            orphans.append(Orphan(key, tuple(filter(ownership.find_entries, undeclared)), entries))
-    return sorted(orphans, key=lambda orphan: orphan.is_retained)
+        records, entries = [], set[Entry]()
+        for record, found in _find_undeclared(ownership, holders, key, by_key.get(key, ())):
+            records.append(record)
+            entries.update(found)
+        if own := ownership.policy(key).own & entries:
+            is_partial = not all(map(ownership.find_entries, records))
+            is_shared = is_partial and ownership.codec.abilities.remove_values is None
+            orphans.append(Orphan(key, tuple(records), own, is_shared))
+    return sorted(orphans, key=lambda orphan: (orphan.is_retained, orphan.is_shared))
 
 
-def _find_undeclared(holders: Holders, key: RecordKey, plans: Sequence[Plan]) -> list[RemoteRecord]:
-    """Return this installation's records of one name and type that no item owns, and that no item would take.
+def _find_exclusive_entries(ownership: OwnershipContext, key: RecordKey, record: RemoteRecord) -> list[Entry]:
+    """Return the entries for the values that only this owner lists, in a record that it shares with another owner."""
+    policy, units = ownership.policy(key), ownership.units(key, [record])
+    exclusive = policy.find_exclusive(merge(units)) if policy.find_shared(units) else ()
+    return [entry for entry in policy.own if entry.member in exclusive]
+
+
+def _find_undeclared(
+    ownership: OwnershipContext, holders: Holders, key: RecordKey, plans: Sequence[Plan]
+) -> Iterator[tuple[RemoteRecord, list[Entry]]]:
+    """Yield each record of one name and type that no item owns or would take, with this owner's entries for it.
 
     An item that is invalid or no longer allowed still counts, because it takes the records once that is corrected.
     """
     held_ids = {record.id for plan in plans for record in plan.held}
-    undeclared = []
     for record in holders.listing.with_key(key):
-        holder = None if record.id in held_ids else holders.holder_of(record)
+        if record.id in held_ids:
+            continue
+        entries = ownership.find_entries(record) or _find_exclusive_entries(ownership, key, record)
+        if not entries:
+            continue
+        holder = holders.holder_of(record) or Holder.from_entries(entries)
         # If an item declares the weighted record set `blue`, the planner normally leaves `green` alone, so `green`
         # counts as undeclared. Compare only with valid items. An invalid item has no set identifiers, so every member
         # of the routing policy would look undeclared.
         valid = (plan.item for plan in plans if not plan.item.error and not plan.item.deleting)
         is_left_alone = any(is_peer(holders.codec, item, record) for item in valid)
-        if holder is not None and (is_left_alone or not holders.is_declared(key, holder)):
-            undeclared.append(record)
-    return undeclared
+        if is_left_alone or not holders.is_declared(key, holder):
+            yield record, entries
 
 
 def plan_leftovers(holders: Holders, plans: Sequence[Plan]) -> list[Plan]:
@@ -133,8 +170,8 @@ def _is_superseded(leftover: RemoteRecord, plan: Plan, holders: Holders) -> bool
 
 
 def select_removable(orphans: Sequence[Orphan]) -> list[Orphan]:
-    """Return the orphans that a user's confirmation deletes: those shown in the status, unless retained."""
-    return [orphan for orphan in orphans[:MAX_LISTED_ORPHANS] if not orphan.is_retained]
+    """Return the orphans that a user's confirmation deletes: those shown in the status, unless retained or shared."""
+    return [orphan for orphan in orphans[:MAX_LISTED_ORPHANS] if not orphan.is_retained and not orphan.is_shared]
 
 
 def compute_removal_token(removable: Sequence[Orphan], unit_uid: str) -> str | None:

@@ -2,7 +2,8 @@
 
 Suppose that the clusters `blue` and `green` both have an ownership entry for `www A 192.0.2.1`. If `blue` changes the
 address, the plan is blocked until `green` makes the same change or gives up the record. If `blue` deletes its
-RecordSet, only the entry of `blue` is removed, and the record stays for `green`.
+RecordSet, only the entry of `blue` is removed, and the record stays for `green`. If `green` instead lists a second
+address in the same record set, the deletion removes 192.0.2.1 and leaves that address.
 """
 
 from __future__ import annotations
@@ -126,15 +127,22 @@ class Review:
 
     def _check_deletion(self, plan: Plan, shared: Sequence[RemoteRecord]) -> Plan:
         ownership, key = self.ownership, plan.item.name_and_type
+        if key in ownership.live_items:
+            shared = ()
+        members = merge(ownership.units(key, shared))
+        exclusive = ownership.policy_of(plan.item).find_exclusive(members)
+        if plan.is_done:
+            # If the service cannot remove single values, the deletion finishes. The entries stay, and list an orphan.
+            plan = replace(plan, change=ownership.plan_removal(plan.item, shared, exclusive))
         if plan.change is not None and (doubt := ownership.view.find_doubt(key)):
             return self._wait_for_doubt(plan, doubt)
         if self.has_duplicate_owner and plan.change is not None and self._removes_name(plan.item):
             # A second cluster uses this owner ID and may still declare the records. So finish the deletion but keep the
             # records. They become orphans, which a user can remove with a confirmation.
             return plan.keep_records()
-        if not shared or key in ownership.live_items:
+        if not shared:
             return plan
-        members = merge(ownership.units(key, shared))
+        members -= exclusive
         is_listed = any(entry.member in members for entry in ownership.memory.get_published(key))
         # Remove this owner's entries for the shared records only once the status has the records' IDs. If the other
         # owners remove their entries at the same time, only the status still shows that this RecordSet must delete the

@@ -22,7 +22,7 @@ from controllers.providers.shared.lifecycle.ownership.orphans import (
     Orphan,
     compute_removal_token,
     find_orphans,
-    plan_deletion,
+    plan_confirmed,
     select_removable,
 )
 from controllers.providers.shared.lifecycle.ownership.review import CHECKING_OWNERS, Review, depends_on_ownership
@@ -238,13 +238,12 @@ class OwnershipTracker:
         self._memory.orphan_names = {orphan.key[0] for orphan in orphans}
         deletions = []
         for orphan in removable if is_confirmed else ():
-            if any(map(ownership.may_be_shared, orphan.records)):
-                self._memory.set_entries(orphan.key, self._memory.get_entries(orphan.key) - orphan.entries)
+            deletion, dropped = plan_confirmed(orphan, ownership, holders.domain)
+            if dropped:
+                self._memory.set_entries(orphan.key, self._memory.get_entries(orphan.key) - dropped)
                 self._needs_listing = True
-            else:
-                deletions.append(
-                    replace(plan_deletion(orphan.records, ownership.codec, holders.domain), stands_alone=True)
-                )
+            if deletion is not None:
+                deletions.append(deletion)
         return deletions
 
     def _drop_absent(self, plans: Sequence[Plan], holders: Holders) -> None:

@@ -20,6 +20,7 @@ from typing import Any, Final, NamedTuple, cast
 from unittest.mock import AsyncMock, patch
 
 from controllers.api.condition import ConditionResult, Reason
+from controllers.providers.rfc2136.codec import Rfc2136Codec
 from controllers.providers.shared.lifecycle.abilities import (
     BackendAbilities,
 )
@@ -35,7 +36,7 @@ from controllers.providers.shared.lifecycle.peers import (
 from controllers.providers.shared.lifecycle.protocol import Backend
 from controllers.providers.shared.lifecycle.record_set import RecordSetSyncer
 from controllers.providers.shared.lifecycle.registry_import import NO_IMPORT
-from controllers.providers.shared.lifecycle.rrset import RRset, RRsetCodec, applied_receipt, merge_edits
+from controllers.providers.shared.lifecycle.rrset import RRset, applied_receipt, merge_edits
 from controllers.providers.shared.lifecycle.state import NO_RECORDS, RecordSetState, ZoneState
 from controllers.providers.shared.lifecycle.store import Result, Results
 from ownership import state
@@ -50,7 +51,7 @@ from tests.ownership.fake_zone import FakeBackend, run
 OWNERS: Final = (OwnerID("blue"), OwnerID("green"))
 DELETE: Final = "-"
 """A wish is this, or the last digits of some addresses. A `t` stands for another TTL, and an `a` for an adoption."""
-_PROVIDER: Final = replace(Cluster().provider, codec=RRsetCodec())
+_PROVIDER: Final = replace(Cluster().provider, codec=Rfc2136Codec())
 _STALE: Final = ChangeRejectedError(Rejection.STALE, Reason.PROVIDER_CONFLICT, "The records have changed.")
 
 
