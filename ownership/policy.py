@@ -62,10 +62,21 @@ class RecordSetPolicy:
         """Return the IDs of the units that must not be deleted whole, because a value may be another owner's."""
         return tuple(unit_id for unit_id, members in units.items() if self._may_be_foreign(members))
 
-    def find_exclusive(self, members: Members) -> set[Member]:
-        """Return those of the values that this owner lists and no other owner does."""
-        own = {entry.member for entry in self.own if entry.member in members}
-        return own.difference(entry.member for entry in self._foreign_entries())
+    def find_exclusive(self, units: Units) -> set[Member]:
+        """Return the values that this owner lists and no other owner does, and that this owner has to remove.
+
+        A unit that another dns-api owner may share has none. That owner writes whole units, so it removes the values
+        itself, and it could mistake what a partial removal leaves for the result of one of its own requests.
+        """
+        foreign = self._foreign_entries()
+        whole_sets = {entry.member.set_tag for entry in foreign if entry.marker.is_from_dns_api}
+        exclusive = {entry.member for entry in self.own}.difference(entry.member for entry in foreign)
+        found: set[Member] = set()
+        for members in units.values():
+            own = exclusive.intersection(members)
+            if not (self._may_be_foreign(members) and any(each.set_tag in whole_sets for each in own)):
+                found |= own
+        return found
 
     def _may_be_foreign(self, members: Members) -> bool:
         if self.owners_of(members):

@@ -32,10 +32,13 @@ def observed(digits: str) -> set[Member | None]:
 
 
 def policy(ours: str, theirs: str = "") -> RecordSetPolicy:
-    """Each digit is an address of the tenant `shop`. `@` is an alias, `!` a corrupt manifest and `-` marks all as withdrawn."""
+    """Each digit is an address of the tenant `shop`. `@` is an alias, `!` a corrupt manifest and `-` marks all as withdrawn.
+
+    With `w`, the entries are dnsweaver's, and have no tenant.
+    """
     zone = FakeZone()
     for owner, spec in ((ME, ours), (OTHER, theirs)):
-        entries = [build_entry(owner, NAME, each, {TENANT_KEY: "shop"}) for each in members(spec)]
+        entries = [build_entry(owner, NAME, each, {} if "w" in spec else {TENANT_KEY: "shop"}) for each in members(spec)]
         if "@" in spec:
             entries.append(build_entry(owner, NAME, TARGET, {"route53-alias": "A", TENANT_KEY: "shop"}))
         if "-" in spec:
@@ -92,6 +95,11 @@ def test_shared_records_change_only_if_the_other_owner_agrees(
 @pytest.mark.parametrize(("theirs", "kept"), [("1", ("2",)), ("", ())])
 def test_deletion_leaves_a_value_that_another_owner_may_have_just_written(theirs: str, kept: tuple[str, ...]) -> None:
     assert policy("1", theirs).find_shared(units("2")) == kept
+
+
+@pytest.mark.parametrize(("theirs", "exclusive"), [("", "123"), ("1w", "23"), ("2w", "13"), ("1", "23"), ("2", "1")])
+def test_only_a_program_that_owns_single_values_leaves_us_ours(theirs: str, exclusive: str) -> None:
+    assert policy("123", theirs).find_exclusive(units("1 23")) == members(exclusive)
 
 
 def test_former_id_is_not_another_owner() -> None:

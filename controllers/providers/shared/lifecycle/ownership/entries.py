@@ -77,10 +77,12 @@ def _keep_unowned(ownership: OwnershipContext, key: RecordKey, plans: Sequence[P
     for plan in plans:
         identified = ownership.unlisted_units(plan, unowned)
         units = {record_id: members for record_id, members in units.items() if record_id in identified}
-    # If a record set also has values that this owner does not list, no RecordSet can recover it. Drop the entries for
-    # the values that another owner lists too, because the entries would only block that owner's changes.
+    # If a record set also has values that this owner does not list, no RecordSet can recover it. Drop its entries if
+    # another owner lists any of its values, because the entries would only block that owner's changes. Keep those for
+    # the values that the other owner would never remove.
     own_ids = policy.find_own(units)
-    kept = merge({each: units[each] for each in own_ids}) | policy.find_exclusive(merge(units))
+    whole = {each: members for each, members in units.items() if each in own_ids or not policy.owners_of(members)}
+    kept = merge(whole) | policy.find_exclusive(units)
     return {entry.member: entry for entry in policy.own if entry.member in kept}
 
 

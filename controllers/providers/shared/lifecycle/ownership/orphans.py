@@ -17,7 +17,7 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.lifecycle.events import ORPHAN_NAMESPACE
 from controllers.providers.shared.lifecycle.holders import Holder, Holders
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
-from controllers.providers.shared.lifecycle.ownership.context import OwnershipContext, merge
+from controllers.providers.shared.lifecycle.ownership.context import OwnershipContext
 from controllers.providers.shared.lifecycle.peers import is_peer
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import Codec
@@ -81,8 +81,8 @@ def plan_deletion(records: Sequence[RemoteRecord], codec: Codec, zone: Fqdn) -> 
 
 def plan_confirmed(orphan: Orphan, ownership: OwnershipContext, zone: Fqdn) -> tuple[Plan | None, frozenset[Entry]]:
     """Return the plan that removes an orphan's values, and the entries to drop for the values that must stay."""
-    policy, members = ownership.policy(orphan.key), {entry.member for entry in orphan.entries}
-    values = set() if ownership.view.find_doubt(orphan.key) else policy.find_exclusive(members)
+    policy, units = ownership.policy(orphan.key), ownership.units(orphan.key, orphan.records)
+    values = set() if ownership.view.find_doubt(orphan.key) else policy.find_exclusive(units)
     plan = plan_deletion(orphan.records, ownership.codec, zone)
     change = ownership.plan_removal(plan.item, orphan.records, values)
     dropped = frozenset(entry for entry in orphan.entries if entry.member not in values)
@@ -113,7 +113,7 @@ def find_orphans(ownership: OwnershipContext, holders: Holders, plans: Sequence[
 def _find_exclusive_entries(ownership: OwnershipContext, key: RecordKey, record: RemoteRecord) -> list[Entry]:
     """Return the entries for the values that only this owner lists, in a record that it shares with another owner."""
     policy, units = ownership.policy(key), ownership.units(key, [record])
-    exclusive = policy.find_exclusive(merge(units)) if policy.find_shared(units) else ()
+    exclusive = policy.find_exclusive(units) if policy.find_shared(units) else ()
     return [entry for entry in policy.own if entry.member in exclusive]
 
 

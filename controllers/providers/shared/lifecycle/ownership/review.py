@@ -2,7 +2,7 @@
 
 Suppose that the clusters `blue` and `green` both have an ownership entry for `www A 192.0.2.1`. If `blue` changes the
 address, the plan is blocked until `green` makes the same change or gives up the record. If `blue` deletes its
-RecordSet, only the entry of `blue` is removed, and the record stays for `green`. If `green` instead lists a second
+RecordSet, only the entry of `blue` is removed, and the record stays for `green`. If dnsweaver instead lists a second
 address in the same record set, the deletion removes 192.0.2.1 and leaves that address.
 """
 
@@ -129,8 +129,8 @@ class Review:
         ownership, key = self.ownership, plan.item.name_and_type
         if key in ownership.live_items:
             shared = ()
-        members = merge(ownership.units(key, shared))
-        exclusive = ownership.policy_of(plan.item).find_exclusive(members)
+        units = ownership.units(key, shared)
+        exclusive = ownership.policy_of(plan.item).find_exclusive(units)
         if plan.is_done:
             # If the service cannot remove single values, the deletion finishes. The entries stay, and list an orphan.
             plan = replace(plan, change=ownership.plan_removal(plan.item, shared, exclusive))
@@ -142,7 +142,7 @@ class Review:
             return plan.keep_records()
         if not shared:
             return plan
-        members -= exclusive
+        members = merge(units) - exclusive
         is_listed = any(entry.member in members for entry in ownership.memory.get_published(key))
         # Remove this owner's entries for the shared records only once the status has the records' IDs. If the other
         # owners remove their entries at the same time, only the status still shows that this RecordSet must delete the
