@@ -19,11 +19,13 @@ from lib.zonemodel.zonefile.reader import ZoneFileError
 from server.app import NameServer
 from server.config import ServerConfig
 from server.listening.sockets import ListenError
-from server.listening.tls import CertificateError
+from server.listening.tls import CertificateError, CertificateStore
 from server.observe.dnstap import DnstapMissingError
-from server.protocol.cookie import CookieSecretError
-from server.protocol.keyring import KeyFileError
+from server.protocol.cookie import CookieSecretError, read_secrets
+from server.protocol.keyring import KeyFileError, read_keys
+from server.sources.files import ZoneFileSource
 from server.storage import CacheError
+from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError
 
 STARTUP_ERRORS: Final = (
@@ -40,6 +42,16 @@ STARTUP_ERRORS: Final = (
 """Configuration and environment errors, which are reported without a traceback."""
 
 log = structlog.get_logger(__name__)
+
+
+async def check_files(config: ServerConfig) -> None:
+    """Read the files that a start would read, without opening a socket. Raises one of STARTUP_ERRORS."""
+    read_keys(config.transfer.key_files)
+    if config.cookie_secrets is not None:
+        read_secrets(config.cookie_secrets)
+    if config.tls is not None:
+        CertificateStore(config.tls)
+    await ZoneFileSource(config.zone_files, config.zone_dirs, Catalog()).load()
 
 
 def run(config: ServerConfig, *, ready_fd: int | None = None) -> int:

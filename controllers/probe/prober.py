@@ -40,7 +40,8 @@ class ProbePlan:
     """The records to probe in a zone and the servers to query.
 
     `servers` takes precedence over `name_servers`; if both are empty, the delegation is used. `resolvers`
-    defaults to the host's resolvers. Changing `stamp` forces a new round.
+    defaults to the host's resolvers. Changing `stamp` forces a new round. `expected_chars` is the size of the
+    declared values, for which the round makes room.
     """
 
     domain: Fqdn
@@ -51,6 +52,7 @@ class ProbePlan:
     interval_s: float = INTERVAL_S
     timeout_s: float = TIMEOUT_S
     stamp: object = None
+    expected_chars: int = 0
 
     def has_same_servers(self, other: ProbePlan) -> bool:
         """Return whether both plans have the same domain and server configuration."""
@@ -87,7 +89,10 @@ class Prober:
             each for record in plan.records if record.proof for each in build_questions(record, plan.domain, label)
         }
         limit_s = round_timeout_s(plan.timeout_s, len(questions))
-        client, cache = BoundedDnsClient(self._client, budget_s=limit_s), AnswerCache(len(questions))
+        client, cache = (
+            BoundedDnsClient(self._client, budget_s=limit_s),
+            AnswerCache(len(questions), plan.expected_chars),
+        )
         delegation = await self._find_servers(plan, client)
         answers = await probe(plan.domain, delegation.servers, questions, client, plan.timeout_s, cache)
         answers = await self._follow_cnames(plan, answers, proofs, client, cache)

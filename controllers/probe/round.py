@@ -127,11 +127,17 @@ def apex_questions(zone: str) -> list[Question]:
     return [Question(zone, kind) for kind in (dns.rdatatype.SOA, dns.rdatatype.NS)]
 
 
+def measure_values(values: Iterable[str]) -> int:
+    """Return the room that values take in an AnswerCache."""
+    return sum(len(each) + VALUE_OVERHEAD_CHARS for each in values)
+
+
 class AnswerCache:
     """A size-limited store that deduplicates the answers of one round."""
 
-    def __init__(self, questions: int) -> None:
-        self._remaining_chars = CACHE_BASE_CHARS + questions * CACHE_CHARS_PER_QUESTION
+    def __init__(self, questions: int, expected_chars: int = 0) -> None:
+        """`expected_chars` is the size of the declared values. There is room for those, and for what they replace."""
+        self._remaining_chars = CACHE_BASE_CHARS + questions * CACHE_CHARS_PER_QUESTION + 2 * expected_chars
         self._known: dict[Answer, Answer] = {}
 
     def intern(self, answer: Answer) -> Answer:
@@ -140,7 +146,7 @@ class AnswerCache:
         if known is not None:
             return known
         texts = (*answer.values, *answer.chain, *answer.glue, answer.cut or "")
-        size_chars = sum(len(each) + VALUE_OVERHEAD_CHARS for each in texts)
+        size_chars = measure_values(texts)
         if size_chars > self._remaining_chars:
             return TOO_MANY
         self._remaining_chars -= size_chars

@@ -178,7 +178,8 @@ async def _get_signed(
 @writes
 def import_command(
     files: Annotated[
-        list[Path], typer.Argument(metavar="FILE...", help="K*.key or K*.private files. Both must exist.")
+        list[Path],
+        typer.Argument(metavar="FILE...", help="K*.key or K*.private files, or their directory. Both must exist."),
     ],
     key_namespace: KeyNamespaceOption = DNSSEC_NAMESPACE,
     server_group: Annotated[str, typer.Option(metavar="NAME", help="Server group of the Zone, if it has one.")] = "",

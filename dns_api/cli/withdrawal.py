@@ -9,7 +9,6 @@ from functools import partial
 from typing import Annotated, Final
 
 import typer
-import yaml
 
 from controllers.api.condition import find_condition
 from controllers.api.record_withdrawal import (
@@ -25,6 +24,7 @@ from dns_api.cli.flags import OutputFormat, OutputFormatOption, as_usage_error, 
 from dns_api.cli.result import STRUCTURED, finish, writes
 from dns_api.operations.change.result import Deed, Result, Status, Verb, done
 from dns_api.operations.input.values import InputError
+from dns_api.operations.output.manifests import dump_yaml
 from dns_api.operations.output.notices import warn
 from dns_api.operations.output.table import TableWriter
 from dns_api.operations.read.objects import Malformed, parse_each, parse_object
@@ -68,7 +68,7 @@ def archive_command(
     def keep(objects: list[Manifest]) -> None:
         archived.extend(objects)
         if output not in STRUCTURED:  # Before they are deleted, so that an interruption loses no evidence.
-            typer.echo(yaml.safe_dump_all(objects, explicit_start=True), nl=False)
+            typer.echo(dump_yaml(objects), nl=False)
 
     result = flags.write(partial(_archive, keep=keep, dry_run=dry_run), all_namespaces=all_namespaces)
     finish(result, output, document={"apiVersion": "v1", "kind": "List", "items": archived}, uses_stdout=True)

@@ -26,6 +26,7 @@ _COMMENT: Final = re.compile(r'("[^"]*"|secret:[ \t]*[^\s"#]+)|/\*.*?\*/|(?:(?<!
 _CLAUSE: Final = re.compile(r'(algorithm|secret)\s+("[^"]*"|[^\s";]+)\s*;')
 _ATTRIBUTE: Final = re.compile(r'(?<!\S)(-[ \t]+)?([a-z][\w-]*):(?![^\s"])[ \t]*("[^"]*"|\S*[^\s:](?!\S))?')
 """`NAME: VALUE` in a configuration of Knot or NSD. A section has no value, and Knot starts each item with a dash."""
+_TOKEN: Final = re.compile(r'"[^"]*"|[{};]|[^\s{};]+')
 _KEY_ATTRIBUTES: Final = ("id", "name", "algorithm", "secret", "comment", "include")
 
 
@@ -66,6 +67,8 @@ def parse_keys(text: str, source: str) -> Iterator[TsigKey]:
         number += 1
         yield _parse_key(match[1], clauses.get("algorithm", ""), clauses.get("secret", ""), f"{source}: key {number}")
     remainder = _STATEMENT.sub(" ", stripped)
+    if number:
+        remainder = _drop_other_statements(remainder, source)
     lines = remainder.split()
     if sections := _read_key_sections(remainder):
         lines = [each for each in lines if each.lower().startswith("hmac-") and ":" in each]
@@ -81,6 +84,28 @@ def parse_keys(text: str, source: str) -> Iterator[TsigKey]:
         yield _parse_key(name, algorithm, secret, f"{source}: key {number}")
     if not number:
         raise KeyFileError(f"{source}: no key found; expected {_KEY_SYNTAX}")
+
+
+def _drop_other_statements(text: str, source: str) -> str:
+    """Remove the blocks that a BIND file has beside its keys, such as `server` and `options`. Raises KeyFileError."""
+    kept: list[str] = []
+    statement: list[str] = []
+    depth = 0
+    for token in _TOKEN.findall(text):
+        if not statement and ":" in token:
+            kept.append(token)  # ALGORITHM:NAME:BASE64
+            continue
+        statement.append(token)
+        depth += (token == "{") - (token == "}")
+        if token != ";" or depth:
+            continue
+        if statement[0] == "include":
+            raise KeyFileError(f"{source}: `include` is not followed; remove it, and name the included file too")
+        # A block with a secret is a key with a typing mistake, which the caller reports.
+        if "{" not in statement or "secret" in statement or statement[0] == "key":
+            kept += statement
+        statement = []
+    return " ".join([*kept, *statement])
 
 
 def _read_key_sections(text: str) -> list[dict[str, str]]:

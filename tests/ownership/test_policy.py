@@ -38,7 +38,9 @@ def policy(ours: str, theirs: str = "") -> RecordSetPolicy:
     """
     zone = FakeZone()
     for owner, spec in ((ME, ours), (OTHER, theirs)):
-        entries = [build_entry(owner, NAME, each, {} if "w" in spec else {TENANT_KEY: "shop"}) for each in members(spec)]
+        entries = [
+            build_entry(owner, NAME, each, {} if "w" in spec else {TENANT_KEY: "shop"}) for each in members(spec)
+        ]
         if "@" in spec:
             entries.append(build_entry(owner, NAME, TARGET, {"route53-alias": "A", TENANT_KEY: "shop"}))
         if "-" in spec:

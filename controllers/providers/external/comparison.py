@@ -20,7 +20,7 @@ from controllers.api.condition import (
     condition_unknown,
 )
 from controllers.api.zone_unit import UnitRecordSet
-from controllers.probe.answer import Answer, AnswerKind
+from controllers.probe.answer import TOO_MANY, Answer, AnswerKind
 from controllers.probe.round import ProbeRound
 from lib.base.text import fit, format_list
 from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_host_name
@@ -242,6 +242,11 @@ def _mismatch_condition(
         case AnswerMatch.LAME:
             return condition_false(
                 Reason.PROVIDER_CONFLICT, f"{count} are not authoritative: {_format_answers(affected)}."
+            )
+        case _ if affected and all(answer == TOO_MANY for _, answer in affected):
+            return condition_unknown(
+                Reason.PROVIDER_UNAVAILABLE,
+                f"The answers of {count} are too large to compare: {_format_answers(affected)}.",
             )
         case _ if len(affected) == queried:
             text = (

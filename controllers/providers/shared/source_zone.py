@@ -12,6 +12,7 @@ import dns.exception
 import dns.name
 import dns.rdatatype
 
+from lib.base.spelling import is_one_edit_away
 from lib.zonemodel import rdtype
 from lib.zonemodel.name import OwnerName, WireName, is_within
 from lib.zonemodel.records import RecordType
@@ -22,6 +23,11 @@ from lib.zonemodel.zonefile.reader import Location, parse_origin
 ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
 ALIAS_TTL_S: Final = 60
 """The TTL for an imported alias if the file or DNS service states no TTL."""
+
+_SERVICE_FEATURES: Final = frozenset(
+    {"AKAMAICDN", "AKAMAITLC", "ALIAS", "ANAME", "FRAME", "LUA", "REDIRECT", "URL", "URL301", "URLFWD"}
+)
+"""What DNS services list among the record types, although no query returns it."""
 
 UNKNOWN_NAME: Final = "(no name)"
 """The name to report for a skipped record whose owner name cannot be parsed."""
@@ -231,4 +237,12 @@ def type_code(name: str) -> int:
     try:
         return int(dns.rdatatype.from_text(name))
     except dns.rdatatype.UnknownRdatatype:
-        raise SkipError(SkipReason.TYPE, f"{name} is a feature of a DNS service, not a record type") from None
+        raise SkipError(SkipReason.TYPE, _explain_unknown_type(name)) from None
+
+
+def _explain_unknown_type(name: str) -> str:
+    # octoDNS and DNSControl prefix the types of one service, as in `Route53Provider/ALIAS` and `CF_REDIRECT`.
+    if name.upper() in _SERVICE_FEATURES or "/" in name or "_" in name:
+        return f"{name} is a feature of a DNS service, not a record type"
+    similar = next((each for each in RecordType if is_one_edit_away(name.upper(), each)), None)
+    return f"{name} is an unknown type; " + (f"did you mean {similar}?" if similar else "check its spelling")

@@ -39,6 +39,7 @@ from lib.base.paths import exists, is_dir
 from lib.kube.client import Client
 from lib.kube.errors import KubeError
 from lib.kube.objects import Manifest
+from server.config import ServerConfig
 from server.listening.sockets import ListenError as DnsListenError
 
 EXPECTED_ERRORS = (CallError, DnsListenError, KubeError, DataDirError, ApiListenError, DyndnsListenError, TimeoutError)
@@ -140,6 +141,7 @@ class _UpCommand(ConfigFileCommand):
     def invoke(self, ctx: Any) -> None:
         settings = self.read_settings(ctx)
         if ctx.params["check"]:
+            _check_server_files(settings.servers.settings.default)
             typer.echo("The options are valid.")
         else:
             _run(settings, _Reloader(self, ctx), ctx.find_object(EarlyStart))
@@ -213,7 +215,9 @@ def up_command(
     # Only `make run` passes this option.
     example: Annotated[Path | None, typer.Option(hidden=True, exists=True, file_okay=False)] = None,
     config: ConfigOption = None,
-    check: Annotated[bool, typer.Option("--check", help="Check the options and the file, and exit.")] = False,
+    check: Annotated[
+        bool, typer.Option("--check", help="Check the options and the files that they name, and exit.")
+    ] = False,
     help_all: HelpAllOption = False,
 ) -> _Settings:
     """Run the API server, manager and name server on this machine.
@@ -283,6 +287,16 @@ def _check_paths(manifests: list[Path], data_dir: Path, *, prune: bool) -> None:
     with suppress(OSError):  # Permission errors are reported when the directory is opened.
         if exists(data_dir) and not is_dir(data_dir):
             raise typer.BadParameter(f"{data_dir} is not a directory", param_hint="--data-dir")
+
+
+def _check_server_files(config: ServerConfig) -> None:
+    from server.process import STARTUP_ERRORS, check_files  # Otherwise, only the name server's process imports this.
+
+    try:
+        system.run(check_files(config))
+    except STARTUP_ERRORS as error:
+        hint = "; ~ is not expanded, so write the full path" if "~/" in str(error) else ""
+        raise typer.BadParameter(f"{error}{hint}") from error
 
 
 def _read_proxy_secret(path: Path | None) -> bytes:

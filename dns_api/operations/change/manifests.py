@@ -14,7 +14,7 @@ from dns_api.operations.output.errors import format_api_error, parse_causes
 from dns_api.operations.read.warning_headers import defer_warnings, report_warnings
 from lib.kube.client import Client
 from lib.kube.discovery import Discovery
-from lib.kube.documents import Document, DocumentError
+from lib.kube.documents import Document, DocumentError, select_definitions
 from lib.kube.errors import (
     BadRequest,
     ConfigError,
@@ -105,6 +105,9 @@ async def apply_documents(
         async with semaphore:
             return await applier.apply(document)
 
+    documents, conflicts = select_definitions(documents, settings.namespace)
+    for conflict in conflicts:
+        yield conflict
     order = attrgetter("stage", "was_rejected")
     for (_, was_rejected), stage in groupby(sorted(documents, key=order), key=order):
         if was_rejected and not settings.dry_run:
@@ -131,27 +134,19 @@ class _Applier:
         self._settings = settings
         self._discovery = Discovery(client)
         self._discovery_lock = asyncio.Lock()
-        self._locations: dict[tuple[ResourceRef, ObjectKey], str] = {}
         self._defined: set[tuple[str, str]] = set()
         self._action: Action | None = None
 
     async def apply(self, document: Document) -> ApplyResult | DocumentError:
         try:
-            # The lock is first come, first served. If two manifests define one object, the second gets the error.
             async with self._discovery_lock:
                 ref = await self._resolve_resource(document)
-            if message := self._settings.resolve_namespace(ref, document.content["metadata"]) or self._check_duplicate(
-                ref, document
-            ):
+            if message := self._settings.resolve_namespace(ref, document.content["metadata"]):
                 return DocumentError(document.location, (message,), document.display_name)
             return await self._apply(ref, document)
         except KubeError as error:
             _raise_if_fatal(error)
             return DocumentError(document.location, tuple(format_api_error(error)), document.display_name)
-
-    def _check_duplicate(self, ref: ResourceRef, document: Document) -> str | None:
-        first = self._locations.setdefault((ref, ObjectKey.parse(document.content)), document.location)
-        return None if first == document.location else f"defines the same object as {first}; remove one of them"
 
     async def _resolve_resource(self, document: Document) -> ResourceRef:
         """Look up the API resource of a manifest's kind. If this run has just applied the kind's CRD, wait for it."""

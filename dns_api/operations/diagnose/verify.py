@@ -17,14 +17,14 @@ from controllers.api.record_set import RecordSet, is_active, parse_record_set
 from controllers.api.server_group import is_private
 from controllers.api.zone_class import parse_zone_class
 from controllers.probe.address import Address, ServerName
-from controllers.probe.answer import Answer, ProbeRecord, Question
+from controllers.probe.answer import TOO_MANY, Answer, ProbeRecord, Question
 from controllers.probe.client import DnsClient
 from controllers.probe.prober import ProbePlan, Prober
-from controllers.probe.round import ProbeRound
+from controllers.probe.round import ProbeRound, measure_values
 from controllers.providers.external.config import PROVIDER_NAME as EXTERNAL
 from controllers.providers.external.config import ExternalConfig
 from controllers.providers.external.parameters import ProbeSettings, evaluate_parameters
-from dns_api.operations.diagnose.comparison import Comparison, compare, desired_record_set
+from dns_api.operations.diagnose.comparison import Comparison, ComparisonRow, compare, desired_record_set
 from dns_api.operations.diagnose.directory import ZoneRecords
 from dns_api.operations.diagnose.expectation import Expectation, Match, expect_answers
 from dns_api.operations.diagnose.finding import Status
@@ -94,6 +94,12 @@ def _warn_about_uncompared(expectations: Sequence[tuple[Record, Expectation]]) -
         yield f"not verified, because {reason}: {format_list(names, MAX_LISTED_RECORDS)}"
 
 
+def _warn_about_size(rows: Sequence[ComparisonRow]) -> Iterator[str]:
+    names = dict.fromkeys(f"{row.desired.owner} {row.desired.type}" for row in rows if row.answer == TOO_MANY)
+    if names:
+        yield f"not verified, because the answers are too large to compare: {format_list(list(names), MAX_LISTED_RECORDS)}"
+
+
 async def verify_zone(
     reader: Reader, request: VerifyRequest, on_progress: ProgressCallback = ignore_progress
 ) -> Comparison:
@@ -116,6 +122,7 @@ async def verify_zone(
     observer = await Observer.open(reader, request.system_namespace, [zone], records)
 
     plan = await _build_probe_plan(reader.client, zone, claims, request)
+    plan = replace(plan, expected_chars=sum(measure_values(desired.values) for _, desired, _ in compared))
     servers = ZoneServers()
     if _uses_provider_servers(zone, plan, request):
         servers = await observer.finder.find(zone, prefer_direct=request.is_import)
@@ -127,8 +134,11 @@ async def verify_zone(
         message = f"no name servers found for {zone.domain}; specify one with --server"
         raise CommandError("\n  ".join([message, *map(str, servers.unasked), *found.errors]))
 
-    warnings = [*_warn_about_uncompared(expectations), *_warn_about_unasked(servers, found)]
-    comparison = Comparison(found, list(compare(found, compared)), warnings, is_sample=len(selected) < len(listed))
+    rows = list(compare(found, compared))
+    warnings = [*_warn_about_uncompared(expectations), *_warn_about_size(rows), *_warn_about_unasked(servers, found)]
+    comparison = Comparison(
+        found, [row for row in rows if row.answer != TOO_MANY], warnings, is_sample=len(selected) < len(listed)
+    )
     if request.servers:  # They need not have the same primary, as when a zone is about to move.
         return comparison
     if not servers.targets:

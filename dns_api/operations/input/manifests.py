@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from lib.kube.documents import DocumentError, parse_sources
+from lib.kube.documents import Document, DocumentError, parse_sources, select_definitions
 from lib.kube.objects import Manifest
 
 
@@ -14,11 +14,21 @@ class ManifestError(ValueError):
 
 def load_manifests(sources: Iterable[str]) -> list[Manifest]:
     """Load manifests from files, directories or standard input (`-`). Raises ManifestError."""
-    manifests = []
+    named: list[Document] = []
+    unnamed: list[Document] = []
     for each in parse_sources(sources, allow_empty=True):
         if isinstance(each, DocumentError):
             raise ManifestError(str(each))
         if not isinstance(each.content.get("kind"), str):
             raise ManifestError(f"{each.location}: must be a Kubernetes manifest, got a mapping without a kind")
-        manifests.append(each.content)
-    return manifests
+        match each.content:
+            case {"apiVersion": str(), "metadata": {"name": str()} as metadata} if isinstance(
+                metadata.get("namespace"), str | None
+            ):
+                named.append(each)
+            case _:
+                unnamed.append(each)
+    selected, conflicts = select_definitions(named, "default")
+    if conflicts:
+        raise ManifestError(str(conflicts[0]))
+    return [each.content for each in (*selected, *unnamed)]

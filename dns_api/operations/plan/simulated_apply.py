@@ -31,7 +31,7 @@ from dns_api.standalone.fields.merge_schema import derive_merge_schema
 from dns_api.standalone.openapi.builtin import get_builtin_schema
 from dns_api.standalone.schema.structural import StructuralSchema, parse_node
 from dns_api.standalone.status import ApiError
-from lib.kube.documents import Document, DocumentError
+from lib.kube.documents import Document, DocumentError, select_definitions
 from lib.kube.errors import Conflict, StatusCause
 from lib.kube.objects import Manifest, ObjectKey, ObjectMeta, ResourceRef
 
@@ -116,7 +116,6 @@ class DryRun:
                 self._parse(ref, key, obj)
         self.before = self._parsed.snapshot()
         self._hooks = {hook.resource: hook for hook in AdmissionHandlers(self).hooks() if hook.subresource is None}
-        self._locations: dict[tuple[ResourceRef, ObjectKey], str] = {}
 
     @property
     def after(self) -> ClusterState:
@@ -125,7 +124,8 @@ class DryRun:
 
     async def run(self, documents: Sequence[Document]) -> list[AdmittedManifest | IgnoredManifest | DocumentError]:
         """Return the result for each manifest, in apply order."""
-        return [await self._admit(document) for document in sorted(documents, key=lambda each: each.stage)]
+        documents, conflicts = select_definitions(documents, self._settings.namespace)
+        return [*conflicts, *[await self._admit(each) for each in sorted(documents, key=lambda each: each.stage)]]
 
     async def provider(self, name: str) -> Provider | None:
         """Look up a Provider for the admission handlers."""
@@ -147,9 +147,6 @@ class DryRun:
         if errors:
             return DocumentError(document.location, tuple(errors), name)
         key = ObjectKey.parse(content)
-        first = self._locations.setdefault((ref, key), document.location)
-        if first != document.location:
-            return DocumentError(document.location, (f"defines the same object as {first}; remove one of them",), name)
         live = self._objects[ref].get(key)
         errors, obj = await self._validate(ref, content, live)
         if errors or obj is None:

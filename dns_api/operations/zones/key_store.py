@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import Final
 
 import dns.exception
 import dns.zonefile
@@ -31,9 +32,14 @@ from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import dnssec_status
 from lib.base import system
 from lib.base.files import read_key_text
+from lib.base.paths import is_dir
+from lib.base.text import format_list
 from lib.kube.client import Client
 from lib.kube.errors import AlreadyExists, NotFound
 from lib.kube.objects import ObjectKey
+
+_ROLES: Final = {257: (Role.KSK, KeyState.PUBLISHED), 256: (Role.ZSK, KeyState.ACTIVE)}
+"""By the flags of a DNSKEY record."""
 
 
 async def store_first_keys(client: Client, secret: ObjectKey, ring: KeyRing, pems: Mapping[str, bytes]) -> None:
@@ -53,13 +59,18 @@ def read_bind_key(stem: str) -> tuple[str, Key, bytes]:
     try:
         (rrset,) = dns.zonefile.read_rrsets(read_key_text(Path(f"{stem}.key")), rdclass=None, default_ttl=0)
         (record,) = rrset
-        role, state = {257: (Role.KSK, KeyState.PUBLISHED), 256: (Role.ZSK, KeyState.ACTIVE)}[record.flags]
+        if record.flags not in _ROLES:
+            raise CommandError(f"{stem}.key has flags {record.flags}; import only the keys with flags 256 or 257")
+        role, state = _ROLES[record.flags]
         key = Key(role, record.to_text(chunksize=0), state, int(system.time()))
-        if key.algorithm not in SUPPORTED_ALGORITHMS:
-            raise CommandError(f"{stem} uses algorithm {key.algorithm}; roll the zone over to 8, 10 or 13 to 16 first")
+    except ValueError, KeyError, AttributeError, dns.exception.DNSException:
+        raise CommandError(f"{stem}.key does not have exactly one DNSKEY record; name a K*.key file of BIND") from None
+    if key.algorithm not in SUPPORTED_ALGORITHMS:
+        raise CommandError(f"{stem} uses algorithm {key.algorithm}; roll the zone over to 8, 10 or 13 to 16 first")
+    try:
         pem = bind_to_pem(key.algorithm, read_key_text(Path(f"{stem}.private")))
     except ValueError, KeyError, AttributeError, dns.exception.DNSException:  # The error may quote the private key.
-        raise CommandError(f"{stem} is not a BIND-format key pair with flags 256 or 257; check both files") from None
+        raise CommandError(f"{stem}.private is not a private key in BIND's format; copy the file again") from None
     if load_private_key(key, pem) is None:
         raise CommandError(f"{stem}.private does not belong to {stem}.key; copy both files again")
     return rrset.name.to_text(omit_final_dot=True).lower(), key, pem
@@ -76,15 +87,27 @@ async def generate_first_keys(client: Client, zone: StoredZone) -> KeyRing:
     return ring
 
 
+def _find_stems(path: Path) -> list[str]:
+    """Return the key pair that a file belongs to, or those in a directory, without their suffixes."""
+    files = sorted(path.glob("K*.key")) if is_dir(path) else [path]
+    if not files:
+        raise CommandError(f"the directory {path} has no readable K*.key file; name BIND's key files")
+    return [re.sub(r"\.(key|private|state|ds)$", "", str(file)) for file in files]
+
+
 async def import_keys(
     client: Client, files: Sequence[Path], zone_namespace: str, key_namespace: str, server_group: str
 ) -> Result:
     """Store the keys of one zone from BIND's key files. Raises CommandError."""
-    stems = dict.fromkeys(re.sub(r"\.(key|private|state|ds)$", "", str(file)) for file in files)
+    stems = dict.fromkeys(stem for path in files for stem in _find_stems(path))
     domains, keys, pems = zip(*map(read_bind_key, stems), strict=True)
     entries = {key.entry: pem for key, pem in zip(keys, pems, strict=True)}
-    if len(set(domains)) > 1 or len({key.algorithm for key in keys}) > 1 or len(entries) < len(keys):
-        raise CommandError("the keys must have one domain, one algorithm and distinct tags; finish any rollover first")
+    if len(set(domains)) > 1:
+        raise CommandError(f"the keys are for {format_list(sorted(set(domains)), 3)}; name the files of one domain")
+    if len({key.algorithm for key in keys}) > 1:
+        raise CommandError("the keys must have one algorithm; finish the algorithm rollover first")
+    if len(entries) < len(keys):
+        raise CommandError("the keys must have distinct tags; name each key only once")
     ring = KeyRing(keys)
     if not (ksks := ring.select(Role.KSK)):
         raise CommandError("no key has flags 257; add the KSK that the parent's DS record refers to")

@@ -21,10 +21,12 @@ from lib.kube.discovery import Discovery
 from lib.kube.documents import (
     Document,
     DocumentError,
+    Identity,
     ReadBudget,
     list_manifest_files,
     parse_file,
     prepare_for_apply,
+    reject_conflicts,
 )
 from lib.kube.errors import KubeError, NotFound
 from lib.kube.objects import Manifest, ObjectMeta
@@ -59,6 +61,7 @@ class ManifestSource:
         self._pruner = pruner
         self._seen: dict[Path, FileVersion | None] = {}
         self._uids: dict[Path, set[str]] = {}
+        self._defined: dict[Path, set[Identity]] = {}
         self._failed: set[Path] = set()
         self._terminating: list[ManifestDocument] = []
 
@@ -113,25 +116,35 @@ class ManifestSource:
         return versions
 
     async def _apply_files(self, paths: Sequence[Path]) -> tuple[list[ManifestDocument], list[DocumentError]]:
-        documents: list[ManifestDocument] = []
-        problems: list[DocumentError] = []
-        unchanged = self._seen.keys() - paths
+        read = await asyncio.to_thread(self._read_files, paths)
+        unchanged = self._seen.keys() - read.keys()
         self._uids = {path: self._uids[path] if path in unchanged else set() for path in self._seen}
         self._terminating = [document for document in self._terminating if document.path in unchanged]
-        self._failed.clear()
-        budget = ReadBudget()
-        for path in paths:
-            found, errors = await asyncio.to_thread(read_manifests, path, budget)
-            documents += found
-            problems += errors
-            if errors:
-                self._failed.add(path)
+        found = [document for documents, _ in read.values() for document in documents]
+        documents, conflicts = reject_conflicts(found, DEFAULT_NAMESPACE)
+        problems = [*(error for _, errors in read.values() for error in errors), *conflicts]
+        conflicting = {each.location for each in conflicts}
+        self._failed = {path for path, (_, errors) in read.items() if errors}
+        self._failed.update(document.path for document in found if document.location in conflicting)
         applied, rejected = await self._apply_documents(documents)
         try:
             await self._pruner.save()
         except (OSError, DataDirError) as error:
             problems.append(DocumentError(str(self._pruner.path), (str(error),)))
         return applied, problems + rejected
+
+    def _read_files(self, paths: Sequence[Path]) -> dict[Path, tuple[list[ManifestDocument], list[DocumentError]]]:
+        """Read the changed files, and the other files that define one of the same objects, to compare them."""
+        budget, read = ReadBudget(), {}
+        self._defined = {path: found for path, found in self._defined.items() if path in self._seen}
+        while paths:
+            identities: set[Identity] = set()
+            for path in paths:
+                documents, _ = read[path] = read_manifests(path, budget)
+                self._defined[path] = {each.identity(DEFAULT_NAMESPACE) for each in documents}
+                identities |= self._defined[path]
+            paths = [path for path, found in self._defined.items() if path not in read and found & identities]
+        return read
 
     async def _apply_documents(
         self, documents: Iterable[ManifestDocument]

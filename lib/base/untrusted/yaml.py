@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 import re
 import sys
+from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
 import yaml
@@ -22,34 +24,57 @@ _FILE_LIMITS: Final = DocumentLimits(values=sys.maxsize, depth=MAX_FILE_DEPTH)
 _MAX_INTEGER_CHARS: Final = 256
 _TAG_DIRECTIVE: Final = re.compile(r"(?:\A|[\r\n\x85\u2028\u2029\ufeff])%TAG")
 _YAML_TAG_PREFIX: Final = "tag:yaml.org,2002:"
-_INTEGER: Final = re.compile(r"[-+]?(?:0b[01_]+|0[0-7_]+|0|[1-9][0-9_]*|0x[0-9a-fA-F_]+)\Z")
-_FLOAT: Final = re.compile(
-    r"[-+]?(?:(?:\.[0-9]+|[0-9]+\.[0-9]*)(?:[eE][-+]?[0-9]+)?|[0-9]+[eE][-+]?[0-9]+|\.(?:inf|Inf|INF))\Z|\.(?:nan|NaN|NAN)\Z"
-)
+_NUMERIC_TAG: Final = "!numeric"
+_NUMERIC: Final = re.compile(r"[-+.0-9][-+.0-9a-fA-FoOxX_]*\Z")
+"""A plain scalar that may be a number. An IPv6 address such as 1:2:3:4:5:6:7:8 is none, unlike in YAML 1.1."""
+_OCTAL: Final = re.compile(r"[-+]?0[0-7]+\Z")
+_FLOAT: Final = re.compile(r"[-+]?(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]+)?\Z")
+_NOT_FINITE: Final = re.compile(r"[-+]?\.(?:inf|Inf|INF)\Z|\.(?:nan|NaN|NAN)\Z")
 
 
-class _Loader(yaml.CSafeLoader):
-    """A YAML loader that keeps dates and times as strings and parses exponent notation as numbers."""
+class KubernetesLoader(yaml.CSafeLoader):
+    """A YAML loader that gives plain scalars the types that kubectl and the API server give them.
+
+    Dates and times stay strings, `y` and `n` are booleans, and `08`, `0o10` and `1e3` are numbers.
+    """
+
+    bool_values = yaml.CSafeLoader.bool_values | {"y": True, "n": False}
 
 
-_Loader.yaml_implicit_resolvers = {
-    first: [
-        (tag, {f"{_YAML_TAG_PREFIX}int": _INTEGER, f"{_YAML_TAG_PREFIX}float": _FLOAT}.get(tag, pattern))
-        for tag, pattern in resolvers
-        if tag not in (f"{_YAML_TAG_PREFIX}timestamp", f"{_YAML_TAG_PREFIX}value")
-    ]
-    for first, resolvers in yaml.CSafeLoader.yaml_implicit_resolvers.items()
-}
-
-
-def _construct_integer(loader: _Loader, node: yaml.ScalarNode) -> Any:
-    """Keep integers small. Long ones take quadratic time to parse, and as keys they can all have the same hash."""
-    if len(loader.construct_scalar(node)) > _MAX_INTEGER_CHARS:
-        raise ValueError(f"a number has more than {_MAX_INTEGER_CHARS} digits; quote it")
+def _construct_integer(loader: KubernetesLoader, node: yaml.ScalarNode) -> Any:
+    _check_digits(loader.construct_scalar(node))
     return to_json_value(loader.construct_yaml_int(node))
 
 
-_Loader.add_constructor(f"{_YAML_TAG_PREFIX}int", _construct_integer)
+def _construct_numeric(loader: KubernetesLoader, node: yaml.ScalarNode) -> Any:
+    """Return a number, or the text if Go would not read it as one."""
+    text = loader.construct_scalar(node)
+    digits = text if text.startswith(".") else text.replace("_", "")
+    is_decimal = _FLOAT.match(digits) is not None
+    if is_decimal:
+        _check_digits(digits)
+    if len(digits) <= _MAX_INTEGER_CHARS:
+        with suppress(ValueError):
+            return to_json_value(int(digits, 8 if _OCTAL.match(digits) else 0))
+    return to_json_value(float(digits)) if is_decimal and math.isfinite(float(digits)) else text
+
+
+def _check_digits(text: str) -> None:
+    """Keep integers small. Long ones take quadratic time to parse, and as keys they can all have the same hash."""
+    if len(text) > _MAX_INTEGER_CHARS:
+        raise ValueError(f"a number has more than {_MAX_INTEGER_CHARS} digits; quote it")
+
+
+KubernetesLoader.yaml_implicit_resolvers = {
+    first: [each for each in resolvers if each[0].removeprefix(_YAML_TAG_PREFIX) in ("bool", "null", "merge")]
+    for first, resolvers in yaml.CSafeLoader.yaml_implicit_resolvers.items()
+}
+KubernetesLoader.add_implicit_resolver(f"{_YAML_TAG_PREFIX}bool", re.compile(r"[yYnN]\Z"), "yYnN")
+KubernetesLoader.add_implicit_resolver(f"{_YAML_TAG_PREFIX}float", _NOT_FINITE, "-+.")
+KubernetesLoader.add_implicit_resolver(_NUMERIC_TAG, _NUMERIC, "-+.0123456789")
+KubernetesLoader.add_constructor(_NUMERIC_TAG, _construct_numeric)
+KubernetesLoader.add_constructor(f"{_YAML_TAG_PREFIX}int", _construct_integer)
+KubernetesLoader.add_constructor(f"{_YAML_TAG_PREFIX}merge", lambda _, node: node.value)  # `<<` as a value
 
 
 class _Size(NamedTuple):
@@ -88,7 +113,7 @@ def decode_yaml(content: bytes, limits: DocumentLimits = USER_LIMITS) -> Any:
             raise DocumentError("has a %TAG directive; remove it")
         aliased = _Size(MAX_ALIASED_NODES, MAX_ALIASED_CHARS)
         _measure_aliases(text, limits, aliased, aliased)
-        decoded = to_json_value(yaml.load(text, Loader=_Loader))
+        decoded = to_json_value(yaml.load(text, Loader=KubernetesLoader))
     except DocumentError:
         raise
     except (yaml.YAMLError, ValueError, RecursionError) as error:

@@ -25,7 +25,7 @@ import dns.tokenizer
 from lib.base import files
 from lib.base.paths import exists
 from lib.zonemodel.zonefile.generate import MAX_GENERATED, GenerateError, estimate_length, parse_directive
-from lib.zonemodel.zonefile.reader import MAX_INCLUDE_DEPTH, Location, ZoneFileError, decode_zone_text
+from lib.zonemodel.zonefile.reader import MAX_ENTRY_CHARS, MAX_INCLUDE_DEPTH, Location, ZoneFileError, decode_zone_text
 
 _DIRECTIVE: Final = re.compile(r"\$((?i:INCLUDE|GENERATE))\b.*")
 _DIRECTIVE_BYTES: Final = re.compile(rb"\$(?i:INCLUDE|GENERATE)")
@@ -33,6 +33,9 @@ _GENERATED_DIRECTIVE: Final = re.compile(r"[$\\]\$(INCLUDE|GENERATE)\s", re.IGNO
 _WORDS: Final = r'[^\n;"()\\]++|\\.|"(?:[^\n"\\]++|\\.)*+"|;.*+'
 _ENTRY: Final = re.compile(rf"^(?![ \t]*+(?:;|$))(?:{_WORDS}|\((?:{_WORDS}|\n)*+\))*+.*", re.MULTILINE)
 """A line that is neither blank nor a comment, with the further lines in its parentheses."""
+_LONG_LINE: Final = re.compile(rf"^.{{{MAX_ENTRY_CHARS + 1}}}", re.MULTILINE)
+_INCLUDE_LINE: Final = re.compile(r"^\$INCLUDE\b", re.MULTILINE | re.IGNORECASE)
+_PLAIN_WORD: Final = re.compile(r"[ \t]+([\w./-]+)(?=[ \t\n])", re.ASCII)
 _CHUNK_BYTES: Final = 2**16
 
 
@@ -164,8 +167,13 @@ class ReadBudget:
         if Unit.LINES in self.limits.most:
             size[Unit.LINES] = text.count("\n")
             self.limits.check(size, Location(name, 1))
-        size[Unit.RECORDS] = self.limits.count(Unit.RECORDS, _ENTRY.finditer(text))
-        self.limits.check(size, Location(name, 1))
+        if long_line := _LONG_LINE.search(text):
+            raise _entry_error(text, long_line.start(), name)
+        size[Unit.RECORDS] = self.limits.count(Unit.RECORDS, _find_entries(text, name))
+        # Looking up a file is slow, so first count the directives alone.
+        includes = self.limits.count(Unit.FILES, _INCLUDE_LINE.finditer(text))
+        self.limits.check(size + Counter({Unit.FILES: includes}), Location(name, 1))
+        included: dict[str, Size] = {}
         line, counted = 1, 0
         for match in _DIRECTIVE.finditer(text):
             start = match.start()
@@ -176,8 +184,11 @@ class ReadBudget:
             if match[1].upper() == "GENERATE":
                 size += _measure_generated(match[0], location)
             elif directory is not None and depth < MAX_INCLUDE_DEPTH and (file := _read_word(text, match.end(1))):
-                with suppress(OSError):
-                    size += self._measure_file(self.find_include(directory, file), depth + 1)
+                if file not in included:
+                    included[file] = Counter({Unit.FILES: 1})
+                    with suppress(OSError):
+                        included[file] = self._measure_file(self.find_include(directory, file), depth + 1)
+                size.update(included[file])
             self.limits.check(size, location)
         return size
 
@@ -201,6 +212,18 @@ def is_plain_file(path: Path) -> bool:
     return True
 
 
+def _find_entries(text: str, name: str) -> Iterator[re.Match[str]]:
+    for entry in _ENTRY.finditer(text):
+        if entry.end() - entry.start() > MAX_ENTRY_CHARS:
+            raise _entry_error(text, entry.start(), name)
+        yield entry
+
+
+def _entry_error(text: str, offset: int, name: str) -> LimitError:
+    problem = f"the line exceeds the limit of {MAX_ENTRY_CHARS // 2**20} MiB, including any lines in its parentheses"
+    return LimitError(name, text.count("\n", 0, offset) + 1, f"{problem}; split the data into several records")
+
+
 def _measure_generated(line: str, location: Location) -> Size:
     try:
         numbers, template = parse_directive(line)
@@ -216,6 +239,8 @@ def _measure_generated(line: str, location: Location) -> Size:
 
 def _read_word(text: str, offset: int) -> str:
     """Return the next word as the parser will read it, or empty text if that fails."""
+    if plain := _PLAIN_WORD.match(text, offset):
+        return plain[1]
     try:
         word = dns.tokenizer.Tokenizer(_TextFrom(text, offset)).get_string()
     except dns.exception.DNSException:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -27,6 +28,8 @@ from lib.zonemodel.zonefile.reader import (
 )
 
 SINGLETON_TYPES: Final = {SOA: "SOA", CNAME: "CNAME", DNAME: "DNAME"}
+_SPACE_OR_CONTROL: Final = re.compile(r"[\x00-\x20\x7f-\x9f\u2028\u2029\u202d\u202e\ud800-\udfff]+")
+"""This includes the overrides of the writing direction. Other invisible characters, such as joiners, are part of words."""
 
 
 def read_zone_file(path: Path, origin: str | None) -> ZoneData:
@@ -158,8 +161,8 @@ def with_comment(line: str, comment: str) -> str:
 
 
 def single_line(text: str) -> str:
-    """Replace each run of white space and control characters with one space."""
-    return " ".join("".join(each if each.isprintable() else " " for each in text).split())
+    """Replace each run of spaces, line breaks and control characters with one space."""
+    return _SPACE_OR_CONTROL.sub(" ", text).strip()
 
 
 def _sort_key(rrset: RRset) -> tuple[list[bytes], int, int]:

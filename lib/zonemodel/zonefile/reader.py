@@ -93,6 +93,8 @@ def describe_error(error: Exception) -> str:
 
 MAX_INCLUDE_DEPTH: Final = 8
 MAX_RDATA_OCTETS: Final = 65535
+MAX_ENTRY_CHARS: Final = 2**20
+"""The longest line, with the further lines in its parentheses. The largest record needs about a quarter of this."""
 
 _DIRECTIVES: Final = "$ORIGIN NAME, $TTL SECONDS, $INCLUDE FILE [ORIGIN] and $GENERATE RANGE RECORD"
 
@@ -397,6 +399,8 @@ def parse_entry(
     entry: bytes, origin: bytes | None, ttls: tuple[int | None, int | None]
 ) -> tuple[list[tuple[WireName, int, int, bytes]], tuple[int | None, ...]]:
     """Parse one entry for the native parser. Return its records and the new default TTLs, or raise ZoneFileError."""
+    if len(entry) > MAX_ENTRY_CHARS:
+        raise Location("", 1).error("the entry is too long")
     state = TtlState(*ttls)
     reader = ZoneReader(
         decode_zone_text(entry, ""), "", dns.name.from_wire(origin, 0)[0] if origin else None, None, ttl=state

@@ -150,7 +150,7 @@ def test_bytes_of_all_manifests_count_together(tmp_path: Path, monkeypatch: pyte
     for name in "abc":
         (tmp_path / f"{name}.yaml").write_text(MANIFEST)
     found, (error,) = read_documents([str(tmp_path)])
-    assert len(found) == 2
+    assert found == []
     assert "c.yaml: cannot be read: with the files before it, it is larger than the limit" in str(error)
 
 

@@ -155,3 +155,15 @@ def test_names_are_printed_without_a_trailing_dot() -> None:
     values = frozenset({'1 svc.example. key9="a. b"', "1 ."})
     assert strip_final_dots(RecordType.HTTPS, values) == {'1 svc.example key9="a. b"', "1 ."}
     assert strip_final_dots(RecordType.TXT, values) == values
+
+
+def test_large_answers_are_compared_or_named_as_too_large(cli: Cli, up: Up, served_zone: str) -> None:
+    texts = [f"t{n} 60 TXT {n}-{part}-{'x' * 240}" for n in range(48) for part in range(40)]
+    addresses = [f"pool 60 AAAA 2001:db8::{n + 1:x}" for n in range(513)]
+    imported = cli.run("zone", "import", "-", "--origin", served_zone, "--apply", stdin="\n".join([*texts, *addresses]))
+    assert imported.code == 0, imported.output
+
+    result = cli.run("verify", "zone", "--server", address(up))
+
+    assert (result.code, "48 matched, 0 failed" in result.stdout) == (0, True), result.output
+    assert f"too large to compare: pool.{served_zone} AAAA" in result.stderr

@@ -16,7 +16,12 @@ VALID = HEAD + "metadata: {name: a}\n"
     ("text", "error"),
     [
         ("", "contains no manifests"),
-        ("null\n", "must be a mapping"),
+        ("null\n", "contains no manifests"),
+        (f"```yaml\n{VALID}```\n", "remove the ``` lines"),
+        (VALID.replace(" ", "\u00a0", 1), "no-break spaces"),
+        ("[]\n", "must be a mapping"),
+        (VALID + "data: {a: !!bool x}\n", "does not match its tag"),
+        (VALID + "data: {on: a}\n", "line 4, column 8: key on must be a string"),
         (VALID.replace("v1", "a/b/c"), "apiVersion: "),
         (HEAD + "metadata: {name: ''}\n", "metadata.name: must be a non-empty string"),
         (VALID + "data: {a: .nan}\n", "): data.a: nan cannot be represented"),
@@ -59,3 +64,32 @@ def test_suffix_of_a_manifest_can_have_capital_letters(tmp_path):
         each.write_text('{"kind": "Zone"}')
     assert list_manifest_files([tmp_path]) == files
     assert len(list(parse_sources([str(tmp_path)], allow_empty=False))) == 3
+
+
+def test_directory_is_listed_by_one_rule_at_any_depth(tmp_path: Path) -> None:
+    (tmp_path / "www.yaml").write_text(VALID)
+    (tmp_path / ".pre-commit-config.yaml").write_text("repos: []\n")
+    (tmp_path / ".#www.yaml").symlink_to("lock")
+    (tmp_path / "old.yaml").mkdir()
+    documents, errors = read_documents([str(tmp_path)])
+    assert ([each.location for each in documents], errors) == ([f"{tmp_path / 'www.yaml'} (document 1)"], [])
+    assert list_manifest_files([tmp_path]) == [tmp_path / "www.yaml"]
+
+
+@pytest.mark.parametrize("limit", ["MAX_FILE_BYTES", "MAX_VALUES"])
+def test_nothing_is_parsed_if_the_files_exceed_a_limit(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str
+) -> None:
+    monkeypatch.setattr(f"lib.kube.documents.{limit}", 1000)
+    monkeypatch.setattr("yaml.load", lambda *_, **__: pytest.fail("a file was parsed"))
+    (tmp_path / "a.yaml").write_text(VALID)
+    (tmp_path / "b.yaml").write_text("\n" * 999)
+    documents, (error,) = read_documents([str(tmp_path)])
+    assert (documents, error.location, "limit of" in str(error)) == ([], str(tmp_path / "b.yaml"), True)
+
+
+def test_broken_line_of_json_is_located(tmp_path: Path) -> None:
+    line = '{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}\n'
+    (tmp_path / "a.json").write_text(line + line.replace('"kind":', '"kind"'))
+    (_,), (error,) = read_documents([str(tmp_path)])
+    assert "(document 2): invalid JSON: line 2, column 29" in str(error)

@@ -12,6 +12,7 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
+from dns_api.operations.output.manifests import dump_yaml
 from lib.kube.documents import Document, DocumentError, read_documents
 
 SMALL = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x"}}
@@ -38,7 +39,7 @@ def test_yaml_and_json_manifests_round_trip(
     tmp_path_factory: pytest.TempPathFactory, data: list[Any], as_json: bool
 ) -> None:
     manifests = [{**SMALL, "data": each} for each in data]
-    text = json.dumps(manifests[0]) if as_json else yaml.safe_dump_all(manifests, allow_unicode=True)
+    text = json.dumps(manifests[0]) if as_json else dump_yaml(manifests)
     documents, errors = read_text(text, tmp_path_factory.mktemp("m"))
     assert errors == []
     assert contents(documents) == (manifests[:1] if as_json else manifests)
@@ -98,8 +99,8 @@ def test_dates_stay_strings_and_merge_keys_are_expanded(tmp_path: Path) -> None:
         ({"metadata": {"generateName": "x"}}, "metadata.name: must be a non-empty string, got None"),
         ({"metadata": {"name": 1}}, "metadata.name: must be a non-empty string, got 1"),
         ({"metadata": {"name": "x", "namespace": 1}}, "metadata.namespace: must be a string, got 1"),
-        ({"data": 2**64}, f"data: {2**64} cannot be represented in JSON; put it in quotes"),
-        ({"data": {1: "x"}}, "data: key 1 must be a string; put it in quotes"),
+        ({"data": b"x"}, "data: b'x' cannot be represented in JSON; put it in quotes"),
+        ({"data": {None: "x"}}, "line 3, column 3: key null must be a string; put it in quotes"),
         ({"data": [{"a": float("nan")}]}, "data[0].a: nan cannot be represented in JSON; put it in quotes"),
     ],
 )

@@ -117,7 +117,9 @@ async def test_undelegated_child_is_reported_after_the_ds_is_offered(harness: Ha
 @pytest.mark.cluster
 async def test_imported_key_is_never_replaced_or_shared(product: Up, harness: Harness, tmp_path: Path) -> None:
     public, client = write_key(tmp_path, harness.domain), harness.client
-    assert (await run_cli(product, "dnssec", "import", tmp_path / "K.key", "-n", harness.namespace)).code == 0
+    (tmp_path / "empty").mkdir()
+    assert "has no readable K*.key file" in (await run_cli(product, "dnssec", "import", tmp_path / "empty")).stderr
+    assert (await run_cli(product, "dnssec", "import", tmp_path, "-n", harness.namespace)).code == 0
     for manifest in (signed_class(harness, nsec3=True), zone(harness.domain)):
         await harness.apply(manifest)
     namespace, name = (await until_phase(harness, "WaitingForDS"))["secret"].split("/")

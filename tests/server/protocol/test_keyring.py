@@ -157,3 +157,31 @@ def test_invalid_reload_keeps_previous_keys(tmp_path: Path) -> None:
     store.reload()
     assert store.get(parse_key_name("one")) is None
     assert store.get(parse_key_name("two")) is not None
+
+
+BIND_KEY = f'key "one.test" {{ algorithm hmac-sha512; secret "{SECRET}"; }};\n'
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        "server 192.0.2.1 { keys { one.test; }; };",
+        "server 2001:db8::1 { keys one.test; };",
+        'options { default-key "one.test"; directory "/a;{"; };\nacl a { key one.test; };',
+    ],
+)
+def test_other_statements_of_bind_are_ignored(other: str) -> None:
+    assert parsed(BIND_KEY + other) == parsed(other + BIND_KEY) == parsed(BIND_KEY)
+
+
+@pytest.mark.parametrize(
+    ("other", "problem"),
+    [
+        ('include "more.key";', "`include` is not followed"),
+        (BIND_KEY.replace("key", "kye"), "key 2 has invalid syntax"),
+        (BIND_KEY.replace("};", ""), "key 2 has invalid syntax"),
+    ],
+)
+def test_statement_that_may_have_a_key_is_not_ignored(other: str, problem: str) -> None:
+    with pytest.raises(KeyFileError, match=problem):
+        parsed(BIND_KEY + other)

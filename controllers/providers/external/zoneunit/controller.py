@@ -18,7 +18,7 @@ from controllers.api.record_withdrawal import ClassBinding, UnitWithdrawalStatus
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.probe.answer import Answer, ProbeRecord, build_question
 from controllers.probe.prober import ProbePlan, Prober, ProbeResult, ProbeScheduler
-from controllers.probe.round import ProbeRound
+from controllers.probe.round import VALUE_OVERHEAD_CHARS, ProbeRound
 from controllers.providers.external.comparison import (
     apex_name_servers,
     build_desired,
@@ -57,7 +57,7 @@ from lib.base.model import Model
 from lib.kube.client import Client
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import Fqdn
-from lib.zonemodel.records import body_field
+from lib.zonemodel.records import body_field, present_body_fields
 
 PROBE_PENDING: Final = condition_unknown(Reason.RECONCILING, "Querying the zone's name servers.")
 CLASS_NOT_ACCEPTED: Final = condition_unknown(
@@ -299,7 +299,14 @@ def build_probe_plan(view: ZoneUnitView, main: ZoneUnit, settings: ProbeSettings
         interval_s=settings.interval_s,
         timeout_s=settings.timeout_s,
         stamp=trigger,
+        expected_chars=sum(_estimate_chars(item) for part in view.parts for item in part.spec.record_sets),
     )
+
+
+def _estimate_chars(item: UnitRecordSet) -> int:
+    """Estimate the room for an item's answer, without the cost of parsing its values."""
+    bodies = (getattr(item, name) for name in present_body_fields(item))
+    return sum(len(text) + text.count(",") * VALUE_OVERHEAD_CHARS for text in map(repr, bodies))
 
 
 def setup_zone_unit_controller(

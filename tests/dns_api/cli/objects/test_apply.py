@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 from pathlib import Path
 
 import pytest
 
-from lib.kube.discovery import Discovery
 from tests.dns_api.cli.api import CONFIG_MAPS, ApiClient
 from tests.dns_api.cli.command import Cli
 from tests.support.objects import config_map, new_namespace, record_set, to_yaml, zone, zone_class
@@ -144,17 +142,25 @@ def test_apply_rejects_invalid_kind_or_metadata(cli: Cli, change: dict[str, obje
     assert error in stderr
 
 
-def test_apply_rejects_duplicate_manifests(cli: Cli, monkeypatch: pytest.MonkeyPatch) -> None:
-    resolve, delays_s = Discovery.resolve_kind, iter([0.2])
+@pytest.mark.parametrize("command", ["plan", "apply"])
+def test_object_that_two_files_define_differently_is_left_unchanged(cli: Cli, tmp_path: Path, command: str) -> None:
+    (tmp_path / "x.yaml").write_text(to_yaml(config_map("x", {"a": "live"})))
+    assert cli.run("apply", "-f", str(tmp_path)).code == 0
+    copy = config_map("x", {"a": "old"})
+    copy["metadata"]["namespace"] = cli.namespace
+    (tmp_path / "x copy.yaml").write_text(to_yaml(copy))
 
-    async def delay_first(discovery: Discovery, api_version: str, kind: str) -> object:
-        await asyncio.sleep(next(delays_s, 0))
-        return await resolve(discovery, api_version, kind)
+    result = cli.run(command, "-f", str(tmp_path))
 
-    monkeypatch.setattr(Discovery, "resolve_kind", delay_first)
-    result = cli.run("apply", "-f", "-", stdin=to_yaml(config_map("x", {"a": "1"}), config_map("x", {"a": "2"})))
-    assert (result.code, result.stdout) == (1, "configmap/x created\n")
-    assert "defines the same object as standard input (document 1)" in result.stderr
+    assert result.code == 1
+    for name in ("x.yaml", "x copy.yaml"):
+        assert f"{name} (document 1) defines the same object differently" in result.output
+    assert "a: live" in cli.run("get", "configmap", "x", "-o", "yaml").stdout
+
+
+def test_equal_manifests_of_one_object_are_applied_once(cli: Cli) -> None:
+    result = cli.run("apply", "-f", "-", stdin=to_yaml(config_map("x", {"a": "1"}), config_map("x", {"a": "1"})))
+    assert (result.code, result.stdout) == (0, "configmap/x created\n")
 
 
 def test_missing_namespace_error_suggests_creating_it(cluster_cli: Cli) -> None:

@@ -296,9 +296,8 @@ def test_plan_continues_after_malformed_documents(cli: Cli, tmp_path: Path, serv
     assert result.code == REJECTED
     assert "  + www A" in result.stdout
     assert f"! {path} (document 1)\n    rejected: invalid YAML" in result.stdout
-    assert f"defines the same object as {path} (document 2)" in result.stdout
     assert "absent\n    rejected: cannot be read: No such file or directory" in result.stdout
-    assert "3 rejected" in result.stdout
+    assert "2 rejected" in result.stdout
 
 
 @pytest.mark.slow
@@ -400,3 +399,16 @@ def get_path(value: Any, path: str) -> Any:
     for name in path.split("."):
         value = value.get(name) if isinstance(value, dict) else None
     return value
+
+
+@pytest.mark.parametrize(
+    "metadata",
+    [{"annotations": None}, {"labels": None}, {"namespace": None}, {"finalizers": None}, {"labels": {"a": None}}],
+)
+def test_plan_and_apply_agree_on_metadata_without_a_value(cli: Cli, served_zone: str, metadata: dict) -> None:
+    www = record_set("www")
+    www["metadata"] |= metadata
+    assert "  + www A" in plan(cli, www, code=2)
+    cli.ok("apply", "-f", "-", stdin=to_yaml(www))
+    cli.ok("wait", "rrset")
+    assert "1 unchanged" in plan(cli, www, code=NO_CHANGE)

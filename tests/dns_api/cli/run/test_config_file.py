@@ -167,3 +167,20 @@ def test_zone_of_a_provider_that_is_off_says_how_to_turn_it_on(up: SimulatedUp, 
     poll_until(lambda: "set hosted to true" in cli.ok("zone", "show", "other"), "the Zone's status")
     reload(up, "", "Applied: hosted")
     cli.ok("wait", "zone/other")
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ('tsig-keys = ["~/keys"]', "~ is not expanded"),
+        ('tsig-keys = ["{}/junk"]', "invalid syntax"),
+        ('cookie-secrets = "{}/absent"', "absent"),
+        ('zonefile = ["{}/junk"]', "junk:1"),
+        ('zone-dir = ["{}/absent"]', "absent"),
+        ('tls-listen = ["127.0.0.1:8853"]\ntls-certificate = "{0}/junk"\ntls-key = "{0}/junk"', "junk"),
+    ],
+)
+def test_check_reads_the_files_of_the_name_server(tmp_path: Path, text: str, expected: str) -> None:
+    (tmp_path / "junk").write_text("junk\n")
+    (tmp_path / "config.toml").write_text(text.format(tmp_path))
+    assert expected in Cli({}).fails("up", "--check", "--data-dir", str(tmp_path), code=2)

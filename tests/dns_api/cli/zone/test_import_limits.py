@@ -39,11 +39,20 @@ ZONE_FILES = {
     "includes in parentheses": (chain('$include (\n"{}" )\n', "; nothing\n"), "limit of"),
     "ranges in includes": ({"z": HEAD + "$INCLUDE part\n" * 256, "part": FULL_RANGE}, "records"),
     "repeated text": ({"z": HEAD + "$INCLUDE part\n" * 3000, "part": ";" * 2**20}, "MiB"),
+    "include lines": ({"z": HEAD + "$INCLUDE part\n" * 100_001, "part": ""}, "100,000 files and includes"),
+    "included include lines": (
+        {"z": HEAD + "$INCLUDE part\n" * 60_000 + "$INCLUDE part1\n", "part": "", "part1": "$INCLUDE part\n" * 60_000},
+        "100,000 files and includes",
+    ),
+    "long line": ({"z": HEAD + "a TXT " + "x" * 50_000_000 + "\n"}, "z:5: the line exceeds the limit of 1 MiB"),
+    "many strings": ({"z": HEAD + "a TXT" + " x" * 2_000_000 + "\n"}, "z:5: the line exceeds the limit of 1 MiB"),
     "large file": ({"z": SPARSE}, "MiB"),
     "large include": ({"z": HEAD + "$INCLUDE part\n", "part": SPARSE}, "MiB"),
 }
+LONG_LINES = ("long line", "many strings")
 IMPORTS = {
     "records": ({"z": HEAD + "a A 192.0.2.1\n" * 500_000}, "500,000 records"),
+    "long entry": ({"z": HEAD + "a TXT (\n" + " x\n" * 2_000_000 + ")\n"}, "z:5: the line exceeds the limit of 1 MiB"),
     "lines": ({"z": HEAD + "\n" * 5_000_000}, "5,000,000 lines"),
     "directory": ({".": None} | {f"{n}.zone": HEAD + FULL_RANGE for n in range(8)}, "500,000 records"),
     "aliases": ({"z.test.yaml": ALIASES}, "YAML aliases that expand to more than"),
@@ -112,7 +121,10 @@ from server.sources.files import read_zone
 readers = [open_zone_file, lambda path: read_zone(ZoneFile(path))]
 with suppress(ImportError):  # The Rust extension is optional.
     from server.plane.catalog import bulk_load_file
-    readers.append(lambda path: bulk_load_file(path, None))
+    if {case not in LONG_LINES}:  # It leaves those to the readers above, after a scan in linear time.
+        readers.append(lambda path: bulk_load_file(path, None))
+    else:
+        assert bulk_load_file(Path({write(tmp_path, files)!r}), None) is None
 for read in readers:
     try:
         read(Path({write(tmp_path, files)!r}))

@@ -233,3 +233,29 @@ async def test_refused_file_is_not_a_deletion(client: Client, tmp_path: Path, da
     assert ([each.path.name for each in applied], str(path) in problem.location) == (["other.yaml"], True)
     assert await source._prune() == [f"not pruned  fix {path} to resume pruning"]
     assert await client.get(CONFIG_MAPS, name="kept", namespace="default")
+
+
+async def test_copy_of_a_file_changes_nothing_until_one_is_removed(client: Client, tmp_path: Path) -> None:
+    async def value() -> str:
+        return (await client.get(CONFIG_MAPS, name="one", namespace="default"))["data"]["key"]
+
+    write(tmp_path / "one.yaml", config_map("one", "live"))
+    source = make_source(client, tmp_path, prune=True)
+    await source.apply_all()
+    problems: list[DocumentError] = []
+    watcher = asyncio.create_task(source.watch(lambda _, found: problems.extend(found), lambda _: None))
+    try:
+        write(tmp_path / "one copy.yaml", config_map("one", "old", namespace="default"))
+        await asyncio.sleep(10)
+        assert (len(problems), await value()) == (2, "live")
+        assert len((await make_source(client, tmp_path).apply_all())[1]) == 2
+        assert await value() == "live"
+
+        write(tmp_path / "one copy.yaml", config_map("one", "live"))
+        await asyncio.sleep(10)
+        (tmp_path / "one.yaml").unlink()
+        await asyncio.sleep(120)
+        assert (len(problems), await value()) == (2, "live")
+    finally:
+        watcher.cancel()
+        await asyncio.wait({watcher})

@@ -438,3 +438,26 @@ def test_import_reads_only_its_own_directory_tree(tmp_path: Path, name: str, con
         assert (denied.code, "--allow-read" in denied.stderr) == (1, True), denied.stderr
         assert "s3cret" not in denied.stdout + denied.stderr
     assert "s3cret" in run_import(inside / name, f"--allow-read={outside}").stdout
+
+
+@pytest.mark.parametrize(
+    ("kind", "explanation"),
+    [
+        ("CNMAE", "CNMAE is an unknown type; did you mean CNAME?"),
+        ("BANANA", "BANANA is an unknown type; check its spelling"),
+        ("URLFWD", "URLFWD is a feature of a DNS service"),
+        ("Ns1Provider/POOL", "is a feature of a DNS service"),
+    ],
+)
+def test_typing_mistake_is_told_from_a_feature_of_a_service(tmp_path: Path, kind: str, explanation: str) -> None:
+    zone = f"---\nwww: {{type: {kind}, ttl: 60, value: a.example.}}\napi: {{type: A, value: 192.0.2.1}}\n"
+    assert explanation in import_files(tmp_path, {"t.example.yaml": zone}).report
+
+
+@pytest.mark.parametrize(
+    "comment", ["\u0645\u06cc\u200c\u0634\u0648\u062f", "\U0001f469\u200d\U0001f4bb", "prix\u00a0: 5", "a\u00adb"]
+)
+def test_invisible_characters_of_words_stay_in_a_comment(tmp_path: Path, comment: str) -> None:
+    found = import_files(tmp_path, {"t.example.zone": f"$ORIGIN t.example.\nwww 60 A 192.0.2.1 ; {comment}\n"})
+    (record_set,) = (each for each in found.manifests if each["kind"] == "RecordSet")
+    assert comment in record_set["metadata"]["annotations"].values()
