@@ -1,19 +1,45 @@
-"""Find the IP addresses that a RecordSet can disclose in an answer."""
+"""Find the IP addresses and host names that a RecordSet can disclose in an answer."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import ROUTING
 from lib.base.address import is_address
+from lib.base.field import Field
+from lib.zonemodel.records import record_values
 
 if TYPE_CHECKING:
     from controllers.api.zone_unit import UnitRecordSet
 
 _HINTS: Final = re.compile(r'ipv[46]hint="?([^\s"]+)')
+_HOST_POSITIONS: Final = {"CNAME": 0, "DNAME": 0, "NS": 0, "MX": 1, "HTTPS": 1, "SVCB": 1, "SRV": 3}
+"""The types that send a client to another host, with the index of that host among the words of a record."""
+
+
+def list_targets(spec: RecordSetSpec | UnitRecordSet) -> list[str]:
+    """Return the addresses and host names that a RecordSet sends clients to, including its alias and its routing."""
+    options, hosts = spec.options or {}, list[str]()
+    if alias := Field("", options).at("alias.dnsName").text:
+        hosts.append(alias)
+    if spec.type == "CNAME":
+        hosts += (each for each in _walk_strings(options.get(ROUTING)) if "." in each)
+    if spec.type in _HOST_POSITIONS:
+        with suppress(ValueError):  # The core controller rejects a malformed RecordSet, so it discloses nothing.
+            hosts += list_hosts(spec.type, map(spec.type.model.to_text, record_values(spec.type, spec)))
+    return [*list_addresses(spec), *dict.fromkeys(hosts)]
+
+
+def list_hosts(record_type: str, records: Iterable[str]) -> list[str]:
+    """Return the hosts that records in zone file syntax send clients to."""
+    position = _HOST_POSITIONS.get(record_type)
+    if position is None:
+        return []
+    return [host.removesuffix(".") for text in records for host in text.split()[position : position + 1]]
 
 
 def list_addresses(spec: RecordSetSpec | UnitRecordSet) -> list[str]:

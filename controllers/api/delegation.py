@@ -15,6 +15,7 @@ from pydantic import Field
 from controllers.api.group import GROUP
 from controllers.api.zone import DEFAULT_DELEGATION_TTL_S, MAX_DELEGATION_TTL_S
 from lib.base.model import Model
+from lib.zonemodel.name import is_at_or_below
 
 DELEGATION_FINALIZER: Final = f"{GROUP}/delegation"
 """The finalizer that keeps a deleted child Zone until its delegation has expired from the caches of resolvers.
@@ -35,7 +36,7 @@ DNSKEYS_FIELD: Final = "dnskeys"
 MAX_DNSKEYS: Final = 16
 GLUE_FIELD: Final = "glue"
 MAX_GLUE_RECORDS: Final = 64
-PUBLIC_SERVERS_FIELD: Final = "hasPublicNameServers"
+MAX_SIGNED_CUTS: Final = 256
 
 
 class CdsData(Model):
@@ -79,7 +80,7 @@ class DelegationData(CdsData):
     ] = None
     has_public_name_servers: Annotated[
         bool | None,
-        Field(description="True if the zone has no glue, and its name servers resolve to public addresses only."),
+        Field(description="Ignored. Only releases before 0.4.0 set it."),
     ] = None
 
 
@@ -127,6 +128,18 @@ def read_dnskeys(data: Mapping[str, Any] | None) -> frozenset[str] | None:
     """
     keys = (data or {}).get(DNSKEYS_FIELD)
     return frozenset(map(str, keys[:MAX_DNSKEYS])) if isinstance(keys, list | tuple) else None
+
+
+def read_signed_cuts(data: Mapping[str, Any] | None) -> list[str] | None:
+    """Return the relative names that a signed secondary zone delegates, or None if its provider data has no such list."""
+    cuts = ((data or {}).get("secondary") or {}).get("signedDelegations")
+    return list(cuts) if isinstance(cuts, list | tuple) else None
+
+
+def is_denied_by_copy(data: Mapping[str, Any] | None, parent: str, child: str) -> bool:
+    """Return whether the secondary zone `parent`, with this provider data, proves that there is no zone `child`."""
+    cuts = read_signed_cuts(data)
+    return cuts is not None and not any(is_at_or_below(child, f"{cut}.{parent}") for cut in cuts)
 
 
 def is_signed(data: Mapping[str, Any] | None) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from enum import StrEnum
 from functools import cached_property, lru_cache
-from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+from ipaddress import ip_network
 from typing import TYPE_CHECKING, Annotated, Final
 
 from pydantic import Field, WithJsonSchema
@@ -16,6 +16,7 @@ from controllers.api.endpoint_group import ENDPOINT_GROUP, MANAGED_BY_LABEL
 from controllers.api.meta import LabelSelector, NamespacedRef
 from controllers.api.traits import Aliases, traits_of
 from lib.base.model import Model, encode_canonical
+from lib.base.private import PRIVATE_NETWORKS, Network, is_in_networks
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.records import MAX_TTL_S
 from lib.zonemodel.records.model import ATOMIC_LIST
@@ -30,17 +31,6 @@ ANY: Final = "*"
 """The wildcard that matches every namespace or every name in a selector's `gateways`."""
 PRIVATE: Final = "private"
 """The entry of `excludeNetworks` that stands for PRIVATE_NETWORKS."""
-PRIVATE_NETWORKS: Final = tuple(
-    ip_network(each)
-    for each in (
-        *("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"),  # RFC 1918 and RFC 4193
-        "100.64.0.0/10",  # Carrier-grade NAT and overlay networks (RFC 6598)
-        *("169.254.0.0/16", "fe80::/10"),  # Link-local
-        *("0.0.0.0/8", "127.0.0.0/8", "::/127"),  # Unspecified and loopback
-    )
-)
-
-Network = IPv4Network | IPv6Network
 
 
 class SourceKind(StrEnum):
@@ -371,18 +361,3 @@ def unsupported_defaults(provider: str) -> list[str]:
 def parse_networks(text: str) -> tuple[Network, ...]:
     """Parse an entry of `excludeNetworks`. Raises ValueError."""
     return PRIVATE_NETWORKS if text == PRIVATE else (ip_network(text),)
-
-
-@lru_cache(maxsize=1024)
-def is_private_address(address: str) -> bool:
-    """Return whether the Internet cannot reach an address. Cached, because parsing is slow and names share addresses."""
-    return is_in_networks(address, PRIVATE_NETWORKS)
-
-
-def is_in_networks(address: str, networks: tuple[Network, ...]) -> bool:
-    """Return whether one of the networks contains an IP address. `::ffff:10.0.0.1` also counts as `10.0.0.1`."""
-    if not networks:
-        return False
-    parsed = ip_address(address)
-    mapped = parsed.ipv4_mapped if isinstance(parsed, IPv6Address) else None
-    return any(each in network for each in (parsed, mapped) if each is not None for network in networks)

@@ -15,12 +15,12 @@ are Zones for example.com and lab.example.com. The table shows how the clients o
 In the fourth row, clients on the LAN can follow a delegation to public name servers. In the fifth row, a delegation
 would publish the name servers of the LAN, and lead to servers that other clients cannot reach.
 
-This is the only module that decides whether a zone is public or private. `Servers.serving` has the rule. For many
+This is the only module that decides whether a zone is public or private. `Servers.serving` has the rule. For some
 zones the answer is unknown, and such a zone counts as neither public nor private. See ADR 0033.
 
-A zone can also be public only because of the addresses of its name servers. Nobody has confirmed that, and the result
-can change with any edit of those addresses. So it keeps new private data out of the zone, but never removes or freezes
-what the zone has already, and never makes something count as safe. Code that does one of those things reads
+A zone is public by default if nothing suggests otherwise. Nobody has confirmed that, and the result can change with any
+edit of a name server. So it keeps new private data out of the zone, but never removes or freezes what the zone has
+already, and never makes something count as safe. Code that does one of those things reads
 `Servers.is_certainly_public` instead of `Servers.is_public`.
 
 This module does no I/O. Callers look the Zones up themselves, because the core controller reads ZoneUnits, while a
@@ -29,30 +29,33 @@ command reads only the objects that its user may read.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Final
 
-from controllers.api.delegation import PUBLIC_SERVERS_FIELD, read_glue
+from controllers.api.delegation import read_glue
 from controllers.api.meta import FullRef
 from controllers.api.move import MoveStep
 from controllers.api.server_group import PRIVATE_GROUP, group_of_class
 from controllers.api.traits import traits_of
 from controllers.api.zone import ReachableFrom, Zone, pending_move
-from controllers.api.zone_sources import is_private_address
+from controllers.api.zone_sources import PRIVATE
+from lib.base.address import is_address, is_loopback
 from lib.base.field import Field
+from lib.base.private import is_local_name, is_private_address, is_private_target
+from lib.base.text import format_list
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
-from lib.zonemodel.name import ancestors, with_ancestors
+from lib.zonemodel.name import ancestors
 
 if TYPE_CHECKING:
     from controllers.api.zone_class import ZoneClass
     from controllers.api.zone_unit import ZoneUnitSpec
 
-_LOCAL_DOMAINS: Final = frozenset({"localhost", "local", "home.arpa", "internal", "lan", "home", "corp"})
-"""Domains that the Internet does not resolve: those of RFC 6761, 6762 and 8375, and the usual names of private networks."""
+IF_ON_LAN: Final = "If only a private network can query the zone, set its spec.reachableFrom to PrivateNetwork."
+"""The advice for whatever a zone refuses because it is public by default."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,8 +70,9 @@ class Servers:
             other providers, two ZoneClasses can lead to different servers, or to different views of one server.
         reachable_from: Whether the zone is public or private, or None if that is unknown. Outside the clouds, the
             answer depends on the Zone, so `of_class` and `of_unit` leave it unknown until `serving` is called.
-        is_inferred: Whether the zone is public only because its name servers have public addresses.
+        is_inferred: Whether the zone is public only by default.
         is_undecided: Whether the name servers are not known yet, so that the zone may still turn out to be public.
+        is_on_loopback: Whether the zone's own name servers are known to have only loopback addresses.
     """
 
     provider: str
@@ -77,6 +81,7 @@ class Servers:
     reachable_from: ReachableFrom | None = field(default=None, compare=False)
     is_inferred: bool = field(default=False, compare=False)
     is_undecided: bool = field(default=False, compare=False)
+    is_on_loopback: bool = field(default=False, compare=False)
 
     @classmethod
     def build(cls, provider: str, group: str | None, zone_class: ObjectKey) -> Servers:
@@ -115,30 +120,47 @@ class Servers:
         2. The Zone's `spec.reachableFrom` decides, or else `spec.delegation.skipPublicParents`.
         3. A Zone that asks for no delegation is private if its ZoneClass lists only private name servers. Companies
            delegate to private addresses on purpose, so a Zone that asks for a delegation is not.
-        4. A Zone in the default server group is public if its name servers have only public addresses.
+        4. A Zone in the default server group is public, unless all known addresses of its name servers are private.
 
         A secondary zone gets no default, because its name servers are listed on its primary.
         """
         if zone is None or self.reachable_from is not None:
             return self
+        reports_glue = traits_of(self.provider).reports_glue
+        listed = list_reported_servers(zone) if reports_glue else _list_name_servers(zone_class)
+        own = replace(self, is_on_loopback=True) if _are_on_loopback(listed) else self
         if (declared := declared_reach(zone)) is not None:
-            return replace(self, reachable_from=declared)
+            return replace(own, reachable_from=declared)
         if zone.spec.secondary is not None:
-            return self
-        found = _infer_reach(zone, zone_class)
-        if found is ReachableFrom.PRIVATE_NETWORK and zone.spec.delegation is None:
-            return replace(self, reachable_from=found)
+            return own
+
+        # If the ZoneClass is missing, or the user may not read it, the status has the core controller's last result.
+        reported = zone.status.reachable_from
+        is_private = reported is ReachableFrom.PRIVATE_NETWORK if zone_class is None else are_private_servers(listed)
+        if is_private and not reports_glue and zone.spec.delegation is None:
+            return replace(own, reachable_from=ReachableFrom.PRIVATE_NETWORK)
         if self.group not in (DEFAULT_SERVER_GROUP, None) or zone.spec.catalog:
-            return self
-        if found is ReachableFrom.INTERNET:
-            return replace(self, reachable_from=found, is_inferred=True)
-        awaits_servers = traits_of(self.provider).reports_glue or (self.is_hosted and zone_class is None)
+            return own
+
         has_report = bool(zone.status.name_servers) or zone.status.provider is not None
-        return replace(self, is_undecided=True) if awaits_servers and not has_report else self
+        if zone_class is None and not reports_glue:
+            is_public = reported is ReachableFrom.INTERNET
+            is_undecided = self.is_hosted and not has_report and not is_private
+        else:
+            is_undecided = reports_glue and not has_report
+            known = {name: addresses for name, addresses in listed.items() if addresses or is_local_name(name)}
+            is_public = not is_undecided and not are_private_servers(known)
+        if is_public:
+            return replace(own, reachable_from=ReachableFrom.INTERNET, is_inferred=True)
+        return replace(own, is_undecided=is_undecided)
 
     @property
     def is_hosted(self) -> bool:
         return self.zone_class is None
+
+    @property
+    def is_at_cloud(self) -> bool:
+        return traits_of(self.provider).is_cloud
 
     @property
     def is_public(self) -> bool:
@@ -198,23 +220,6 @@ def declared_reach(zone: Zone) -> ReachableFrom | None:
     return zone.spec.reachable_from
 
 
-def _infer_reach(zone: Zone, zone_class: ZoneClass | None) -> ReachableFrom | None:
-    """Return who can reach a zone according to the names and addresses of its name servers, if they show that."""
-    traits = traits_of(zone.spec.provider.name)
-    if traits.reports_glue:
-        data = zone.status.provider.data if zone.status.provider is not None else None
-        is_public = (data or {}).get(PUBLIC_SERVERS_FIELD) is True or are_public_servers(list_reported_servers(zone))
-        return ReachableFrom.INTERNET if is_public else None
-    if zone_class is None:
-        # The ZoneClass is missing, or the user may not read it. The status has the core controller's last result.
-        is_possible = traits.has_server_groups or zone.status.reachable_from is ReachableFrom.PRIVATE_NETWORK
-        return zone.status.reachable_from if is_possible else None
-    servers = _list_name_servers(zone_class)
-    if are_private_servers(servers):
-        return ReachableFrom.PRIVATE_NETWORK
-    return ReachableFrom.INTERNET if are_public_servers(servers) else None
-
-
 def list_reported_servers(zone: Zone) -> dict[str, list[str]]:
     """Return the name servers in a Zone's status, each with the addresses that the provider has found in the zone."""
     servers: dict[str, list[str]] = {name: [] for name in zone.status.name_servers}
@@ -223,8 +228,10 @@ def list_reported_servers(zone: Zone) -> dict[str, list[str]]:
     return servers
 
 
-def _list_name_servers(zone_class: ZoneClass) -> dict[str, list[str]]:
+def _list_name_servers(zone_class: ZoneClass | None) -> dict[str, list[str]]:
     """Return the addresses of each name server in `parameters.nameServers`. An invalid class can have any shape."""
+    if zone_class is None:
+        return {}
     servers = {}
     for server in Field("", zone_class.spec.parameters).child("nameServers").items():
         servers[server.child("name").text or ""] = [each.text or "" for each in server.child("addresses").items()]
@@ -237,25 +244,16 @@ def are_private_servers(servers: Mapping[str, Collection[str]]) -> bool:
     A server without addresses may be public, unless its name is below a local domain, as ns1.home.arpa is.
     """
     for name, addresses in servers.items():
-        has_local_name = not _LOCAL_DOMAINS.isdisjoint(with_ancestors([name]))
-        try:
-            has_private_addresses = bool(addresses) and all(map(is_private_address, addresses))
-        except ValueError:
-            return False
-        if not has_local_name and not has_private_addresses:
+        has_private_addresses = bool(addresses) and all(
+            is_address(each) and is_private_address(each) for each in addresses
+        )
+        if not is_local_name(name) and not has_private_addresses:
             return False
     return bool(servers)
 
 
-def are_public_servers(servers: Mapping[str, Collection[str]]) -> bool:
-    """Return whether some name server has a known address, and no address or name belongs to a private network."""
-    addresses = [address for each in servers.values() for address in each]
-    if not addresses or not _LOCAL_DOMAINS.isdisjoint(with_ancestors(servers)):
-        return False
-    try:
-        return not any(map(is_private_address, addresses))
-    except ValueError:
-        return False
+def _are_on_loopback(servers: Mapping[str, Collection[str]]) -> bool:
+    return bool(servers) and all(all(map(is_loopback, addresses or [name])) for name, addresses in servers.items())
 
 
 def withholds_private_addresses(zone: Zone, servers: Servers) -> bool:
@@ -266,6 +264,24 @@ def withholds_private_addresses(zone: Zone, servers: Servers) -> bool:
     if zone.spec.sources is not None and zone.spec.sources.exclude_networks is not None:
         return False
     return servers.is_public or servers.is_undecided or is_moving_to_cloud(zone)
+
+
+def find_withheld(zone: Zone, servers: Servers, targets: Iterable[str]) -> list[str]:
+    """Return those of the addresses and host names that a Zone does not take for a new name of a source or included Zone.
+
+    A Zone that lists `private` in `spec.sources.excludeNetworks` gets no less than the default. That entry excludes
+    the addresses by itself, also for published names, so only the host names are returned for it.
+    """
+    if withholds_private_addresses(zone, servers):
+        return list(filter(is_private_target, targets))
+    if zone.spec.sources is not None and PRIVATE in (zone.spec.sources.exclude_networks or ()):
+        return [each for each in targets if is_private_target(each) and not is_address(each)]
+    return []
+
+
+def describe_private(targets: Sequence[str], limit: int) -> str:
+    """Return a phrase such as "the private address 10.0.0.5" for a result of `find_withheld`."""
+    return f"the private {'address' if all(map(is_address, targets)) else 'target'} {format_list(targets, limit)}"
 
 
 def find_local_address(addresses: Iterable[str | bytes]) -> str | None:
@@ -307,7 +323,7 @@ def may_widen_audience(target: Servers, source: Servers) -> bool:
     """Return whether copying the names of the zone `source` to the zone `target` may show them to further clients."""
     if source.is_certainly_public:
         return False
-    if target.is_certainly_public or (target.is_public and not source.is_public):
+    if target.is_public:
         return True
     # If neither view of a domain is known to be public, the default server group is the public one by convention.
     if target.group == DEFAULT_SERVER_GROUP and source.group != DEFAULT_SERVER_GROUP:

@@ -129,7 +129,7 @@ spec:
                   description: A name and an address, with a space between.
               hasPublicNameServers:
                 type: boolean
-                description: True if the zone has no glue, and its name servers resolve to public addresses only.
+                description: Ignored. Only releases before 0.4.0 set it.
       alwaysAdopts: true
     recordSet:
       validationRules:

@@ -571,10 +571,10 @@ spec:
               reachableFrom:
                 type: string
                 description: Where the zone's name servers can be queried from. This restricts no query. A public parent never
-                  delegates to a zone on a PrivateNetwork, and a zone on the Internet takes no private addresses from sources.
-                  Defaults to PrivateNetwork if the Zone has no spec.delegation and only private name servers, and to Internet
-                  if its name servers have only public addresses and are in no named server group. At Route 53 and Cloudflare,
-                  the ZoneClass decides.
+                  delegates to a zone on a PrivateNetwork, and a zone on the Internet takes no private data from sources or
+                  an included Zone. Defaults to PrivateNetwork if the Zone has no spec.delegation and only private name servers.
+                  Any other primary zone defaults to Internet, unless it is in a named server group or all known addresses
+                  of its name servers are private. At Route 53 and Cloudflare, the ZoneClass decides.
               reverse:
                 type: object
                 description: Makes a reverse zone publish a PTR record for each address in the selected forward Zones.

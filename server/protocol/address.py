@@ -9,6 +9,7 @@ from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from typing import Final, NamedTuple
 
 from lib.base.address import join_host_port
+from lib.base.private import LINK_LOCAL_NETWORKS, SITE_NETWORKS
 
 
 class Address(NamedTuple):
@@ -77,6 +78,5 @@ def pack_address(host: str) -> bytes:
 
 
 LOOPBACK: Final = NetworkSet.parse(("127.0.0.0/8", "::1"))
-_PRIVATE_IPV4: Final = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16")
-PRIVATE: Final = NetworkSet((*LOOPBACK, *NetworkSet.parse((*_PRIVATE_IPV4, "fc00::/7", "fe80::/10"))))
+PRIVATE: Final = NetworkSet((*LOOPBACK, *SITE_NETWORKS, *LINK_LOCAL_NETWORKS))
 """Loopback, private, shared and link-local addresses, none of which are routed on the internet (RFC 6890)."""

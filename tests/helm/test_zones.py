@@ -181,6 +181,7 @@ def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
         ),
         ("route53", "ownerID: ''", "zones[0].ownerID: is required"),
         ("cloudflare", "ownerID: null", "no other cluster uses in these zones, or set it to off"),
+        ("cloudflare", "ownerID: GENERATED_ID", "zones[0].ownerID: must not be the placeholder"),
         ("route53", "ownerID: on", "/zones/0/ownerID"),
         ("route53", "ownerID: 'a=b'", "/zones/0/ownerID"),
         ("route53", "identity: {}", "accountID"),

@@ -18,7 +18,6 @@ INGREDIENTS: Final = {
         # These show or write the field.
         "dns_api.cli.zone.lifecycle_command",
         "dns_api.cli.zone.settings_command",
-        "dns_api.operations.read.reach",
         "dns_api.operations.zones.creation",
         "dns_api.operations.zones.parent",
     },

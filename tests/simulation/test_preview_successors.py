@@ -130,7 +130,7 @@ def test_deletion_in_an_included_zone_asks_only_for_a_private_successor(address:
         site = Site(cluster, "shop", "cloudflare", internal=True)
         site.create()
         public, internal = site.views
-        cluster.apply(internal.zone(), public.zone(include={"name": internal.name}))
+        cluster.apply(internal.zone(), public.zone(include={"name": internal.name}, sources={"excludeNetworks": []}))
         cluster.apply(internal.record_set(Change(PLATFORM, "www", "192.0.2.10")))
         public.wait_for("www", "192.0.2.10")
         waiting = internal.record_set(Change(PLATFORM, "www", address))

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import ZONE_UNITS
-from controllers.api.zone_sources import is_private_address
+from lib.base.private import is_private_address
 from tests.dns_api.cli.command import Cli
 from tests.simulator.cluster import MANAGERS, Cluster, Features, run_cluster
 from tests.simulator.faults import lag_watches
@@ -187,7 +187,7 @@ def test_names_of_a_deleted_lan_child_reach_the_public_parent_only_after_a_quest
 @CLOUDS
 def test_move_and_new_public_zone_warn_of_private_addresses(provider: str) -> None:
     with run_with_public_zone(provider, has_zone=False) as (cluster, cli):
-        cli.ok("zone", "create", "shop.test", "--provider", "hosted", "--name-server", "ns.example.net")
+        cli.ok("zone", "create", "shop.test", "--provider", "hosted", "--name-server", "ns.shop.test=10.0.0.53")
         cli.ok("record", "add", "nas.lab.shop.test", "A", "10.0.0.5")
         add_ingress(cluster, "wiki", "internal", "10.0.0.20")
         settle(cluster)
@@ -215,7 +215,12 @@ def test_included_zone_reaches_a_public_zone_only_as_confirmed(provider: str, tm
 
         manifest = tmp_path / "zone.yaml"
         manifest.write_text(to_yaml(View(cluster, "public", "shop.test", provider).zone(include={"name": "lan"})))
-        assert "warning: the public Zone platform/public gets private" in cli.run("plan", "-f", str(manifest)).stdout
+        plan = cli.run("plan", "-f", str(manifest)).stdout
+        assert ("wider audience" in plan, "gets private" in plan, "+ nas.shop.test 300 A 10.0.0.5" in plan) == (
+            True,
+            False,
+            False,
+        )
 
         cli.ok("zone", "sources", "public", "--exclude-network", "private")
         included = cli.run("zone", "include", "public", "lan", "--yes").stderr
@@ -255,14 +260,14 @@ def test_deleting_a_record_asks_before_its_private_successor_becomes_public() ->
 def test_parent_does_not_take_the_delegation_of_a_lan_child_to_a_cloud() -> None:
     with run_with_public_zone("cloudflare", has_zone=False) as (cluster, cli):
         cli.ok("zone", "create", "shop.test", "--provider=hosted", "--name-server=ns.example.net")
-        cli.ok("zone", "create", "iot.shop.test", "--provider=hosted", "--name-server=router.lan")
+        cli.ok("zone", "create", "iot.shop.test", "--provider=hosted", "--name-server=router.lan", "--yes")
         move = ("zone", "move", "shop.test", "--zone-class=public", "--yes")
         assert "iot.shop.test is on a private network" in cli.fails(*move)
         cli.ok("zone", "set", "iot.shop.test", "--name-server=ns.example.net", "--yes")
         cli.ok("zone", "set", "iot.shop.test", "--reachable-from=default", "--yes")
         settle(cluster)
         cli.ok(*move)
-        cli.ok("zone", "create", "lab.shop.test", "--provider=hosted", "--name-server=router.lan")
+        cli.ok("zone", "create", "lab.shop.test", "--provider=hosted", "--name-server=router.lan", "--yes")
         asking = View(cluster, "lab.shop.test", "cam.shop.test").zone(delegation={}, reachableFrom="PrivateNetwork")
         asking["metadata"]["name"], asking["spec"]["zoneClassRef"]["name"] = "cam", "iot.shop.test"
         cluster.apply(asking)

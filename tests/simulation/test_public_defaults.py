@@ -10,7 +10,6 @@ from typing import Any, cast
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from controllers.probe.delegation import UNKNOWN, AddressResolver, HostAddresses
 from tests.simulation.public_zones import (
     EVERYONE,
     LAN_SERVER,
@@ -30,7 +29,7 @@ from tests.simulation.public_zones import (
     stored_spec,
 )
 from tests.simulator import faults
-from tests.simulator.cluster import INTERNAL_GROUP, Cluster, Object
+from tests.simulator.cluster import INTERNAL_GROUP, PRIMARY_PORT, Cluster, Object
 from tests.simulator.resolver import proves_zone_cut
 from tests.simulator.site import OTHER_TEAM, PLATFORM, SHOP, Change, View, manifest, only
 from tests.support.advice import find_commands
@@ -127,16 +126,8 @@ def test_rfc2136_zone_on_a_lan_takes_private_addresses() -> None:
         assert published(parent, "nas") == (NEW,)
 
 
-def connect_primary_with_outside_servers(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, answers: dict[str, list[str]]
-) -> View:
-    """Connect shop.test with the name servers in `answers`. The resolvers fail for a name once it is removed there."""
-
-    async def resolve(_: AddressResolver, name: str) -> HostAddresses:
-        return HostAddresses(frozenset(answers[name])) if name in answers else UNKNOWN
-
-    monkeypatch.setattr(AddressResolver, "resolve", resolve)
-    text = "$TTL 300\n@ SOA ns1 hostmaster 1 3600 600 86400 60\n" + "".join(f"@ NS {each}.\n" for each in answers)
+def connect_primary_with_outside_servers(cluster: Cluster, *servers: str) -> View:
+    text = "$TTL 300\n@ SOA ns1 hostmaster 1 3600 600 86400 60\n" + "".join(f"@ NS {each}.\n" for each in servers)
     cast(Any, cluster.backends["rfc2136"]).backend.add_zone("shop.test", text)
     view = View(cluster, "shop", "shop.test", "rfc2136")
     cluster.apply(view.zone_class(), view.zone(allowedRecordSets=EVERYONE))
@@ -144,39 +135,134 @@ def connect_primary_with_outside_servers(
     return view
 
 
-def test_rfc2136_zone_with_public_servers_outside_it_stays_public_while_the_resolvers_are_down(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    answers = {"ns1.example.net": [PUBLIC_SERVER], "gone.example.net": []}
-    with run("rfc2136") as (cluster, _), never_private(cluster, "rfc2136"):
-        expose(cluster, "nas.shop.test", NEW)
-        settle(cluster)
-        parent = connect_primary_with_outside_servers(cluster, monkeypatch, answers)
-        assert state_of(cluster, "nas.shop.test") == REFUSED
-
-        answers.clear()
-        expose(cluster, "both.shop.test", OLD, NEW)
-        faults.kill_everything(cluster)
-        cluster.world.sleep(700)
-        assert (state_of(cluster, "nas.shop.test"), published(parent, "both")) == (REFUSED, (OLD,))
-
-
-@pytest.mark.parametrize(
-    "answers",
-    [
-        {"ns1.example.net": [LAN_SERVER]},
-        {"ns1.example.net": [PUBLIC_SERVER], "ns2.example.net": [LAN_SERVER]},
-        {"ns1.home.arpa": [PUBLIC_SERVER]},
-        {"gone.example.net": []},
-    ],
-    ids=["private", "mixed", "local-name", "no-address"],
-)
-def test_rfc2136_zone_with_other_servers_outside_it_takes_private_addresses(
-    monkeypatch: pytest.MonkeyPatch, answers: dict[str, list[str]]
+@pytest.mark.parametrize(("server", "expected"), [("ns1.example.net", ()), ("ns1.home.arpa", (NEW,))])
+def test_rfc2136_zone_with_servers_outside_it_is_public_unless_their_names_are_local(
+    server: str, expected: tuple[str, ...]
 ) -> None:
     with run("rfc2136") as (cluster, _):
         expose(cluster, "nas.shop.test", NEW)
-        assert published(connect_primary_with_outside_servers(cluster, monkeypatch, answers), "nas") == (NEW,)
+        assert published(connect_primary_with_outside_servers(cluster, server), "nas") == expected
+
+
+def test_webhook_zone_is_public_until_its_owner_sets_the_value_that_the_refusal_names() -> None:
+    with run("webhook") as (cluster, cli):
+        with never_private(cluster, "webhook"):
+            expose(cluster, "nas.shop.test", NEW)
+            parent = add_parent(cluster, "webhook")
+            settle(cluster)
+        (refusal,) = (each for each in complaints(cli) if each["check"] == "hostnames")
+        assert "set its spec.reachableFrom to PrivateNetwork" in json.dumps(refusal)
+        cluster.apply(parent.zone(allowedRecordSets=EVERYONE, reachableFrom=PRIVATE_NETWORK))
+        settle(cluster)
+        assert published(parent, "nas") == (NEW,)
+
+        # The zone is now like one that had the name before the default applied to it.
+        cluster.apply(parent.zone(allowedRecordSets=EVERYONE))
+        expose(cluster, "nas.shop.test", LATER)
+        settle(cluster)
+        assert published(parent, "nas") == (LATER,)
+        (kept,) = (each for each in complaints(cli) if each["check"] == "privacy")
+        assert "commit that setting before you rebuild" in kept["remedy"]
+        cli.ok(*next(each for each in find_commands(kept["remedy"]) if "private-network" in each), "--yes")
+        settle(cluster)
+        assert "privacy" not in {each["check"] for each in complaints(cli)}
+
+
+def test_second_domain_on_a_public_name_server_is_protected_like_the_first() -> None:
+    with run() as (cluster, cli):
+        cli.ok("zone", "create", "shop.test", f"--name-server=ns1.shop.test={PUBLIC_SERVER}")
+        cli.ok("zone", "create", "blog.test", "--name-server=ns1.shop.test")
+        expose(cluster, "grafana.blog.test", NEW)
+        settle(cluster)
+        assert state_of(cluster, "grafana.blog.test") == REFUSED
+        refusal = cli.fails("zone", "create", "iot.blog.test", f"--name-server=ns1.iot.blog.test={LAN_SERVER}")
+        assert f"ns1.iot.blog.test A {LAN_SERVER}" in refusal
+
+
+PRIVATE_HOSTS = ("internal-k8s-admin-123.eu-west-1.elb.amazonaws.com", "localhost", "lb1.corp.internal")
+
+
+def point_to(cluster: Cluster, hostname: str, target: str) -> None:
+    expose(cluster, hostname, annotations={"external-dns.kubernetes.io/target": target})
+
+
+@pytest.mark.parametrize(
+    ("provider", "sources"), [("cloudflare", {}), ("route53", {}), ("cloudflare", {"excludeNetworks": ["private"]})]
+)
+def test_public_zone_takes_no_new_private_host_name(provider: str, sources: Object) -> None:
+    with run(provider) as (cluster, _):
+        parent = add_parent(cluster, provider, sources={"excludeNetworks": []})
+        point_to(cluster, "old.shop.test", "lb0.corp.internal")
+        settle(cluster)
+        cluster.apply(parent.zone(allowedRecordSets=EVERYONE, sources=sources))
+        settle(cluster)
+        for number, target in enumerate(PRIVATE_HOSTS):
+            point_to(cluster, f"new{number}.shop.test", target)
+        point_to(cluster, "old.shop.test", "lb2.corp.internal")
+        settle(cluster)
+        assert {state_of(cluster, f"new{number}.shop.test") for number in range(len(PRIVATE_HOSTS))} == {REFUSED}
+        labels = {each["spec"]["name"] for each in cluster.list(RECORD_SETS)}
+        assert (labels, published(parent, "old", "CNAME")) == ({"old"}, ("lb2.corp.internal.",))
+
+
+def test_public_zone_copies_no_new_private_data_that_was_written_by_hand() -> None:
+    with run("cloudflare") as (cluster, cli):
+        parent = add_parent(cluster, "cloudflare")
+        lan = View(cluster, "lan", "shop.test", group=INTERNAL_GROUP)
+        cluster.apply(lan.zone_class(), lan.zone(), lan.record_set(Change(PLATFORM, "old", NEW)))
+        cluster.apply(parent.zone(include={"name": lan.name}, sources={"excludeNetworks": []}))
+        settle(cluster)
+        cluster.apply(parent.zone(include={"name": lan.name}))
+        for record in (
+            f"nas.shop.test A {NEW}",
+            f"both.shop.test A {NEW} {OLD}",
+            "wiki.shop.test CNAME wiki.corp.internal.",
+        ):
+            cli.ok("record", "add", *record.split(), f"--zone={lan.name}")
+        cli.ok("record", "add", "mail.shop.test", "MX", "10 mail.lan.", f"--zone={lan.name}")
+        cluster.apply(lan.record_set(Change(PLATFORM, "old", LATER)))
+        settle(cluster)
+
+        names = {each[0] for _, records in cluster.backends["cloudflare"].zones() for each in records}
+        assert names.isdisjoint({"nas.shop.test", "wiki.shop.test", "mail.shop.test"})
+        assert (published(parent, "both"), published(parent, "old")) == ((OLD,), (LATER,))
+        (kept,) = (each for each in complaints(cli) if each["check"] == "privacy")
+        assert "old.shop.test" in json.dumps(kept)
+
+
+def test_doctor_finds_the_placeholder_of_the_guides_as_an_owner_id() -> None:
+    with run("cloudflare") as (cluster, cli):
+        view = View(cluster, "shop", "shop.test", "cloudflare")
+        zone_class = view.zone_class()
+        zone_class["spec"].setdefault("parameters", {})["ownership"] = {"mode": "Snapshot", "ownerID": "GENERATED_ID"}
+        cluster.apply(zone_class, view.zone())
+        settle(cluster)
+        (finding,) = (each for each in complaints(cli) if each["check"] == "privacy")
+        assert "openssl rand" in finding["remedy"]
+
+
+def test_child_of_a_signed_secondary_zone_waits_until_the_primary_delegates_it() -> None:
+    text = "$TTL 60\n@ SOA ns1 admin {serial} 30 30 86400 60\n@ NS ns1\nns1 A 203.0.113.53\n"
+    key = "@ DNSKEY 257 3 15 l02Woi0iS8Aa25FQkUd9RMzZHJpBoRQwAQEX1SxZJA4=\n"
+    with run() as (cluster, cli):
+        cluster.primary.add_zone("sig.test", text.format(serial=1) + key)
+        cli.ok(
+            "zone",
+            "create",
+            "sig.test",
+            f"--primary=127.0.0.1:{PRIMARY_PORT}",
+            "--name-server=ns1.sig.test=203.0.113.53",
+        )
+        settle(cluster)
+        created = cli.run("zone", "create", "apps.sig.test", "--name-server=ns1.sig.test")
+        assert (created.code, "add NS records for it at the primary" in created.stderr) == (0, True)
+        expose(cluster, "shop.apps.sig.test", OLD)
+        cluster.world.sleep(2 * SETTLE_S)
+        assert state_of(cluster, "shop.apps.sig.test") == "Waiting/NotDelegated"
+
+        cluster.primary.add_zone("sig.test", text.format(serial=2) + key + "apps NS ns1\n")
+        settle(cluster)
+        assert state_of(cluster, "shop.apps.sig.test") == LIVE
 
 
 def test_refusal_names_the_value_that_allows_private_addresses() -> None:
@@ -379,14 +465,15 @@ def test_private_child_that_is_there_first_is_not_delegated_while_the_parents_se
         assert published(parent, "home", "NS") == ()
 
 
-def test_unknown_parent_gets_private_glue_only_on_request() -> None:
+def test_parent_that_is_public_by_default_gets_private_glue_once_it_is_declared_private() -> None:
     with run("webhook") as (cluster, cli):
         parent = add_parent(cluster, "webhook")
         settle(cluster)
-        advice = find_commands(create_lan_child(cli))
+        (declare,) = find_commands(create_lan_child(cli))
         settle(cluster)
         assert published(parent, "ns1.home") == ()
-        cli.ok(*next(each for each in advice if "--delegate" in each), "--yes")
+        cli.ok(*declare, "--yes")
+        cli.ok("zone", "set", "home.shop.test", "--delegate", "--yes")
         assert published(parent, "ns1.home") == (LAN_SERVER,)
 
 
@@ -558,3 +645,20 @@ def test_lan_child_on_the_servers_of_a_parent_that_is_public_by_default_gets_a_w
             "--server-group"
             not in cli.run("zone", "create", "trial.test", "--name-server=ns.trial.test=127.0.0.1").stderr
         )
+
+
+@pytest.mark.parametrize("is_public_first", [True, False])
+def test_private_zone_beside_any_public_zone_asks_once_and_doctor_lists_it(is_public_first: bool) -> None:
+    public = ("zone", "create", "shop.test", f"--name-server=ns1.shop.test={PUBLIC_SERVER}")
+    private = ("zone", "create", "home.test", f"--name-server=ns1.home.test={LAN_SERVER}")
+    first, second = (public, private) if is_public_first else (private, public)
+    with run() as (cluster, cli):
+        cli.ok("zone", "create", "trial.test", "--name-server=ns.trial.test=127.0.0.1")
+        cli.ok(*first)
+        refusal = cli.fails(*second)
+        assert "also answer for the private Zone platform/home.test" in refusal
+        assert "trial.test" not in refusal
+        cli.ok(*second, "--yes")
+        cli.ok("zone", "create", "blog.test", "--name-server=ns1.shop.test")
+        settle(cluster)
+        assert [each["subject"] for each in complaints(cli) if each["check"] == "privacy"] == ["platform/home.test"]

@@ -81,11 +81,11 @@ ROWS: Final = (
     Row("public", "route53", PUBLIC_SERVER, True, True, LIVE, MOVED, None, INTERNET),
     Row("company", "cloudflare", LAN_SERVER, True, True, LIVE, MOVED),
     Row("loopback", "rfc2136", LOOPBACK, True, False, WAITING, FOLLOWS, INTERNET),
-    Row("unknown", "webhook", LOOPBACK, True, True, LIVE, MOVED, None, PRIVATE_NETWORK),
+    Row("default-asks", "webhook", LOOPBACK, True, False, WAITING, FOLLOWS, None, PRIVATE_NETWORK),
     Row("private", "rfc2136", LAN_SERVER, True, True, LIVE, MOVED, PRIVATE_NETWORK, PRIVATE_NETWORK),
     Row("forgotten", "cloudflare", PUBLIC_SERVER, False, False, WAITING, FOLLOWS),
     Row("behind-nat", "cloudflare", LAN_SERVER, False, False, WAITING, FOLLOWS, None, INTERNET),
-    Row("undeclared", "webhook", LAN_SERVER, False, False, WAITING, FOLLOWS),
+    Row("default", "webhook", LAN_SERVER, False, False, LIVE, FOLLOWS),
 )
 
 
@@ -218,7 +218,7 @@ def test_child_stays_private_while_its_class_is_missing() -> None:
 
 def test_changing_the_field_shows_its_effect_and_can_be_undone() -> None:
     with run("webhook") as (cluster, cli):
-        parent = add_parent(cluster, "webhook")
+        parent = add_parent(cluster, "webhook", reach=PRIVATE_NETWORK)
         cluster.world.sleep(SETTLE_S)
         create_lan_child(cli)
         cli.ok("zone", "set", "home.shop.test", "--delegate", "--yes")
@@ -233,7 +233,7 @@ def test_changing_the_field_shows_its_effect_and_can_be_undone() -> None:
         cluster.world.sleep(SETTLE_S)
         assert published(parent, "ns1.home") == published(parent, "home", "NS") == ()
 
-        assert "+ home.shop.test 300 NS" in cli.ok("zone", "set", "shop", "--reachable-from=default", "--yes")
+        assert "+ home.shop.test 300 NS" in cli.ok("zone", "set", "shop", "--reachable-from=private-network", "--yes")
         cluster.world.sleep(SETTLE_S)
         assert published(parent, "ns1.home") == (LAN_SERVER,)
 
@@ -268,20 +268,18 @@ def test_loopback_child_is_neither_advised_nor_allowed_to_ask_a_public_parent(fl
         assert stored_spec(cluster, "home.shop.test") == before
 
 
-@pytest.mark.parametrize("choice", ["--delegate", "internet"])
-def test_undeclared_parent_gets_loopback_glue_only_on_request(choice: str) -> None:
+def test_parent_that_is_public_by_default_gets_loopback_glue_once_it_is_declared_private() -> None:
     with run("webhook") as (cluster, cli):
         parent = add_parent(cluster, "webhook")
         cluster.world.sleep(SETTLE_S)
-        advice = find_commands(create_lan_child(cli, LOOPBACK))
-        expose(cluster, "tv.home.shop.test", NEW)
-        cluster.world.sleep(SETTLE_S)
+        create_lan_child(cli, LOOPBACK)
+        delegate = ("zone", "set", "home.shop.test", "--delegate", "--yes")
+        (declare,) = find_commands(cli.fails(*delegate))
         assert published(parent, "ns1.home") == ()
 
-        cli.ok(*next(each for each in advice if choice in each), "--yes")
-        cluster.world.sleep(SETTLE_S)
-        assert published(parent, "ns1.home") == ((LOOPBACK,) if choice == "--delegate" else ())
-        assert state_of(cluster, "tv.home.shop.test") == LIVE
+        cli.ok(*declare, "--yes")
+        cli.ok(*delegate)
+        assert published(parent, "ns1.home") == (LOOPBACK,)
 
 
 @pytest.mark.parametrize("choice", ["--delegate", "private-network"])
@@ -292,7 +290,7 @@ def test_child_whose_addresses_are_hidden_is_not_taken_for_private(choice: str) 
         cluster.apply(View(cluster, "bind", "home.shop.test", "rfc2136").zone_class())
         cluster.world.sleep(SETTLE_S)
         advice = find_commands(cli.run("zone", "create", "home.shop.test", "--zone-class=bind").stderr)
-        expose(cluster, "tv.home.shop.test", NEW)
+        expose(cluster, "tv.home.shop.test", OLD)
         cluster.world.sleep(SETTLE_S)
         assert state_of(cluster, "tv.home.shop.test") == WAITING
 
@@ -338,7 +336,8 @@ def test_private_zone_on_public_name_servers_gets_a_warning(tmp_path: Path) -> N
         )
         assert "--server-group" in cli.run("plan", "-f", str(path)).output
 
-        warning = cli.run(*lan).stderr
+        assert "also answer" in cli.fails(*lan)
+        warning = cli.run(*lan, "--yes").stderr
         assert ("also answer for the private Zone platform/lan.test" in warning, "--server-group" in warning) == (
             True,
             True,
@@ -387,7 +386,11 @@ def test_zone_that_leaves_a_cloud_is_told_how_to_stay_public() -> None:
     with run("cloudflare") as (cluster, cli):
         add_parent(cluster, "cloudflare")
         cluster.world.sleep(SETTLE_S)
-        move = ("zone", "move", "shop", "--name-server=ns.example.net", "--dry-run")
+        assert (
+            "--reachable-from"
+            not in cli.run("zone", "move", "shop", "--name-server=ns.example.net", "--dry-run").stderr
+        )
+        move = ("zone", "move", "shop", f"--name-server=ns.shop.test={LAN_SERVER}", "--dry-run")
         (declare,) = (each for each in find_commands(cli.run(*move).stderr) if "--reachable-from" in each)
         cli.ok(*declare, "--yes")
         assert "--reachable-from" not in cli.run(*move).stderr
@@ -404,7 +407,9 @@ def test_public_reverse_zone_gets_no_names_from_a_private_zone() -> None:
         cli.ok(*select)
 
 
-@pytest.mark.parametrize(("provider", "spec"), [("webhook", {}), (HOSTED, {"delegation": {}})])
+@pytest.mark.parametrize(
+    ("provider", "spec"), [("webhook", {"sources": {"excludeNetworks": []}}), (HOSTED, {"delegation": {}})]
+)
 def test_names_below_a_private_child_stay_frozen_when_it_is_split(provider: str, spec: Object) -> None:
     with run("cloudflare", provider) as (cluster, cli):
         parent = add_parent(cluster, "cloudflare")

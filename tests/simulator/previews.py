@@ -48,6 +48,8 @@ SECONDARY_TEXT: Final = (
 HOSTED: Final = "--provider hosted --name-server ns.example.net"
 ROWS: Final = (
     Row("zone include public lan", exposes=True, has_leftovers=True),
+    Row("record add nvr.shop.test A 10.0.0.8 --zone lan", "lan"),
+    Row("zone sources public --exclude-network none", exposes=True),
     Row("record add tv.shop.test A 10.0.0.7 --zone lan", "lan", exposes=True),
     Row("zone sources public --exclude-network private"),
     Row("zone include public none"),

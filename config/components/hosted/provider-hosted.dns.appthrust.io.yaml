@@ -348,6 +348,13 @@ spec:
                   isCatalog:
                     type: boolean
                     description: Set if the copy is a catalog zone (RFC 9432), whose members are not served.
+                  signedDelegations:
+                    type: array
+                    description: Names that the copy delegates. Absent if it is unsigned, or has more than 256.
+                    maxItems: 256
+                    items:
+                      type: string
+                      description: A name, relative to the zone.
                   primary:
                     type: string
                     description: Primary that answered the last successful refresh.

@@ -17,8 +17,9 @@ from typing import Final
 
 from controllers.api.endpoint import EndpointRouting, HostnameSpec
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import ALL_SOURCES, PRIVATE, PRIVATE_NETWORKS, ZoneSources
+from controllers.api.zone_sources import ALL_SOURCES, PRIVATE, ZoneSources
 from controllers.apps.endpoint.defaults import defaults_of
+from lib.base.private import PRIVATE_NETWORKS
 
 MAX_STEPS: Final = 50_000
 _ORIGIN_STEPS: Final = 25

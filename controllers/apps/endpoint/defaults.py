@@ -7,9 +7,10 @@ from typing import Any
 from controllers.api.endpoint import EndpointOptions, EndpointTarget, HostnameSpec, RoutingSet, TargetType
 from controllers.api.proxy import has_service_label
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import ALL_SOURCES, NO_DEFAULTS, AddressFamily, SourceDefaults, is_private_address
+from controllers.api.zone_sources import ALL_SOURCES, NO_DEFAULTS, AddressFamily, SourceDefaults
 from controllers.apps.endpoint.routing import has_own_options
 from lib.base.address import is_address
+from lib.base.private import is_private_address
 
 
 def defaults_of(zone: Zone) -> SourceDefaults:

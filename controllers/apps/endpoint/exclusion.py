@@ -1,7 +1,8 @@
 """Remove from a source's request the addresses that a Zone does not publish.
 
 A request can disclose an address in three places: its targets, the backup of its health check, and the hints of its
-HTTPS or SVCB records. `spec.sources.excludeNetworks` applies to all three, and so does that field's default.
+HTTPS or SVCB records. `spec.sources.excludeNetworks` applies to all three. That field's default also applies to private
+host names, in the targets and in records such as MX and SRV.
 """
 
 from __future__ import annotations
@@ -10,12 +11,13 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.addresses import list_hints
-from controllers.api.endpoint import EndpointRecords, EndpointTarget, HostnameSpec, TargetType
+from controllers.api.addresses import list_hints, list_hosts
+from controllers.api.endpoint import EndpointRecords, EndpointTarget, HostnameSpec
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import ALL_SOURCES
 from controllers.apps.endpoint.defaults import defaults_of, is_of_allowed_family
 from controllers.apps.endpoint.precedent import Precedent
+from lib.base.address import is_address
 from lib.base.text import format_list
 from lib.zonemodel.records import RecordType
 
@@ -27,7 +29,7 @@ class Exclusion:
     """The addresses of one request that a Zone leaves out, by the cause.
 
     Attributes:
-        withheld: The private addresses that a public Zone leaves out by default, without its owner having chosen that.
+        withheld: The private addresses and host names that the Zone leaves out because the hostname has none yet.
     """
 
     in_networks: tuple[str, ...] = ()
@@ -37,11 +39,11 @@ class Exclusion:
     @classmethod
     def find(cls, zone: Zone, spec: HostnameSpec, precedent: Precedent | None) -> Exclusion:
         sources, defaults = zone.spec.sources or ALL_SOURCES, defaults_of(zone)
-        addresses = list(dict.fromkeys(_list_addresses(spec)))
+        values = list(dict.fromkeys(_list_values(spec)))
         # The Zone's owner has written the default targets for this Zone, so those may be private.
-        from_source = (each for each in addresses if each not in (defaults.targets or ()))
+        from_source = (each for each in values if each not in (defaults.targets or ()))
         return cls(
-            tuple(filter(sources.excludes, addresses)),
+            tuple(filter(sources.excludes, filter(is_address, values))) if sources.exclude_networks else (),
             tuple(each.value for each in spec.targets or () if not is_of_allowed_family(each, defaults)),
             tuple(precedent.find_withheld(from_source)) if precedent is not None else (),
         )
@@ -59,7 +61,7 @@ class Exclusion:
         return (f"{cause} {format_list(each, _MAX_LISTED)}." for cause, each in causes.items() if each)
 
     def apply(self, spec: HostnameSpec) -> HostnameSpec:
-        """Return a request without these addresses. Records with such a hint are left out as a whole."""
+        """Return a request without these addresses. Records with such a hint or host are left out as a whole."""
         if not self:
             return spec
         hidden = {*self.in_networks, *self.withheld}
@@ -68,20 +70,21 @@ class Exclusion:
             routing = routing.model_copy(update={"backup": _without(routing.backup, hidden) or None})
             options = options.model_copy(update={"routing": routing})
         targets = _without(spec.targets or (), hidden.union(self.of_other_family))
-        records = tuple(each for each in spec.records if hidden.isdisjoint(_list_hints(each)))
+        records = tuple(each for each in spec.records if hidden.isdisjoint(_list_record_values(each)))
         return spec.model_copy(update={"targets": targets, "options": options, "records": records})
 
 
-def _list_addresses(spec: HostnameSpec) -> Iterator[str]:
+def _list_values(spec: HostnameSpec) -> Iterator[str]:
     routing = spec.options.routing
     targets = (*(spec.targets or ()), *((routing.backup or ()) if routing is not None else ()))
-    yield from (each.value for each in targets if each.type is TargetType.IP_ADDRESS)
+    yield from (each.value for each in targets)
     for records in spec.records:
-        yield from _list_hints(records)
+        yield from _list_record_values(records)
 
 
-def _list_hints(records: EndpointRecords) -> list[str]:
-    return list_hints(" ".join(records.rdata)) if records.type in (RecordType.HTTPS, RecordType.SVCB) else []
+def _list_record_values(records: EndpointRecords) -> list[str]:
+    hints = list_hints(" ".join(records.rdata)) if records.type in (RecordType.HTTPS, RecordType.SVCB) else []
+    return [*hints, *list_hosts(records.type, records.rdata)]
 
 
 def _without(targets: Iterable[EndpointTarget], values: Collection[str]) -> tuple[EndpointTarget, ...]:

@@ -60,7 +60,7 @@ from controllers.api.traits import traits_of
 from controllers.api.translation import restate
 from controllers.api.ttl import AUTOMATIC_TTL, DEFAULT_TTL_S
 from controllers.api.zone import Zone, find_zone_rejection, is_usable
-from controllers.api.zone_tree import Link
+from controllers.api.zone_tree import IF_ON_LAN, Link, describe_private, withholds_private_addresses
 from controllers.api.zone_unit import items_of
 from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
 from controllers.apps.endpoint.defaults import defaults_of, fill_options
@@ -76,7 +76,6 @@ from controllers.apps.endpoint.inputs import (
 from controllers.apps.endpoint.proxy import http_annotation, was_proxied_elsewhere, with_proxy, without_idle_refusal
 from controllers.apps.endpoint.selection import MAX_LISTED, MAX_ZONES_PER_DOMAIN, PUBLISHED, Placement, candidate_zones
 from controllers.apps.shared.names import hashed_name
-from lib.base.text import format_list
 from lib.kube.objects import ObjectKey, ResourceRef
 from lib.zonemodel.name import Fqdn, ancestors, relative_to, validate_absolute_name
 from lib.zonemodel.records import RecordType
@@ -521,12 +520,17 @@ def _explain_verdicts(placements: Sequence[Placement], endpoint: ObjectKey, inpu
     return _failed_plan(None, reason, " ".join(f"Zone {key}: {each.message}" for key, each in verdicts.items()))
 
 
-def _explain_withheld(zone: Zone, addresses: Sequence[str], inputs: HostnameInputs) -> HostnamePlan:
-    listed = format_list(addresses, MAX_LISTED)
-    if inputs.servers_of(zone).is_undecided:
-        message = f"Zone {zone.key} has no name servers yet, so it is unknown whether it may have the address {listed}."
+def _explain_withheld(zone: Zone, targets: Sequence[str], inputs: HostnameInputs) -> HostnamePlan:
+    private, servers = describe_private(targets, MAX_LISTED), inputs.servers_of(zone)
+    if not withholds_private_addresses(zone, servers):
+        message = f"Zone {zone.key} has private in spec.sources.excludeNetworks, so it does not publish {private}."
+    elif servers.is_undecided:
+        message = f"Zone {zone.key} has no name servers yet, so it is unknown whether it may have {private}."
         return _plan_for_unusable(zone.key, EndpointReason.REACH_UNKNOWN, message)
-    message = f"Zone {zone.key} is public, so it does not publish the private address {listed}."
+    elif servers.is_inferred:
+        message = f"Zone {zone.key} is public by default, so it does not publish {private}. {IF_ON_LAN}"
+    else:
+        message = f"Zone {zone.key} is public, so it does not publish {private}."
     return _plan_for_unusable(zone.key, EndpointReason.PRIVATE_ADDRESS, message)
 
 

@@ -2,7 +2,7 @@
 
 A default decides only about what is new. Two defaults need to know what is not new:
 
-- A public Zone takes no private address from a source. But if `nas` has 10.0.0.5 there, for example because the zone
+- A public Zone takes no private address or host name from a source. But if `nas` has 10.0.0.5 there, for example because the zone
   was not public at the time, `nas` goes on following its source, also to another private address.
 - Two Zones of one domain that have no selectors could both publish a source. The Zone that has the records keeps them,
   so that adding a view never stops the names of another view.
@@ -17,15 +17,15 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Protocol
 
-from controllers.api.addresses import list_addresses
+from controllers.api.addresses import list_targets
 from controllers.api.condition import Reason
 from controllers.api.record_set import RecordSet, accepted_reason
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import is_private_address
-from controllers.api.zone_tree import Servers, withholds_private_addresses
+from controllers.api.zone_tree import Servers, find_withheld
 from controllers.api.zone_unit import items_of
 from controllers.apps.endpoint.defaults import defaults_of
 from controllers.apps.shared.context import AppContext
+from lib.base.private import is_private_target
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import Fqdn, relative_to
 
@@ -59,15 +59,13 @@ class Precedent:
     servers: Servers
     inputs: PublishedRecords | None = None
 
-    def find_withheld(self, addresses: Iterable[str]) -> list[str]:
-        """Return those of a source's addresses that the default of `excludeNetworks` keeps out of the Zone."""
-        if not withholds_private_addresses(self.zone, self.servers):
-            return []
-        private = list(filter(is_private_address, addresses))
-        if not private or self._has_private_address:
+    def find_withheld(self, targets: Iterable[str]) -> list[str]:
+        """Return those of a source's addresses and host names that are private, and new to the Zone."""
+        private = find_withheld(self.zone, self.servers, targets)
+        if not private or self._has_private_target:
             return []
         # Two namespaces can request the same records, and the second gets the name when the first gives it up.
-        return [each for each in private if each not in self._shared_addresses]
+        return [each for each in private if each not in self._shared_targets]
 
     def find_holders(self, views: Collection[ObjectKey]) -> list[ObjectKey]:
         """Return the `views` that have records for the hostname or, if none has, those with records of any source."""
@@ -81,16 +79,16 @@ class Precedent:
         return with_sources if len(with_sources) == 1 else []
 
     @cached_property
-    def _has_private_address(self) -> bool:
-        """Whether this namespace has given the hostname a private address that the Zone's clients can look up."""
+    def _has_private_target(self) -> bool:
+        """Whether this namespace has given the hostname a private target that the Zone's clients can look up."""
         if self.inputs is None:
             return False
         for record_set in self.inputs.record_sets:
             zone = self.inputs.zone_for(record_set)
             if record_set.deleting or zone is None or not self._has_same_clients(zone, self.inputs):
                 continue
-            addresses = set(list_addresses(record_set.spec)).difference(defaults_of(zone).targets or ())
-            if any(map(is_private_address, addresses)) and _has_records(record_set, self.inputs):
+            addresses = set(list_targets(record_set.spec)).difference(defaults_of(zone).targets or ())
+            if any(map(is_private_target, addresses)) and _has_records(record_set, self.inputs):
                 return True
         return False
 
@@ -104,18 +102,18 @@ class Precedent:
         return servers.is_certainly_public or (servers.is_public and servers == self.servers)
 
     @cached_property
-    def _shared_addresses(self) -> Collection[str]:
-        """The addresses that any RecordSet publishes for the hostname in the Zone."""
+    def _shared_targets(self) -> Collection[str]:
+        """The addresses and host names that any RecordSet publishes for the hostname in the Zone."""
         if self.inputs is None:
             return ()
         at_name = self.inputs.record_sets_at_name(self.zone)
         published = (each for each in at_name if _has_records(each, self.inputs))
-        addresses = {address for each in published for address in list_addresses(each.spec)}
+        addresses = {address for each in published for address in list_targets(each.spec)}
         # An undeletion replaces the RecordSets, and for a moment only the ZoneUnit has their records.
         name = relative_to(Fqdn(self.inputs.hostname), Fqdn(self.zone.spec.domain_name))
         items = (each for each in items_of(self.inputs.context.units_of(self.zone.key)) if each.name == name)
         replaced = (each for each in items if self.inputs.context.record_sets.get(each.key) is None)
-        return addresses.union(*(list_addresses(each) for each in replaced if not each.deletion_requested))
+        return addresses.union(*(list_targets(each) for each in replaced if not each.deletion_requested))
 
 
 def _has_records(record_set: RecordSet, inputs: PublishedRecords) -> bool:

@@ -9,9 +9,10 @@ from controllers.api.endpoint_group import HTTP_ANNOTATION, WAS_PROXIED_ANNOTATI
 from controllers.api.proxy import PROXIED_OPTIONS, is_proxied, leaves_proxy_open
 from controllers.api.record_set import RecordSet, RecordSetSpec, proxy_decision_of
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import SourceKind, is_private_address
+from controllers.api.zone_sources import SourceKind
 from controllers.apps.endpoint.inputs import HostnameInputs, record_key
 from controllers.apps.endpoint.selection import PUBLISHED
+from lib.base.private import is_private_address
 
 _HTTP_KINDS: Final = frozenset(
     {

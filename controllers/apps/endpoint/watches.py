@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.condition import AdvisoryType, ConditionType, current_condition, find_condition
+from controllers.api.delegation import read_signed_cuts
 from controllers.api.endpoint import EndpointProviderCapability, EndpointRecordSet
 from controllers.api.endpoint_group import (
     ADOPTION_ANNOTATION,
@@ -223,6 +224,7 @@ def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
         (delegated.status, delegated.reason) if delegated is not None else None,
         zone.status.name_servers,
         zone.status.reachable_from,
+        read_signed_cuts(zone.status.provider.data if zone.status.provider is not None else None),
         zone.status.source_history,
         hosted_zone_id(zone),
         other_place(zone),

@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from controllers.api.addresses import list_addresses
+from controllers.api.addresses import list_addresses, list_targets
 from controllers.api.condition import AWAITS_NAME_REASONS, ConditionType, Reason, current_condition
-from controllers.api.derived import INCLUDED, derivation_of, gives_way, has_endpoint_label, tenant_of
+from controllers.api.derived import INCLUDED, derivation_of, gives_way, tenant_of
 from controllers.api.include import COPY_PREFIX, FOLLOWS_ANNOTATION, may_displace_copy, overrides
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.proxy import has_no_proxy, is_proxied, needs_proxy
@@ -23,8 +23,8 @@ from controllers.api.server_group import group_of_class, group_of_zone
 from controllers.api.translation import translate_spec
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
-from controllers.api.zone_sources import is_private_address
-from controllers.api.zone_tree import Servers, withholds_private_addresses
+from controllers.api.zone_sources import ALL_SOURCES
+from controllers.api.zone_tree import IF_ON_LAN, Servers, describe_private, find_withheld, withholds_private_addresses
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, find_missing_part, is_published, items_of
 from controllers.apps.shared.names import hashed_name
 from controllers.derived.records import DerivedPlan, DerivedRecord, RecordKey, plan_derived
@@ -130,7 +130,13 @@ def plan_include(
     local_records = _LocalRecords(target, tenancy)
     exclusion = _Exclusion(target, source)
     settled = settled or SettledCopies()
-    settings = (target.zone.spec, source.zone.key, source.zone.spec.provider, exclusion.is_default)
+    settings = (
+        target.zone.spec,
+        source.zone.key,
+        source.zone.spec.provider,
+        exclusion.is_default,
+        source.servers.is_certainly_public,
+    )
     known = settled.inputs if settled.settings == settings else {}
     inputs: dict[RecordKey, tuple[object, ...]] = {}
     desired: list[DerivedRecord] = []
@@ -180,12 +186,12 @@ def _adapt(
             None,
             "cannot be included, because it depends on features of its provider. Declare the name in this Zone.",
         )
-    excluded = exclusion.find_excluded(spec, claim)
+    excluded = exclusion.find_excluded(spec)
     if not excluded:
         return spec, ""
     allowed = _without_addresses(spec, excluded)
     outcome = "is left out" if allowed is None else "is included only in part"
-    return allowed, f"{outcome}, because {exclusion.explain(excluded)}."
+    return allowed, f"{outcome}, because {exclusion.explain(excluded)}"
 
 
 class Original(NamedTuple):
@@ -235,35 +241,31 @@ def _needs_proxy(spec: RecordSetSpec, claim: RecordSet | None) -> bool:
 
 
 class _Exclusion:
-    """The addresses that the including Zone does not copy, because of `spec.sources.excludeNetworks` or its default."""
+    """The private data that the including Zone does not copy, because of `spec.sources.excludeNetworks` or its default."""
 
     def __init__(self, target: ZoneState, source: ZoneState) -> None:
-        self._sources = target.zone.spec.sources
-        # The addresses of a public zone are no secret, even if they are private.
-        is_secret = not source.servers.is_certainly_public
-        self.is_default = is_secret and withholds_private_addresses(target.zone, target.servers)
-        copies = (each for each in target.record_sets.values() if self.is_default and derivation_of(each) is INCLUDED)
-        # The default decides only about new names. A name that has a private address goes on following its original.
-        self.exempt = {each.spec.name for each in copies if any(map(is_private_address, list_addresses(each.spec)))}
+        self._zone, self._servers = target.zone, target.servers
+        self._sources = target.zone.spec.sources or ALL_SOURCES
+        # The records of a public zone are no secret, even if they are private.
+        self._is_secret = not source.servers.is_certainly_public
+        self.is_default = self._is_secret and withholds_private_addresses(self._zone, self._servers)
+        is_selective = self.is_default or bool(self._sources.exclude_networks)
+        copies = (each for each in target.record_sets.values() if is_selective and derivation_of(each) is INCLUDED)
+        # The default decides only about new names. A name that has a private target goes on following its original.
+        self.exempt = {each.spec.name for each in copies if self._find_withheld(each.spec)}
 
-    def find_excluded(self, spec: RecordSetSpec, original: RecordSet | None) -> list[str]:
-        if self.is_default:
-            # The default is for the addresses of sources, and not for RecordSets that a person has written.
-            is_from_source = original is not None and has_endpoint_label(original.meta.labels)
-            return (
-                []
-                if not is_from_source or spec.name in self.exempt
-                else list(filter(is_private_address, list_addresses(spec)))
-            )
-        if self._sources is None or not self._sources.exclude_networks:
-            return []
-        return list(filter(self._sources.excludes, list_addresses(spec)))
+    def find_excluded(self, spec: RecordSetSpec) -> list[str]:
+        withheld = [] if spec.name in self.exempt else self._find_withheld(spec)
+        return [*filter(self._sources.excludes, list_addresses(spec)), *withheld]
+
+    def _find_withheld(self, spec: RecordSetSpec) -> list[str]:
+        return find_withheld(self._zone, self._servers, list_targets(spec)) if self._is_secret else []
 
     def explain(self, excluded: Sequence[str]) -> str:
-        listed = format_list(excluded, 3)
-        if self.is_default:
-            return f"a public Zone takes the private address {listed} only if its spec.sources.excludeNetworks is []"
-        return f"spec.sources.excludeNetworks excludes {listed}"
+        if not self.is_default:
+            return f"spec.sources.excludeNetworks excludes {format_list(excluded, 3)}."
+        reason = f"a public Zone takes {describe_private(excluded, 3)} only if its spec.sources.excludeNetworks is []."
+        return f"{reason} {IF_ON_LAN}" if self._servers.is_inferred else reason
 
 
 def _without_addresses(spec: RecordSetSpec, excluded: Sequence[str]) -> RecordSetSpec | None:

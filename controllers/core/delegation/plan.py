@@ -48,7 +48,8 @@ _NO_PARENT: Final = condition_false(
 PUBLIC_PARENT: Final = condition_false(
     Reason.NOT_DELEGATED,
     "A public parent does not delegate to a zone on a private network. Turn delegation off, and let your resolvers "
-    "forward the domain. If the Internet can reach the name servers, change spec.reachableFrom instead.",
+    "forward the domain. If the Internet can reach the name servers, change spec.reachableFrom instead. "
+    "If the parent is on your network too, set its spec.reachableFrom to PrivateNetwork.",
 )
 _PRIVATE: Final = condition_false(
     Reason.DELEGATION_FAILED, "A private zone answers in its VPCs without a delegation. Remove spec.delegation."
@@ -377,7 +378,7 @@ class _ParentPlanner:
             problem = f"{parent.manual_ns.title} delegates the domain to other name servers. Change or delete it."
         else:
             problem = f"Zone {parent.key} has no NS records for the zone. Turn delegation on, or add them."
-            if parent.servers.is_public and child.servers.reachable_from is None:
+            if parent.servers.is_public and not (child.servers.is_private or child.servers.is_certainly_public):
                 problem += " If only a private network uses the zone, set spec.reachableFrom to PrivateNetwork instead."
         return condition_false(Reason.NOT_DELEGATED, problem)
 

@@ -84,9 +84,11 @@ def build_referral(child: Child, parent: Parent) -> list[RecordSetSpec]:
     is_public = parent.servers.is_public if is_new else parent.servers.is_certainly_public
     for (server, kind), addresses in sorted(_find_glue(child).items()):
         if is_public and (local := find_local_address(sorted(addresses))):
+            if_on_lan = f" If Zone {parent.key} is on a private network, set its spec.reachableFrom to PrivateNetwork."
             raise MissingGlueError(
                 f"Zone {parent.key} is public, so it does not get the address {local} of the name server {server}. "
                 "Give that server an address that resolvers can reach, or turn delegation off."
+                + (if_on_lan if parent.servers.is_inferred else "")
             )
         specs.append(_build_spec(parent, server.removesuffix(f".{origin}"), kind, ttl_s, decode_rrset(kind, addresses)))
     return specs

@@ -20,10 +20,10 @@ from dataclasses import dataclass, replace
 from typing import Final, cast
 
 from controllers.api.proxy import PROXIABLE_TYPES, ProxyDecision, ProxyReason, has_service_label
-from controllers.api.zone_sources import is_private_address
 from controllers.providers.cloudflare.codec import AUTO_TTL, CloudflareRecord
 from controllers.providers.shared.lifecycle.gate import names_above
 from controllers.providers.shared.lifecycle.model import Item, Listing
+from lib.base.private import is_private_address
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import APEX, Fqdn, WireName, ancestors, is_at_or_below, wire_labels
 from lib.zonemodel.records import RecordType

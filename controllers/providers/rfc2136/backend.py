@@ -10,7 +10,6 @@ from controllers.api.delegation import (
     DNSKEYS_FIELD,
     GLUE_FIELD,
     MAX_DNSKEYS,
-    PUBLIC_SERVERS_FIELD,
     describe_dnskey,
 )
 from controllers.probe.address import parse_server
@@ -24,7 +23,6 @@ from controllers.providers.rfc2136.name_servers import (
     apex_glue,
     apex_name_servers,
     find_unserved,
-    resolve_to_public_addresses,
 )
 from controllers.providers.rfc2136.ownership_backend import TransferBackend
 from controllers.providers.shared.lifecycle.abilities import BackendAbilities
@@ -83,12 +81,7 @@ class PrimaryBackend(Backend):
         data: dict[str, Any] = {name: records for name, records in found.items() if records}
         data[DNSKEYS_FIELD] = sorted(map(describe_dnskey, self._client.signing_keys))[:MAX_DNSKEYS]
         servers = apex_name_servers(self._listing, self._domain)
-        is_public = GLUE_FIELD not in data and await resolve_to_public_addresses(self._network, servers)
-        if is_public:
-            data[PUBLIC_SERVERS_FIELD] = True
-        # A public zone must not start to take private addresses while the resolvers are down.
-        unread = (PUBLIC_SERVERS_FIELD,) if is_public is None else ()
-        return RemoteZone(zone_id, servers, LIMITS, data, requires_glue=True, unread_fields=unread)
+        return RemoteZone(zone_id, servers, LIMITS, data, requires_glue=True)
 
     async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
         return self._listing

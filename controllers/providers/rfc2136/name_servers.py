@@ -18,11 +18,9 @@ import dns.rdatatype
 import dns.tsig
 
 from controllers.api.delegation import DELETE_DS, MAX_CDS_RECORDS, MAX_GLUE_RECORDS
-from controllers.api.zone_tree import are_public_servers
 from controllers.probe.address import Address, ServerName
 from controllers.probe.answer import MALFORMED, TIMED_OUT, Answer, Question
 from controllers.probe.client import BoundedDnsClient, DnsClient
-from controllers.probe.delegation import AddressResolver, system_resolvers
 from controllers.providers.rfc2136.client import resolve
 from controllers.providers.rfc2136.codec import read_rrsets
 from controllers.providers.rfc2136.contract import MAX_NAME_SERVERS
@@ -41,8 +39,6 @@ from lib.zonemodel.records.address import format_address
 QUERY_TIMEOUT_S: Final = 2.0
 BUDGET_S: Final = 10.0
 """The longest that one check delays the zone's changes. Records that it does not reach wait for the next."""
-LOOKUP_BUDGET_S: Final = 2.0
-"""The longest that resolvers delay the zone's changes. Each gets half, so that a second one is tried."""
 MAX_ADDRESSES: Final = 4
 _DS_HEADER: Final = struct.Struct("!HBB")
 _MAX_DIGEST_OCTETS: Final = 64
@@ -102,18 +98,6 @@ def apex_glue(listing: Listing, domain: str) -> list[str]:
         addresses = (each for each in _rrsets(listing, name) if each.type in (RecordType.A, RecordType.AAAA))
         found += [f"{name} {format_address(rdata)}" for each in addresses for rdata in each.values]
     return sorted(found)[:MAX_GLUE_RECORDS]
-
-
-async def resolve_to_public_addresses(network: DnsClient, names: Sequence[str]) -> bool | None:
-    """Return whether name servers have only public addresses, or None if the host's resolvers did not answer.
-
-    The addresses themselves are not reported, because a tenant could then look up the cluster's internal names.
-    """
-    client = BoundedDnsClient(network, budget_s=LOOKUP_BUDGET_S)
-    found = await asyncio.gather(*map(AddressResolver(client, system_resolvers(), LOOKUP_BUDGET_S / 2).resolve, names))
-    if not any(each.addresses for each in found) and not all(each.complete for each in found):
-        return None
-    return are_public_servers({name: each.addresses for name, each in zip(names, found, strict=True)})
 
 
 def apex_cds(listing: Listing, domain: str) -> list[str]:

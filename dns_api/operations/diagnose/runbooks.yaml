@@ -318,8 +318,8 @@ AddressesExcluded:
   meaning: Every address of the source is in a network that the Zone excludes.
   action: Give the source a public address or a target annotation, or publish it in an internal Zone.
 PrivateAddress:
-  meaning: The source has only private addresses, and its Zone is public.
-  action: "Give the source a public address or a target annotation, or publish it in a private Zone. If the Zone should have private addresses, set its spec.sources.excludeNetworks to [], for example with `dns-api zone sources ZONE --exclude-network none`."
+  meaning: The source has only private addresses or targets, and its Zone is public.
+  action: "Give the source a public address or a target annotation, or publish it in a private Zone. If the Zone is public only by default and just your network can query it, set its spec.reachableFrom to PrivateNetwork. If a public Zone should have private addresses, set its spec.sources.excludeNetworks to [], for example with `dns-api zone sources ZONE --exclude-network none`."
 ReachUnknown:
   meaning: The source has only private addresses, and its Zone has no name servers yet that would show whether it is public.
   action: Wait. If this lasts, see the Zone's conditions, or set its spec.reachableFrom.

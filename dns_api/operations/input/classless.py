@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from ipaddress import IPv4Address, IPv4Network, IPv6Network, ip_network
 
+from lib.base.private import SITE_NETWORKS
 from lib.zonemodel.reverse import classless_octets
 
 
 def is_private_reverse_zone(domain: str) -> bool:
     """Return whether a zone is within the reverse tree of a private network."""
-    networks = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7")
-    return any(f".{domain}".endswith(f".{zone}") for network in networks for zone in reverse_zones(network))
+    return any(f".{domain}".endswith(f".{zone}") for network in SITE_NETWORKS for zone in reverse_zones(str(network)))
 
 
 def is_classless_zone(domain: str) -> bool:

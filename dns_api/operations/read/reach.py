@@ -1,56 +1,37 @@
-"""Find private zones on the name servers of public ones. `controllers.api.zone_tree` decides which a zone is."""
+"""Read what `controllers.api.exposed_zones` needs to find private zones on the name servers of public ones."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 
-from controllers.api.zone import ReachableFrom
+from controllers.api.exposed_zones import ServedZone
+from controllers.api.group import ZONE_CLASSES
+from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.api.zone_tree import Servers
-from dns_api.operations.read.objects import StoredZone, servers_of
+from dns_api.operations.read.objects import StoredZone, parse_each, servers_of
 from dns_api.operations.read.reader import Reader
-from dns_api.operations.read.selection import EVERYTHING, mentioning
-from dns_api.operations.read.store import short_name
+from dns_api.operations.read.selection import named
 from lib.kube.errors import Forbidden
-from lib.zonemodel.name import ancestors
 
 
-def find_exposed_zones(zones: Sequence[tuple[StoredZone, Servers]]) -> Iterator[tuple[StoredZone, StoredZone]]:
-    """Yield each private Zone whose name servers also serve a public Zone, together with one such public Zone."""
-    certain = {servers: zone for zone, servers in zones if servers.is_certainly_public}
-    inferred = {(servers, str(zone.domain)): zone for zone, servers in zones if servers.is_inferred}
-    for zone, servers in zones:
-        if not servers.is_private or servers.group is None:
-            continue
-        # A zone that is public only by default counts if it is a parent. Any other is more likely a trial or an example.
-        parents = (inferred.get((servers, each)) for each in ancestors(zone.domain))
-        if public := certain.get(servers) or next(filter(None, parents), None):
-            yield zone, public
+async def read_served_zones(
+    reader: Reader, zones: Sequence[StoredZone], also_public: Collection[Servers] = ()
+) -> list[ServedZone]:
+    """Return the Zones with their name servers. `also_public` are the servers that a change gives a public Zone.
 
-
-def describe_exposed_zone(private: StoredZone, public: StoredZone) -> tuple[str, str]:
-    """Return the problem and the fix for a result of `find_exposed_zones`."""
-    name = short_name(private.key)
-    problem = f"the name servers of the public Zone {short_name(public.key)} also answer for the private Zone {name}"
-    declare = f"if it is public too, run `dns-api zone set {private.key} --reachable-from internet`"
-    return problem, f"to hide Zone {name}, create or move it with --server-group; {declare}"
-
-
-async def warn_of_exposed_zones(reader: Reader, changed: Sequence[tuple[StoredZone, Servers]]) -> list[str]:
-    """Return warnings if the `changed` Zones put private and public Zones on the same name servers. Raises KubeError."""
-    # A Zone at another provider counts only with the field, because all zones of one cloud class are of one kind.
-    changed = [
-        (zone, each) for zone, each in changed if zone.spec.reachable_from or (each.is_hosted and each.is_private)
-    ]
-    if not changed:
-        return []
-    # Most self-hosted zones are private, so search for the few public ones if that is enough.
-    has_public = any(servers.is_public for _, servers in changed)
-    stored: list[StoredZone] = []
-    with suppress(Forbidden):
-        stored = await reader.list_zones(EVERYTHING if has_public else mentioning([ReachableFrom.INTERNET.lower()]))
-    keys = {zone.key for zone, _ in changed}
-    # The changed Zones come last, so that `find_exposed_zones` names them in preference to another public Zone.
-    zones = [*((each, servers_of(each)) for each in stored if each.key not in keys), *changed]
-    pairs = (pair for pair in find_exposed_zones(zones) if any(each.key in keys for each in pair))
-    return ["; ".join(describe_exposed_zone(*pair)) for pair in pairs]
+    Only a ZoneClass shows whether name servers are on loopback, so this reads those of the Zones that may be exposed.
+    Raises KubeError.
+    """
+    found = {zone.key: servers_of(zone) for zone in zones}
+    public = {*also_public, *(servers for servers in found.values() if servers.is_public)}
+    suspects = [zone for zone in zones if found[zone.key].is_private and found[zone.key] in public]
+    classes: list[ZoneClass] = []
+    if suspects:
+        with suppress(Forbidden):
+            listed = await reader.list_visible(ZONE_CLASSES, where=named(zone.class_key.name for zone in suspects))
+            classes = parse_each(parse_zone_class, listed)
+    by_key = {zone_class.key: zone_class for zone_class in classes}
+    for zone in suspects:
+        found[zone.key] = Servers.of_zone(zone, found[zone.key].group, by_key.get(zone.class_key))
+    return [ServedZone(key, servers) for key, servers in found.items()]

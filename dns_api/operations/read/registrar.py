@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import declared_reach
 from dns_api.operations.read.apex import ApexRecord, published_by_key
 from dns_api.operations.read.objects import StoredZone, servers_of
 from dns_api.operations.read.published import is_secondary_or_catalog
 from dns_api.operations.read.store import Record, dnssec_status
+from lib.base.private import is_private_address
 
 
 @dataclass(frozen=True, slots=True)

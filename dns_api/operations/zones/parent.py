@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -16,14 +16,12 @@ from controllers.api.server_group import group_of_class
 from controllers.api.traits import traits_of
 from controllers.api.zone import MAX_DELEGATION_TTL_S, AutomaticDelegation, ReachableFrom
 from controllers.api.zone_class import ZoneClass
-from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import (
     Servers,
     are_private_servers,
     declared_reach,
     find_local_address,
     is_moving_to_cloud,
-    list_reported_servers,
     nearest_above,
     select_delegating,
     view_of_delegation,
@@ -41,17 +39,15 @@ from dns_api.operations.read.connection import RFC2136
 from dns_api.operations.read.glue import header_of, read_glue, read_zone_class, retains_records
 from dns_api.operations.read.objects import StoredZone, parse_conditions, publishes_to_internet, servers_of
 from dns_api.operations.read.published import is_secondary_or_catalog
-from dns_api.operations.read.reach import warn_of_exposed_zones
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import describe_delegation, is_refused, list_records
-from dns_api.operations.read.views import server_group_of
 from dns_api.operations.read.waiting import wait_for
 from dns_api.operations.zones.setting import parse_seconds
+from lib.base.private import is_private_address
 from lib.base.text import format_list
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden
-from lib.kube.objects import Manifest, ObjectKey
-from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
+from lib.kube.objects import Manifest
 from lib.zonemodel.name import is_at_or_below
 
 TTL_FIELD: Final = "delegation-ttl"
@@ -65,14 +61,12 @@ class _Child:
         servers: The Zone's name servers, as the manager will see them once the Zone has `spec.delegation`.
         addresses: The known addresses of each hosted name server, or None if the user cannot see the name servers yet.
         parents: The Zones that dns-api writes to, and that would delegate to the Zone if the Zone were not private.
-        lan_parents: Those of the `parents` whose own name servers are known to be private.
     """
 
     zone: StoredZone
     servers: Servers
     addresses: Mapping[str, Sequence[str]] | None
     parents: Sequence[StoredZone]
-    lan_parents: Collection[ObjectKey] = ()
 
     @classmethod
     async def read(cls, client: Client, zone: StoredZone, zone_class: ZoneClass | None) -> _Child:
@@ -81,7 +75,7 @@ class _Child:
         servers = Servers.of_zone(asking, group_of_class(zone_class), zone_class)
         parents = await _find_writable_parents(client, zone, servers)
         addresses = await _read_addresses(client, zone, zone_class) if parents else {}
-        return cls(zone, servers, addresses, parents, [each.key for each in parents if await _is_on_lan(client, each)])
+        return cls(zone, servers, addresses, parents)
 
     @property
     def local_glue(self) -> str | None:
@@ -101,22 +95,13 @@ class _Child:
             return ""  # These name servers answer from the child anyway.
         if self.local_glue and (is_public or is_undeclared):
             return f"resolvers on other machines cannot reach its name server at {self.local_glue}"
-        is_unknown = (
-            is_undeclared and servers.group in (DEFAULT_SERVER_GROUP, None) and parent.key not in self.lan_parents
-        )
+        is_unknown = is_undeclared and (servers.is_undecided or not parent.is_readable)
         if not (is_public or is_unknown) or self.servers.is_certainly_public or self.servers == servers:
             return ""
         if self.addresses is None:
             return "the addresses of its name servers may be private"
         private = [name for name, addresses in self.addresses.items() if _has_private_address(name, addresses)]
         return f"the Internet cannot reach {format_list(private, 3)}" if private else ""
-
-
-async def _is_on_lan(client: Client, zone: StoredZone) -> bool:
-    if not zone.is_readable or servers_of(zone).reachable_from is not None:
-        return False
-    addresses = await _read_addresses(client, zone, await read_zone_class(client, zone))
-    return are_private_servers(addresses or list_reported_servers(zone))
 
 
 def _has_private_address(name: str, addresses: Sequence[str]) -> bool:
@@ -144,7 +129,9 @@ async def choose_delegation(
         # The manager's default would end as soon as the Zone asks for a delegation. The field keeps the zone out of
         # every public parent, including a parent that is created later.
         fields["reachableFrom"] = ReachableFrom.PRIVATE_NETWORK.value
-        child = replace(child, servers=replace(child.servers, reachable_from=ReachableFrom.PRIVATE_NETWORK))
+        child = replace(
+            child, servers=replace(child.servers, reachable_from=ReachableFrom.PRIVATE_NETWORK, is_inferred=False)
+        )
     if zone.spec.reachable_from is None:
         _warn_of_skipped_parents(child)
 
@@ -153,7 +140,8 @@ async def choose_delegation(
         if risk := child.explain_risk(parent):
             kind = "public zone" if publishes_to_internet(parent) else "zone"
             warn(
-                f"{zone.domain} is not delegated in the {kind} {parent.domain}, because {risk}; {_advise(child, parent)}"
+                f"{zone.domain} is not delegated in the {kind} {parent.domain}, because {risk}; "
+                f"{_advise(child, parent)}{_if_on_lan(parent)}"
             )
             return fields
     if candidates:
@@ -163,7 +151,7 @@ async def choose_delegation(
 
 def _is_private_by_default(child: _Child) -> bool:
     """Return whether the addresses of a new Zone's name servers show that only a private network can reach the zone."""
-    if child.servers.reachable_from is not None or not are_private_servers(child.addresses or {}):
+    if child.servers.is_private or child.servers.is_certainly_public or not are_private_servers(child.addresses or {}):
         return False
     # Behind NAT, a public zone has name servers with private addresses. A child that lists the same servers is not private.
     public = (each for each in child.parents if servers_of(each).is_public and servers_of(each) == child.servers)
@@ -174,7 +162,17 @@ def _warn_of_skipped_parents(child: _Child) -> None:
     for parent in filter(child.stays_out_of, child.parents):
         problem = f"{child.zone.domain} is not delegated in the public zone {parent.domain}"
         cause = f"the Internet cannot reach {format_list(list(child.addresses or ()), 3)}"
-        warn(f"{problem}, because {cause}; let the resolvers of your network forward the domain instead")
+        warn(
+            f"{problem}, because {cause}; let the resolvers of your network forward the domain instead{_if_on_lan(parent)}"
+        )
+
+
+def _if_on_lan(parent: StoredZone) -> str:
+    """Return a further piece of advice if a parent refuses something only because it is public by default."""
+    if not servers_of(parent).is_inferred or is_moving_to_cloud(parent):
+        return ""
+    declare = f"dns-api zone set {parent.key} --reachable-from private-network"
+    return f"; if only your network can query {parent.domain} too, run `{declare}`"
 
 
 def _advise(child: _Child, parent: StoredZone) -> str:
@@ -280,10 +278,7 @@ async def propose_delegation(
         notes.append("Without NS records there, the zone may stop resolving.")
     elif enabled or ttl is not None:
         step = replace(step, until=wait_for_delegation)
-    changed = [(step.result, Servers.of_zone(step.result, server_group_of(zone), zone_class))] if reach else []
-    return replace(
-        step.propose(notes), warnings=await warn_of_exposed_zones(Reader(client, zone.key.namespace), changed)
-    )
+    return step.propose(notes)
 
 
 def _replace_skip_public_parents(zone: StoredZone, patch: Manifest) -> Manifest:
@@ -318,11 +313,15 @@ def _require_delegable(child: _Child) -> None:
         servers_of(each).is_inferred and servers_of(each) == child.servers for each in child.parents
     ):
         fix = "give the zone name servers that the Internet can reach, or let your resolvers forward the domain"
-        raise CommandError(f"{problem} to a name server at {child.local_glue}", fix)
+        raise CommandError(
+            f"{problem} to a name server at {child.local_glue}", fix, cli_fix=fix + _if_on_lan(child.parents[0])
+        )
     if all(map(child.stays_out_of, child.parents)):
         fix = "to publish its name servers anyway, also reset where the zone is reachable from"
         cli_fix = "to publish its name servers anyway, set --reachable-from to default"
-        raise CommandError(f"{problem}, which is on a private network", fix, cli_fix=cli_fix)
+        raise CommandError(
+            f"{problem}, which is on a private network", fix, cli_fix=cli_fix + _if_on_lan(child.parents[0])
+        )
 
 
 def build_delegation_patch(zone: StoredZone, *, enabled: bool | None, ttl: str | None) -> Manifest:

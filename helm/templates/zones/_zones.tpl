@@ -205,6 +205,9 @@ or misspelled, so such an edit would delete the NS records of a child that is in
 {{- if and $isUndecided $tracksOwnership (not (has $provider (list "webhook" "rfc2136"))) }}
 {{- fail (printf "%s.ownerID: is required; generate one with `openssl rand -hex 16` and keep it for a rebuild. It must be an ID that nobody can guess and no other cluster uses in these zones, or set it to off to turn ownership tracking off" $path) }}
 {{- end }}
+{{- if eq (toString $entry.ownerID) "GENERATED_ID" }}
+{{- fail (printf "%s.ownerID: must not be the placeholder GENERATED_ID, with which anyone can list the managed names; replace it with the output of `openssl rand -hex 16`, and keep that for a rebuild" $path) }}
+{{- end }}
 {{- if ($entry.parameters).ownership }}
 {{- fail (printf "%s.parameters.ownership: is managed by the chart; set %s.ownerID instead, to an ID or to off" $path $path) }}
 {{- end }}

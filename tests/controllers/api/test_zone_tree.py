@@ -329,18 +329,22 @@ def find_reach(provider: str, parameters: Any, spec: dict[str, Any], status: str
         ("hosted", {"nameServers": [WAN, {"name": "ns.example.net"}]}, {"delegation": {}}, INTERNET),
         ("hosted", {"nameServers": [WAN], "serverGroup": "lan"}, {}, None),
         ("hosted", {"nameServers": [WAN]}, {"secondary": {"primaries": ["203.0.113.1"]}}, None),
-        ("hosted", {"nameServers": [WAN, {"name": "router.home.arpa"}]}, {}, None),
-        ("hosted", {"nameServers": [{"name": "ns.example.net"}]}, {}, None),
+        ("hosted", {"nameServers": [WAN, {"name": "router.home.arpa"}]}, {}, INTERNET),
+        ("hosted", {"nameServers": [{"name": "ns.example.net"}]}, {}, INTERNET),
         ("rfc2136", {}, {"delegation": {"skipPublicParents": True}}, PRIVATE_NETWORK),
         ("rfc2136", {}, {"delegation": {"skipPublicParents": False}}, None),
         ("hosted", {}, {"delegation": {"skipPublicParents": True}, "reachableFrom": "Internet"}, INTERNET),
-        ("hosted", {"nameServers": [LAN, WAN]}, {}, None),
-        ("hosted", {"nameServers": [LAN | {"addresses": ["10.0.0.53", "203.0.113.7"]}]}, {}, None),
+        ("hosted", {"nameServers": [LAN, WAN]}, {}, INTERNET),
+        ("hosted", {"nameServers": [LAN | {"addresses": ["10.0.0.53", "203.0.113.7"]}]}, {}, INTERNET),
         ("hosted", {"nameServers": [LAN, {"name": "ns.example.net"}]}, {}, None),
-        ("hosted", {"nameServers": []}, {}, None),
-        ("hosted", {"nameServers": [LAN | {"addresses": ["nonsense", 7]}]}, {}, None),
+        ("hosted", {"nameServers": []}, {}, INTERNET),
+        ("hosted", {"nameServers": [LAN | {"addresses": ["nonsense", 7]}]}, {}, INTERNET),
         ("rfc2136", {"nameServers": ["10.0.0.53"]}, {}, None),
         ("hosted", None, {}, None),
+        ("webhook", {}, {}, INTERNET),
+        ("external", {"nameServers": ["10.0.0.53"]}, {}, INTERNET),
+        ("webhook", {"serverGroup": "lan"}, {}, None),
+        ("hosted", {"nameServers": [WAN]}, {"catalog": True}, None),
     ],
 )
 def test_first_rule_that_fits_says_whether_a_zone_is_public(
@@ -351,10 +355,10 @@ def test_first_rule_that_fits_says_whether_a_zone_is_public(
 
 def test_status_counts_only_without_the_class_and_only_for_the_default() -> None:
     assert find_reach("hosted", None, {}, "PrivateNetwork") is PRIVATE_NETWORK
-    assert find_reach("hosted", {"nameServers": [WAN, LAN]}, {}, "PrivateNetwork") is None
+    assert find_reach("hosted", {"nameServers": [WAN, LAN]}, {}, "PrivateNetwork") is INTERNET
     assert find_reach("hosted", None, {"delegation": {}}, "PrivateNetwork") is None
     assert find_reach("hosted", None, {}, "Internet") is INTERNET
-    assert find_reach("webhook", None, {}, "Internet") is None
+    assert find_reach("webhook", None, {}, "Internet") is INTERNET
 
 
 @pytest.mark.parametrize(

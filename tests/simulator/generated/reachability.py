@@ -29,6 +29,6 @@ def find_reachability(
     if declared is not None:
         return declared
     is_private = [each.startswith(PRIVATE_PREFIXES) for each in server_addresses]
-    if is_private and not any(is_private):
+    if not is_private or not all(is_private):
         return INTERNET
-    return PRIVATE_NETWORK if is_private and all(is_private) and not asks_for_delegation else None
+    return None if asks_for_delegation else PRIVATE_NETWORK

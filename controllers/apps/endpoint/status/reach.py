@@ -8,7 +8,7 @@ NotDelegated. Only parents that are Zones of this installation are checked, and 
 from __future__ import annotations
 
 from controllers.api.condition import AdvisoryType, ConditionStatus, find_condition, find_provider_conflict
-from controllers.api.delegation import is_signed
+from controllers.api.delegation import is_denied_by_copy, is_signed
 from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, is_usable
 from controllers.api.zone_tree import nearest_above, select_on_path
@@ -23,7 +23,9 @@ def find_undelegated(zone: Zone, inputs: HostnameInputs) -> Zone | None:
     """
     delegated = find_condition(zone.status.conditions, AdvisoryType.DELEGATED)
     if delegated is None:
-        return None  # The Zone has no known parent, or the parent's records are unknown.
+        # The Zone has no known parent, or one that dns-api does not write. Only a signed copy shows that parent's cuts.
+        copies = (each for each in find_parents(zone, inputs) if each.spec.secondary is not None)
+        return zone if any(is_contradicted(zone, each, inputs) for each in copies) else None
     if inputs.servers_of(zone).is_private_cloud_zone:
         return None  # The VPCs of a private zone resolve it without a delegation.
     parents = find_parents(zone, inputs)
@@ -66,15 +68,17 @@ def _may_lead_to(parent: Zone, child: Zone, inputs: HostnameInputs) -> bool:
 def is_contradicted(child: Zone, parent: Zone, inputs: HostnameInputs) -> bool:
     """Return whether a signed parent on the child's name servers has no NS records for the child.
 
-    Those servers answer from the child, but validating resolvers reject the answers. The NS records of a secondary zone
-    are not RecordSets, so nothing is known about such a parent.
+    Those servers answer from the child, but validating resolvers reject the answers.
     """
+    if not inputs.servers_of(child).are_shared_with(inputs.servers_of(parent)):
+        return False
     data = parent.status.provider.data if parent.status.provider is not None else None
-    if not is_signed(data) or parent.spec.read_only_reason is not None:
+    if parent.spec.read_only_reason is not None:
+        return is_denied_by_copy(data, parent.spec.domain_name, child.spec.domain_name)
+    if not is_signed(data):
         return False
     at_cut = inputs.record_sets_at_name(parent, child.spec.domain_name)
-    has_cut = any(each.spec.type is RecordType.NS and inputs.is_published(each) for each in at_cut)
-    return not has_cut and inputs.servers_of(child).are_shared_with(inputs.servers_of(parent))
+    return not any(each.spec.type is RecordType.NS and inputs.is_published(each) for each in at_cut)
 
 
 def _may_share_servers(child: Zone, parent: Zone, inputs: HostnameInputs) -> bool:

@@ -41,13 +41,13 @@ from controllers.api.endpoint import (
     HostnameZone,
     PlacementReason,
     Publication,
-    TargetType,
 )
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet, is_live
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import SourceKind
+from controllers.api.zone_tree import describe_private
 from controllers.apps.endpoint.conversion_client import EndpointFailure
 from controllers.apps.endpoint.defaults import defaults_of
 from controllers.apps.endpoint.inputs import HostnameInputs, record_key
@@ -349,12 +349,11 @@ def _placement_statuses(source: EndpointRecordSet, inputs: HostnameInputs) -> tu
 
 
 def _note_private_addresses(zone: Zone, verdict: Verdict, inputs: HostnameInputs) -> str | None:
-    """Return a note for `dns-api doctor` if a public Zone has a private address only because it had one before."""
-    addresses = (each.value for each in verdict.targets if each.type is TargetType.IP_ADDRESS)
-    own = (each for each in addresses if each not in (defaults_of(zone).targets or ()))
+    """Return a note for `dns-api doctor` if a public Zone has a private target only because it had one before."""
+    own = (each.value for each in verdict.targets if each.value not in (defaults_of(zone).targets or ()))
     servers = inputs.servers_of(zone)
     private = Precedent(zone, servers).find_withheld(own) if servers.is_public else []
-    return f"The public Zone {zone.key} has the private address {format_list(private, 1)}." if private else None
+    return f"The public Zone {zone.key} has {describe_private(private, 1)}." if private else None
 
 
 def _unprogrammed(plan: HostnamePlan, inputs: HostnameInputs) -> Iterator[Condition]:

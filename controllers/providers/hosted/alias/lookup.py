@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from ipaddress import ip_address, ip_network
+from ipaddress import ip_address
 from typing import Final
 
 import dns.exception
@@ -18,22 +18,11 @@ from controllers.api.transfer_limit import MAX_TRANSFERABLE_RECORDS
 from controllers.probe.address import Address
 from controllers.probe.answer import MALFORMED, MAX_RECORDS, TOO_MANY, Answer, Question
 from controllers.probe.client import TIMEOUT_S, DnsClient
+from lib.base.private import INTERNAL_NETWORKS
 from lib.zonemodel.records import RecordType
 
 ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
 _CLUSTER_SUFFIXES: Final = (".local", ".svc")
-_PRIVATE_NETWORKS: Final = tuple(
-    map(
-        ip_network,
-        (
-            *("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7", "fec0::/10"),  # private use
-            *("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "::/127", "fe80::/10"),  # this host or link
-            *("100.64.0.0/10", "198.18.0.0/15", "240.0.0.0/4"),  # reserved, and often used for pods
-            "::ffff:0:0/96",  # IPv4-mapped
-        ),
-    )
-)
-"""Blocks from the special-purpose address registries (RFC 6890) that internal networks use."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +58,7 @@ def is_cluster_name(name: str) -> bool:
 
 def has_private_address(lookups: Lookups) -> bool:
     addresses = [ip_address(text) for lookup in lookups.values() for text in lookup.addresses]
-    return any(address in network for address in addresses for network in _PRIVATE_NETWORKS)
+    return any(address in network for address in addresses for network in INTERNAL_NETWORKS)
 
 
 async def resolve_target(client: DnsClient, resolvers: Sequence[Address], target: str) -> Lookups:

@@ -15,6 +15,7 @@ import dns.name
 import dns.rdatatype
 from pydantic import ValidationError
 
+from controllers.api.delegation import MAX_SIGNED_CUTS
 from controllers.providers.hosted.zoneunit.snapshot import (
     MAX_ENTRY_BYTES,
     DerivedEntries,
@@ -24,7 +25,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
 )
 from lib.base.field import Field
 from lib.zonemodel import nsec3, rdtype
-from lib.zonemodel.hosted_zone import MAX_NAME_SERVERS, SOA, HostedRecordSet, NameServer, wire_type
+from lib.zonemodel.hosted_zone import MAX_NAME_SERVERS, SIGNER_TYPES, SOA, HostedRecordSet, NameServer, wire_type
 from lib.zonemodel.name import APEX, WireName, is_within, wire_labels
 from lib.zonemodel.protocol.rdata import canonicalize_rdata, read_name
 from lib.zonemodel.protocol.record import Record, read_soa
@@ -63,6 +64,18 @@ class ZoneCopy:
     def size_bytes(self) -> int:
         """The size of the entries in the API server."""
         return sum(len(each.json) for each in self.entries.values())
+
+    @property
+    def is_signed(self) -> bool:
+        return RecordKey(APEX, SIGNER_TYPES["DNSKEY"]) in self.entries
+
+    @cached_property
+    def signed_cuts(self) -> tuple[str, ...] | None:
+        """The names that a signed copy delegates, or None if the copy is unsigned or has too many for a status."""
+        if not self.is_signed:
+            return None
+        cuts = sorted(key.name for key in self.entries if key.type == RecordType.NS)
+        return tuple(cuts) if len(cuts) <= MAX_SIGNED_CUTS else None
 
     @cached_property
     def is_catalog(self) -> bool:

@@ -6,6 +6,7 @@ from typing import Annotated
 
 from pydantic import Field
 
+from controllers.api.delegation import MAX_SIGNED_CUTS
 from lib.base.model import Model
 
 
@@ -16,6 +17,14 @@ class SecondaryStatus(Model):
     record_sets: Annotated[int | None, Field(description="Number of record sets in the copy.")] = None
     is_catalog: Annotated[
         bool | None, Field(description="Set if the copy is a catalog zone (RFC 9432), whose members are not served.")
+    ] = None
+    signed_delegations: Annotated[
+        tuple[str, ...] | None,
+        Field(
+            max_length=MAX_SIGNED_CUTS,
+            description=f"Names that the copy delegates. Absent if it is unsigned, or has more than {MAX_SIGNED_CUTS}.",
+            json_schema_extra={"items": {"type": "string", "description": "A name, relative to the zone."}},
+        ),
     ] = None
     primary: Annotated[str | None, Field(description="Primary that answered the last successful refresh.")] = None
     tsig_key: Annotated[str | None, Field(description="Name of the TSIG key that signed that refresh.")] = None

@@ -23,8 +23,7 @@ from lib.base.text import format_list, pluralize
 from lib.base.timestamp import format_time
 from lib.kube.client import Client
 from lib.kube.objects import ObjectKey
-from lib.zonemodel.hosted_zone import SIGNER_TYPES, SecondaryState
-from lib.zonemodel.name import APEX
+from lib.zonemodel.hosted_zone import SecondaryState
 from lib.zonemodel.snapshot import Snapshot, name_server_addresses
 
 FIRST_TRANSFER: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Waiting for the first transfer.")
@@ -161,6 +160,7 @@ def build_status(state: RefreshState) -> SecondaryStatus:
         serial=state.copy.serial if state.copy is not None else None,
         record_sets=len(state.copy.entries) if state.copy is not None else None,
         is_catalog=True if state.copy is not None and state.copy.is_catalog else None,
+        signed_delegations=state.copy.signed_cuts if state.copy is not None else None,
         primary=state.primary,
         tsig_key=state.tsig_key,
         last_refresh_time=format_time(state.refreshed) if state.refreshed is not None else None,
@@ -220,7 +220,7 @@ def _keep_copy(
 
 def find_conversion_obstacle(copy: ZoneCopy, items: Iterable[UnitRecordSet], header: ZoneHeader) -> str:
     """Return why replacing a copy with `items` and the ZoneClass's `header` would break answers, or "" if it would not."""
-    if RecordKey(APEX, SIGNER_TYPES["DNSKEY"]) in copy.entries:
+    if copy.is_signed:
         return (
             "The primary signs the zone, and resolvers reject it without those keys while the parent has a DS record."
         )

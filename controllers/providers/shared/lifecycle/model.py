@@ -248,7 +248,6 @@ class RemoteZone:
             mismatch is neither changed nor deleted.
         unusable: Why records cannot be created or updated in this zone at present. Deletions are still sent.
         requires_glue: The service refuses to delete the last address of a name server that is inside the zone.
-        unread_fields: The fields of `public_data` that could not be read this time. They keep their stored values.
     """
 
     id: str
@@ -258,7 +257,6 @@ class RemoteZone:
     mismatch: str | None = None
     unusable: ConditionResult | None = None
     requires_glue: bool = False
-    unread_fields: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -246,8 +246,7 @@ class StatusStore:
     def observe_zone(self, zone: RemoteZone) -> None:
         """Remember the zone's name servers and public data, to include them in the next write of the status."""
         self._name_servers = zone.name_servers
-        kept = {name: value for name, value in self._public_data.items() if name in zone.unread_fields}
-        self._public_data = {**zone.public_data, **kept}
+        self._public_data = dict(zone.public_data)
 
     def observe_ttls(self, items: Iterable[Item]) -> None:
         """Remember which items have a different TTL at the service than in their spec, for the next status write."""

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Final
 
+from dns_api.operations.change.checks.delegation import children_of_signed_copies
 from dns_api.operations.change.checks.deletions import (
     beyond_undo,
     guarded_zones,
@@ -50,6 +51,7 @@ CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     broken_records,
     unchecked_health,
     managed_records,
+    children_of_signed_copies,
     public_reverse_zones,
     private_zones_on_public_servers,
     rejected_records,

@@ -3,16 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from typing import Final
 
+from controllers.api.exposed_zones import ServedZone, find_newly_exposed_zones
 from controllers.api.server_group import PRIVATE_GROUP
+from controllers.api.zone import ReachableFrom
+from controllers.api.zone_tree import Servers, declared_reach
 from dns_api.operations.change.checks.evidence import Evidence
 from dns_api.operations.change.concern import Concern, Severity
-from dns_api.operations.change.proposal import Fate
+from dns_api.operations.change.proposal import Effect, Fate
 from dns_api.operations.input.classless import is_private_reverse_zone
 from dns_api.operations.read.apex import is_hosted
+from dns_api.operations.read.glue import read_zone_class
 from dns_api.operations.read.objects import servers_of
-from dns_api.operations.read.reach import warn_of_exposed_zones
-from dns_api.operations.read.selection import below_domains
+from dns_api.operations.read.reach import read_served_zones
+from dns_api.operations.read.selection import EVERYTHING, below_domains, mentioning
+from lib.base.text import pluralize
+
+_MAX_LISTED: Final = 5
 
 
 async def public_reverse_zones(evidence: Evidence) -> AsyncIterator[Concern]:
@@ -28,10 +36,38 @@ async def public_reverse_zones(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 async def private_zones_on_public_servers(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Warn if the change writes a public or private Zone, and the same name servers have a Zone of the other kind."""
-    written = [(each.zone, each.servers) for each in evidence.effects if each.fate is Fate.CREATED or each.zone_class]
-    for text in await warn_of_exposed_zones(evidence.reader, written):
-        yield Concern(text)
+    """Ask before the change puts a private Zone and a public Zone on the same name servers."""
+    found = [await _find_served_zone(evidence, effect) for effect in evidence.effects]
+    # All zones of one class at a cloud are of one kind.
+    written = [each for each in found if each is not None and not each.servers.is_at_cloud]
+    public = {each.servers for each in written if each.servers.is_public}
+    if not public and not any(each.servers.is_private and not each.servers.is_on_loopback for each in written):
+        return
+    # A Zone's status says whether the zone is public or private, so search for the other kind.
+    wanted = {ReachableFrom.PRIVATE_NETWORK if each.servers.is_public else ReachableFrom.INTERNET for each in written}
+    zones = await evidence.read_zones(mentioning(f'"{each.lower()}"' for each in wanted))
+    if not zones and len(written) == 1:
+        return
+    # Only all Zones together show which of them were exposed before.
+    stored = await read_served_zones(evidence.reader, await evidence.read_zones(EVERYTHING), public)
+    exposed = find_newly_exposed_zones(stored, written)
+    for each in exposed[:_MAX_LISTED]:
+        yield Concern(f"{each.describe()}; {each.advise()}", Severity.EXPOSURE)
+    if further := exposed[_MAX_LISTED:]:
+        yield Concern(f"the same applies to {pluralize(len(further), 'more private Zone')}", Severity.EXPOSURE)
+
+
+async def _find_served_zone(evidence: Evidence, effect: Effect) -> ServedZone | None:
+    """Return a Zone as it will be, if the effect can change whether that zone is public or private."""
+    if effect.fate is Fate.CREATED or effect.zone_class is not None:
+        return ServedZone(effect.zone.key, effect.servers)
+    if effect.versions is None:
+        return None
+    old, new = effect.versions
+    if declared_reach(old) == declared_reach(new) and old.spec.delegation == new.spec.delegation:
+        return None
+    zone_class = await read_zone_class(evidence.reader.client, new)
+    return ServedZone(new.key, Servers.of_zone(new, servers_of(old).group, zone_class))
 
 
 async def private_data(evidence: Evidence) -> AsyncIterator[Concern]:

@@ -11,15 +11,15 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
-from controllers.api.addresses import list_addresses
+from controllers.api.addresses import list_targets
 from controllers.api.record_set import RecordSet
 from controllers.api.server_group import group_of_class, group_of_zone
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import Servers, is_moving_to_cloud, may_widen_audience
 from controllers.core.preview.zone_diff import ClusterState
 from controllers.core.state.inputs import class_key_of, zone_key_of
 from dns_api.operations.change.predict.consequences import Consequences, Settled
+from lib.base.private import is_private_target
 from lib.base.text import format_list
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn
@@ -54,13 +54,13 @@ def find_exposures(consequences: Consequences, entered: Collection[ObjectKey]) -
 
 
 def _find_private_addresses(settled: Settled, record_sets: Iterable[RecordSet]) -> Iterator[tuple[ObjectKey, str]]:
-    """Yield the Zone, and the name, type and address as text, for each private address that a public Zone has."""
+    """Yield the Zone, and the name, type and address as text, for each private address or host that a public Zone has."""
     public = {key: zone for key, zone in settled.state.zones.items() if _is_public(zone, settled.state)}
     for record_set in record_sets if public else ():
         zone, spec = public.get(zone_key_of(record_set)), record_set.spec
         if zone is None:
             continue
-        for address in filter(is_private_address, list_addresses(spec)):
+        for address in filter(is_private_target, list_targets(spec)):
             name = owner_fqdn(OwnerName(spec.name), Fqdn(zone.spec.domain_name))
             yield zone.key, f"{name} {spec.type} {address}"
 
@@ -74,9 +74,7 @@ def _find_private_includes(state: ClusterState) -> set[tuple[ObjectKey, ObjectKe
         )
         if included is None or _is_certainly_public(included, state):
             continue
-        if _is_certainly_public(zone, state) or may_widen_audience(
-            _servers_of(zone, state), _servers_of(included, state)
-        ):
+        if is_moving_to_cloud(zone) or may_widen_audience(_servers_of(zone, state), _servers_of(included, state)):
             found.add((zone.key, included.key))
     return found
 

@@ -20,8 +20,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from controllers.api.addresses import list_hosts
 from controllers.api.group import ZONE_CLASSES, ZONES
-from controllers.api.zone_sources import is_private_address
 from controllers.api.zone_tree import is_moving_to_cloud
 from dns_api.operations.change.predict.record_edits import predict_changes, with_creation
 from dns_api.operations.change.predict.result import Prediction
@@ -31,6 +31,7 @@ from dns_api.operations.read.objects import StoredZone, publishes_to_internet, s
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.search import networks_of
 from dns_api.operations.read.store import ObjectStatus, Record
+from lib.base.private import is_private_target
 from lib.kube.errors import Forbidden
 
 
@@ -130,4 +131,5 @@ async def _may_have_private_successor(reader: Reader, effect: Effect) -> bool:
 
 
 def _has_private_address(record: Record) -> bool:
-    return any(is_private_address(str(each.network_address)) for each in networks_of(record))
+    addresses = (str(each.network_address) for each in networks_of(record))
+    return any(map(is_private_target, (*addresses, record.alias, *list_hosts(record.type, record.values))))

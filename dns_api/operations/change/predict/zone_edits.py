@@ -69,7 +69,7 @@ def _find_entered(proposal: Proposal) -> set[ObjectKey]:
     entered = set()
     for effect in proposal.effects:
         is_meant_to_be_public = effect.is_chosen and bool(effect.zone.meta.uid) and servers_of(effect.zone).is_public
-        # A file that has public name servers and private addresses describes the zone as its author wants it.
+        # A file for a zone that is public only by default describes the zone as its author wants it.
         is_meant_to_be_public |= effect.servers.is_inferred
         entered |= {each.record.key for each in effect.changes if is_meant_to_be_public or each.record.adoption}
     return entered

@@ -18,6 +18,7 @@ from dns_api.operations.diagnose.doctor.installation import (
 )
 from dns_api.operations.diagnose.doctor.missing_zones import check_missing_zones
 from dns_api.operations.diagnose.doctor.ownership import check_ownership
+from dns_api.operations.diagnose.doctor.privacy import check_privacy
 from dns_api.operations.diagnose.doctor.published import check_zones
 from dns_api.operations.diagnose.doctor.rbac import check_rbac
 from dns_api.operations.diagnose.doctor.rebuild import check_rebuild
@@ -29,7 +30,6 @@ from dns_api.operations.diagnose.doctor.zones import (
     check_dnssec,
     check_moves,
     check_objects,
-    check_private_zones,
     check_servers,
 )
 from dns_api.operations.diagnose.finding import Finding
@@ -100,7 +100,7 @@ def _build_all_checks(reader: Reader, system: str) -> dict[str, Check]:
         "objects": lambda: check_objects(reader),
         "missing zones": lambda: check_missing_zones(reader),
         "moves": lambda: check_moves(reader),
-        "privacy": lambda: check_private_zones(reader),
+        "privacy": lambda: check_privacy(reader),
         "ownership": lambda: check_ownership(reader),
         "takeovers": lambda: check_takeovers(reader),
         "rebuild": lambda: check_rebuild(reader),

@@ -4,17 +4,21 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from typing import Final
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from dns_api.operations.diagnose.doctor.privacy import report_kept_names
 from dns_api.operations.diagnose.doctor.report import failed, ok, warning
 from dns_api.operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS
 from dns_api.operations.diagnose.finding import Finding
 from dns_api.operations.read.hostnames import find_private_addresses, requested_hostnames
 from dns_api.operations.read.manifests import find_invalid_spec
+from dns_api.operations.read.objects import servers_of
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.scan import scan_all
-from lib.base.text import format_list, pluralize
+from lib.base.text import pluralize
+from lib.kube.errors import Forbidden, NotFound
 from lib.kube.objects import ObjectKey
 
 MAX_REPORTED_PER_NAMESPACE: Final = 10
@@ -52,12 +56,10 @@ async def check_hostnames(reader: Reader) -> AsyncIterator[Finding]:
             report = failed if each.needs_action else warning
             yield report("hostnames", f"{each.hostname} ({each.source})", each.summary, each.fix)
     for zone, hostnames in sorted(private.items()):
-        problem = f"this public Zone has private addresses for {format_list(sorted(hostnames), MAX_REPORTED_OBJECTS)}"
-        fix = (
-            f"to remove them, run `dns-api zone sources {zone} --exclude-network private`; "
-            f"to keep them after a rebuild too, run `dns-api zone sources {zone} --exclude-network none`"
-        )
-        yield warning("privacy", zone, problem, fix)
+        key, is_inferred = ObjectKey(*zone.split("/", 1)), False
+        with suppress(Forbidden, NotFound):
+            is_inferred = servers_of(await reader.read_zone(key)).is_inferred
+        yield report_kept_names(key, hostnames, is_public_by_default=is_inferred)
     if omitted:
         report = failed if omitted_needs_action else warning
         yield report("hostnames", "sources", f"{omitted} more not live", "dns-api get endpointrecordsets -A")

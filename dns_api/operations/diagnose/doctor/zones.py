@@ -24,8 +24,7 @@ from dns_api.operations.read.installation import installed_name, is_embedded_api
 from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.moves import current_status, describe_move, is_moving
 from dns_api.operations.read.name_servers import NOT_CONNECTED, list_name_servers
-from dns_api.operations.read.objects import StoredZone, parse_each, servers_of
-from dns_api.operations.read.reach import describe_exposed_zone, find_exposed_zones
+from dns_api.operations.read.objects import StoredZone, parse_each
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.scan import scan, scan_all
 from dns_api.operations.read.store import Record, dnssec_status, find_owner
@@ -237,13 +236,6 @@ async def check_moves(reader: Reader) -> AsyncIterator[Finding]:
             yield ok("moves", subject, f"{describe_move(zone)} For the next step, run {command}.")
         else:
             yield warning("moves", subject, describe_move(zone), f"if this lasts, see {command}")
-
-
-async def check_private_zones(reader: Reader) -> AsyncIterator[Finding]:
-    """Warn about each private Zone that the Internet can query, because its name servers also serve a public Zone."""
-    zones = [(zone, servers_of(zone)) async for zone in scan_zones(reader)]
-    for private, public in find_exposed_zones(zones):
-        yield warning("privacy", str(private.key), *describe_exposed_zone(private, public))
 
 
 async def check_dnssec(reader: Reader) -> AsyncIterator[Finding]:

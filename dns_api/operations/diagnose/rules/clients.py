@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from controllers.api.zone_sources import is_private_address
 from controllers.probe.address import Address
 from controllers.probe.answer import Answer, AnswerKind
 from controllers.providers.external.comparison import format_values
@@ -15,6 +14,7 @@ from dns_api.operations.diagnose.observation import ClientAnswers, Lookup
 from dns_api.operations.diagnose.rules.answers import summarize
 from dns_api.operations.input.routing import routing_of
 from dns_api.operations.read.apex import is_hosted
+from lib.base.private import is_private_address
 from lib.zonemodel.chain import ADDRESS_TYPES
 
 

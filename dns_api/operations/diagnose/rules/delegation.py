@@ -152,7 +152,7 @@ def _is_kept_private(zone: StoredZone, seen: ZoneObservation, parent: Authority)
             and not is_unmet
         )
     # The parent is not a Zone, so only the addresses that the diagnosis has found can show who reaches the two zones.
-    is_private = own.is_private or (own.reachable_from is None and are_private_servers(seen.own.hosts))
+    is_private = own.is_private or (not own.is_certainly_public and are_private_servers(seen.own.hosts))
     return is_private and not are_private_servers({"": [each.address.host for each in parent.targets]})
 
 

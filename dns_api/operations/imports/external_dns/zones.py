@@ -10,10 +10,10 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Final
 
-from controllers.api.addresses import list_addresses
+from controllers.api.addresses import list_targets
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import DELEGATING_TYPES
-from controllers.api.zone_sources import HostnameFilter, allows_hostname, is_private_address
+from controllers.api.zone_sources import HostnameFilter, allows_hostname
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.account import Account, AccountZone, ListedZone
 from controllers.providers.shared.lifecycle.holders import Holders
@@ -32,6 +32,7 @@ from controllers.providers.shared.lifecycle.registry import (
 from controllers.providers.shared.lifecycle.rrset import RRset
 from controllers.providers.shared.ownership import ImportRegistry
 from dns_api.operations.imports.external_dns.settings import WEBHOOK, Settings
+from lib.base.private import is_private_target
 from lib.kube.objects import Manifest, ObjectKey
 from lib.zonemodel.hostname import hostnames_of
 from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn
@@ -170,8 +171,8 @@ class MigratedZone:
         return sorted(types - DELEGATING_TYPES)
 
     def _has_private_address(self, request: Request) -> bool:
-        """Return whether a source requests a private address, and the zone has those addresses already."""
-        is_private = any(map(is_private_address, list_addresses(request.record_set.spec)))
+        """Return whether a source requests a private address or host, and the zone has those targets already."""
+        is_private = any(map(is_private_target, list_targets(request.record_set.spec)))
         return is_private and self.codec.keeps_targets(request.item, request.existing)
 
     def _is_managed(self, kind: str) -> bool:

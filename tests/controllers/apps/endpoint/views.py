@@ -24,8 +24,8 @@ def provider(name: str) -> dict[str, Any]:
 class Views(Caches):
     def __init__(self) -> None:
         super().__init__()
-        # With a class that lists no name servers, a hosted Zone is neither public nor private.
-        spec = {**provider("hosted"), "controllerName": "any"}
+        # In a named server group, a hosted Zone is neither public nor private.
+        spec = {**provider("hosted"), "controllerName": "any", "parameters": {"serverGroup": "views"}}
         store(self.context.zone_classes, "class", {"spec": spec})
 
     def view(self, name: str, zone_status: object = None, **sources: Any) -> None:
