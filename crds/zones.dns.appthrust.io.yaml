@@ -210,7 +210,7 @@ spec:
                             description: The kinds of objects that a route can be attached to.
                         ingressClasses:
                           type: array
-                          description: Matches the Ingresses of these classes.
+                          description: Matches the Ingresses and Traefik routes of these classes.
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
@@ -355,7 +355,7 @@ spec:
                             description: The kinds of objects that a route can be attached to.
                         ingressClasses:
                           type: array
-                          description: Matches the Ingresses of these classes.
+                          description: Matches the Ingresses and Traefik routes of these classes.
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
@@ -778,6 +778,9 @@ spec:
                   confirmed:
                     type: string
                     description: Digest of the current settings, if the names that they leave out may be deleted.
+                  coversRouteClasses:
+                    type: boolean
+                    description: Whether the classes of Traefik routes counted when that deletion was confirmed.
                   confirmations:
                     type: integer
                     description: Number of such confirmations so far. Each hash is valid only once.

@@ -406,7 +406,17 @@ class Origin(CompactModel):
     """The properties of a hostname's source, such as its Ingress class, that the selectors of Zones match."""
 
     kind: Annotated[SourceKind, Field(description="Kind of the object.")]
-    ingress_class: Annotated[str | None, Field(max_length=253, description="Class of the Ingress.")] = None
+    ingress_class: Annotated[
+        str | None,
+        Field(max_length=253, description="Class of the Ingress or Traefik route. Empty for a route without one."),
+    ] = None
+    predates_class: Annotated[
+        bool | None,
+        Field(
+            description="Whether the hostname was published before this class of a Traefik route was read. "
+            "If a Zone leaves it out only because of the class, its records are frozen."
+        ),
+    ] = None
     gateway: Annotated[
         str | None, Field(max_length=317, description="Namespace and name of the route's Gateway, such as edge/public.")
     ] = None

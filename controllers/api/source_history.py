@@ -106,7 +106,9 @@ def is_removal_confirmed(zone: Zone, current: SourceSettings) -> bool:
 
     The confirmation is either in the Zone's `confirm-change` annotation, or already recorded in the Zone's status.
     """
-    if (zone.status.source_history or _NO_HISTORY).confirmed == current.digest:
+    stored = zone.status.source_history or _NO_HISTORY
+    # A confirmation from before release 0.4.0 must not delete the names that the class of a Traefik route leaves out.
+    if stored.confirmed == current.digest and stored.covers_route_classes:
         return True
     hashes = {each.strip() for each in zone.meta.annotations.get(CONFIRM_CHANGE, "").split(",")}
     return removal_hash(zone, current) in hashes
@@ -125,9 +127,12 @@ def next_history(zone: Zone, current: SourceSettings, is_in_use: Callable[[str],
 
     confirmed = current.digest if is_removal_confirmed(zone, current) else None
     confirmations = stored.confirmations
-    if confirmed is not None and confirmed != stored.confirmed:
+    if confirmed is not None and (confirmed != stored.confirmed or not stored.covers_route_classes):
         confirmations = (confirmations or 0) + 1
     history = SourceHistory(
-        settings=tuple(settings[:MAX_STORED_SETTINGS]) or None, confirmed=confirmed, confirmations=confirmations
+        settings=tuple(settings[:MAX_STORED_SETTINGS]) or None,
+        confirmed=confirmed,
+        covers_route_classes=confirmed is not None or None,
+        confirmations=confirmations,
     )
     return None if history == _NO_HISTORY else history

@@ -104,7 +104,9 @@ class SourceSelector(Model):
         ATOMIC_LIST,
     ] = None
     ingress_classes: Annotated[
-        tuple[str, ...] | None, Field(description="Matches the Ingresses of these classes."), ATOMIC_LIST
+        tuple[str, ...] | None,
+        Field(description="Matches the Ingresses and Traefik routes of these classes."),
+        ATOMIC_LIST,
     ] = None
     gateways: Annotated[
         tuple[NamespacedRef, ...] | None,
@@ -321,6 +323,10 @@ class SourceHistory(Model):
     confirmed: Annotated[
         str | None,
         Field(description="Digest of the current settings, if the names that they leave out may be deleted."),
+    ] = None
+    covers_route_classes: Annotated[
+        bool | None,
+        Field(description="Whether the classes of Traefik routes counted when that deletion was confirmed."),
     ] = None
     confirmations: Annotated[
         int | None, Field(ge=0, description="Number of such confirmations so far. Each hash is valid only once.")

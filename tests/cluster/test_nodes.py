@@ -284,3 +284,29 @@ def test_migration_takes_over_the_records_of_nodes(site: Site) -> None:
 
     site.join("lan", internal="10.0.0.3", labels={"role": "edge"})
     site.until_event("lan", "is public, so it does not publish the private address 10.0.0.3")
+
+
+def test_shared_name_has_the_nodes_that_take_traffic_but_never_none(site: Site) -> None:
+    for name, address in (("red", "192.0.2.1"), ("blue", "192.0.2.2")):
+        site.join(name, address, internal="10.0.0.1", annotations=annotated(hostname="ingress.nodes.example.com"))
+        site.report(name)
+    site.install(labelSelector="")
+    own = {"red.nodes": {"192.0.2.1"}, "blue.nodes": {"192.0.2.2"}}
+    both = own | {"ingress.nodes": {"192.0.2.1", "192.0.2.2"}}
+    site.until(site.public, both)
+
+    site.report("blue", "Unknown")
+    site.until(site.public, own | {"ingress.nodes": {"192.0.2.1"}})
+    site.kubectl.ok("cordon", "red")
+    site.until(site.public, both)
+    site.report("blue")
+    only_blue = own | {"ingress.nodes": {"192.0.2.2"}}
+    site.until(site.public, only_blue)
+    assert site.dns_api("wait", "ers", "-n", NAMESPACE).returncode == 0
+
+    node = site.product.plane.request("GET", f"{NODES}/blue")
+    node["status"]["addresses"] = [{"type": "InternalIP", "address": "10.0.0.2"}]
+    site.product.plane.request("PUT", f"{NODES}/blue/status", node)
+    site.until_event("blue", "has no ExternalIP address")
+    site.until(site.private, {"red.nodes": {"10.0.0.1"}, "blue.nodes": {"10.0.0.2"}, "ingress.nodes": {"10.0.0.2"}})
+    assert answers(site.public) == only_blue

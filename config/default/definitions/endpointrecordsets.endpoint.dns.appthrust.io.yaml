@@ -289,7 +289,11 @@ spec:
                             description: Kind of the object.
                           ingressClass:
                             type: string
-                            description: Class of the Ingress.
+                            description: Class of the Ingress or Traefik route. Empty for a route without one.
+                          predatesClass:
+                            type: boolean
+                            description: Whether the hostname was published before this class of a Traefik route was read.
+                              If a Zone leaves it out only because of the class, its records are frozen.
                           gateway:
                             type: string
                             description: Namespace and name of the route's Gateway, such as edge/public.
@@ -368,7 +372,11 @@ spec:
                       description: Kind of the object.
                     ingressClass:
                       type: string
-                      description: Class of the Ingress.
+                      description: Class of the Ingress or Traefik route. Empty for a route without one.
+                    predatesClass:
+                      type: boolean
+                      description: Whether the hostname was published before this class of a Traefik route was read. If a
+                        Zone leaves it out only because of the class, its records are frozen.
                     gateway:
                       type: string
                       description: Namespace and name of the route's Gateway, such as edge/public.
@@ -445,7 +453,11 @@ spec:
                       description: Kind of the object.
                     ingressClass:
                       type: string
-                      description: Class of the Ingress.
+                      description: Class of the Ingress or Traefik route. Empty for a route without one.
+                    predatesClass:
+                      type: boolean
+                      description: Whether the hostname was published before this class of a Traefik route was read. If a
+                        Zone leaves it out only because of the class, its records are frozen.
                     gateway:
                       type: string
                       description: Namespace and name of the route's Gateway, such as edge/public.

@@ -8,6 +8,9 @@ the RecordSet of `www` is frozen: it stays published until the edit is undone, o
 To tell this from a change of the source, `find_frozen` evaluates the current sources against the earlier settings that
 selected the RecordSet. If the earlier settings would leave the source out too, the RecordSet is not frozen.
 
+An upgrade is no change of the source either. If a Traefik route was published before its class was read, it is also
+evaluated without the class.
+
 This is decided before the RecordSet is deleted, because Kubernetes cannot cancel a deletion. Undoing the edit then
 needs no write to DNS.
 """
@@ -26,7 +29,7 @@ from controllers.api.zone import Zone, is_usable
 from controllers.api.zone_sources import SourceSettings, ZoneSources
 from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.plan import Plans, is_replaced, is_unwanted
-from controllers.apps.endpoint.selection import PUBLISHED, Placement, deciding_zones
+from controllers.apps.endpoint.selection import PUBLISHED, Placement, Placer, deciding_zones
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.records import RecordType
 
@@ -80,7 +83,9 @@ def find_frozen(existing: RecordSet, plans: Plans, inputs: HostnameInputs) -> Fr
     if not inputs.sources or zone is None or not is_usable(zone):
         return None
     has_same_settings = selected_by(existing) == inputs.settings_of(zone).digest
-    if has_same_settings and inputs.find_child_in_other_view(zone) is None:
+    has_same_zones = has_same_settings and inputs.find_child_in_other_view(zone) is None
+    classless = inputs.placer.without_late_classes()
+    if has_same_zones and classless is None:
         return None  # The Zones are as they were when they selected the RecordSet, so the source must have changed.
     current = inputs.removing_settings_of(zone)
     if is_removal_confirmed(zone, current):
@@ -93,7 +98,12 @@ def find_frozen(existing: RecordSet, plans: Plans, inputs: HostnameInputs) -> Fr
     if not inputs.is_published(existing) or inputs.context.is_refused(existing):
         return None
 
-    before = _place_with(earlier, zone, inputs) if earlier is not None else None
+    before = _place_with(earlier, zone, inputs.placer) if earlier is not None else None
+    if earlier is not None and before is not None and classless is not None:
+        if not _would_keep(before, inputs.placement(zone), existing):
+            before = _place_with(earlier, zone, classless)
+        elif has_same_zones:
+            return None  # The Zone still selects the route with its class, so the class is not the cause.
     if before is None or before.blocked_by is not None:
         # The earlier settings are no longer stored, or cannot be evaluated, so it is unknown whether the source has
         # changed too. Freeze the RecordSet for all sources, and leave the decision to the Zone's owner.
@@ -144,14 +154,14 @@ def _would_decide(zone: Zone, inputs: HostnameInputs) -> bool:
     return any(each.key == zone.key for each in deciding_zones(inputs.hostname, zones_for_domain))
 
 
-def _place_with(settings: SourceSettings, zone: Zone, inputs: HostnameInputs) -> Placement:
+def _place_with(settings: SourceSettings, zone: Zone, placer: Placer) -> Placement:
     """Return what a Zone would publish for the current sources if the Zone still had the earlier `settings`."""
     views = [_with_sources(zone, settings.sources)]
     if settings.selected_elsewhere:
         views.append(_with_sources(zone, ZoneSources(select=settings.selected_elsewhere)))
     # Leave out the default that keeps private addresses out of a public Zone. It is no setting that the Zone once had,
     # and a frozen name would be deleted as soon as its source got a private address.
-    return inputs.placer.place(views[0], views, precedent=None)
+    return placer.place(views[0], views, precedent=None)
 
 
 def _with_sources(zone: Zone, sources: ZoneSources | None) -> Zone:

@@ -88,6 +88,8 @@ _OWN_TARGET_ADVICE: Final = (
     "with the hostname in spec.hostnames and the target in spec.targets. "
     "To change the target of all routes, annotate the Gateway."
 )
+_TARGET_FROM: Final = "target-from"
+"""The annotation with which external-dns reads the targets from another object. A `target` annotation comes first."""
 _WEBHOOK_PREFIX: Final = "webhook-"
 _CONFLICTING_PREFIXES: Final = "conflicts with the same setting under another prefix"
 _ALIAS_TYPES: Final = ("A", "AAAA")
@@ -103,6 +105,7 @@ class Annotations:
         ignored: A warning for each annotation that is skipped, while the records are still updated.
         blockers: A message for each problem that freezes the object's records in all Zones. Problems that freeze
             records only at some providers are in `options.unusable` instead.
+        has_foreign_targets: Whether the targets are meant to come from another object, and so are unknown.
     """
 
     hostnames: tuple[str, ...] = ()
@@ -114,6 +117,7 @@ class Annotations:
     options: EndpointOptions = NO_OPTIONS
     ignored: tuple[str, ...] = ()
     blockers: tuple[str, ...] = ()
+    has_foreign_targets: bool = False
 
     @property
     def excluded(self) -> bool:
@@ -282,13 +286,18 @@ def parse_settings(settings: Iterable[tuple[str, str]], supported: Container[str
         message = f"{problem}. Records {_SCOPE_TITLES[scope]} are left unchanged until you correct or remove it."
         unusable.append(UnusableSetting(scope=scope, message=message[:MAX_STATE_MESSAGE_CHARS]))
 
-    for key, text in sorted(settings, reverse=True):
+    ordered = sorted(settings, reverse=True)
+    has_target = any(_setting_name(key) == "target" and text.strip(", ") for key, text in ordered)
+    for key, text in ordered:
         name = _setting_name(key)
         quoted = f"{key[:MAX_QUOTED_CHARS]}: {text[:MAX_QUOTED_CHARS]!r}"
         if _is_misplaced(name, supported):
             is_route_target = name == "target" and "gateway-hostname-source" in supported
             advice = _OWN_TARGET_ADVICE if is_route_target else "Move or remove it."
             ignored.append(f"{quoted} has no effect on this kind of object. {advice}")
+        elif name == _TARGET_FROM and text and not has_target:
+            values["has_foreign_targets"] = True
+            freeze(f"{quoted} is not supported; set the target annotation instead", None)
         elif name.startswith(_WEBHOOK_PREFIX):
             if error := _store_property(properties, key, text):
                 freeze(f"{quoted} {error}", SettingScope.WEBHOOK)
@@ -335,6 +344,8 @@ def _is_misplaced(name: str, supported: Container[str]) -> bool:
     if name in _SCOPES or name.startswith(_WEBHOOK_PREFIX):
         # Provider-specific settings are not all listed in `supported`. They apply to the same kinds as `alias`.
         return "alias" not in supported
+    if name == _TARGET_FROM:
+        return "target" not in supported
     return (name in _FIELDS or name in _ADDRESS_CHOICES) and name not in supported
 
 

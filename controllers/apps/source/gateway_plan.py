@@ -33,10 +33,11 @@ from controllers.api.endpoint import (
     HostnameSpec,
     Origin,
 )
+from controllers.api.endpoint_group import ENDPOINT_GROUP
 from controllers.api.meta import LabelSelector, selector_matches
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.endpoint.discovered import own_targets
-from controllers.apps.shared.hostnames import SkippedHostname
+from controllers.apps.shared.hostnames import SkippedHostname, split_list
 from controllers.apps.source.annotations import COMMON_NAMES, MAX_LIST_ITEMS, Annotations, parse_annotations
 from controllers.apps.source.plan import (
     KEEP,
@@ -86,6 +87,8 @@ PROTOCOLS: Final = {
 MAX_HOSTNAME_CHARS: Final = 253
 MAX_LISTED_GATEWAYS: Final = 3
 MAX_LISTENERS: Final = 64
+EXCLUDED_LISTENERS_ANNOTATION: Final = f"gateway.{ENDPOINT_GROUP}/excluded-listeners"
+"""Names the listeners of a Gateway or ListenerSet whose hostnames another writer publishes."""
 _PARENT_UNSUPPORTED: Final = "EndpointParentUnsupported"
 _PARENT_ANNOTATIONS: Final = frozenset({"target", "controller"})
 ACCEPTANCE_GRACE_S: Final = 300.0
@@ -161,6 +164,7 @@ class Listener:
     `namespaces` and `kinds` come from `allowedRoutes`. Empty `kinds` allows every kind of route that fits the protocol.
     For a listener of a ListenerSet, `evaluation` says whether the Gateway has accepted that listener.
     `is_unprogrammed` says whether the listener, or the object that lists it, reports Programmed=False.
+    `is_excluded` says whether that object names the listener in EXCLUDED_LISTENERS_ANNOTATION.
     """
 
     name: str
@@ -171,6 +175,7 @@ class Listener:
     kinds: tuple[str, ...]
     evaluation: RouteEvaluation = ACCEPTED
     is_unprogrammed: bool = False
+    is_excluded: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -258,6 +263,7 @@ class Route:
     parents: tuple[ParentRef, ...]
     parent_statuses: tuple[RouteParentStatus, ...]
     all_annotations: AllAnnotations = None
+    uses_default_gateways: bool = False
 
     @property
     def supported_parents(self) -> tuple[ParentRef, ...]:
@@ -274,7 +280,7 @@ def parse_gateway(obj: Mapping[str, Any]) -> Gateway:
     addresses = _parse_addresses(status.get("addresses") or ())
     meta = ObjectMeta.parse(obj)
     annotations = parse_annotations(meta.annotations, _PARENT_ANNOTATIONS)
-    listeners = _parse_listeners(spec.get("listeners") or (), status, meta.namespace)
+    listeners = _parse_listeners(spec.get("listeners") or (), status, meta)
     allowed = _parse_allowed(spec.get("allowedListeners") or {}, meta.namespace, default="None")
     gateway = Gateway(meta, annotations, listeners, addresses, allowed, is_unprogrammed=_is_unprogrammed(status))
     return _with_annotated(gateway, classify_targets(annotations.targets)) if annotations.targets else gateway
@@ -298,7 +304,7 @@ def parse_listener_set(obj: Mapping[str, Any]) -> ListenerSet:
         meta,
         annotations,
         parent.key,
-        _parse_listeners(listeners, status, meta.namespace),
+        _parse_listeners(listeners, status, meta),
         classify_targets(annotations.targets),
         _parse_accepted(status),
         {each["name"]: _parse_accepted(each) for each in status.get("listeners") or ()},
@@ -324,6 +330,7 @@ def parse_route(obj: Mapping[str, Any], ref: ResourceRef = HTTP_ROUTES) -> Route
         tuple(_parse_parent_ref(each, meta.namespace) for each in parents),
         tuple(found for each in status.get("parents") or () for found in _parse_parent_statuses(each, meta.namespace)),
         read_all_annotations(obj),
+        uses_default_gateways=spec.get("useDefaultGateways") not in (None, "", "None"),
     )
 
 
@@ -340,15 +347,19 @@ def _is_unprogrammed(status: Mapping[str, Any]) -> bool:
 
 
 def _parse_listeners(
-    listeners: Sequence[Mapping[str, Any]], status: Mapping[str, Any], namespace: str
+    listeners: Sequence[Mapping[str, Any]], status: Mapping[str, Any], meta: ObjectMeta
 ) -> tuple[Listener, ...]:
     """Parse the listeners of a Gateway or ListenerSet, given that object's status."""
     failing = listeners if _is_unprogrammed(status) else filter(_is_unprogrammed, status.get("listeners") or ())
     unprogrammed = {each.get("name") for each in failing}
-    return tuple(_parse_listener(each, namespace, is_unprogrammed=each["name"] in unprogrammed) for each in listeners)
+    excluded = set(split_list(meta.annotations.get(EXCLUDED_LISTENERS_ANNOTATION, "")))
+    parsed = (_parse_listener(each, meta.namespace) for each in listeners)
+    return tuple(
+        replace(each, is_unprogrammed=each.name in unprogrammed, is_excluded=each.name in excluded) for each in parsed
+    )
 
 
-def _parse_listener(listener: Mapping[str, Any], namespace: str, *, is_unprogrammed: bool) -> Listener:
+def _parse_listener(listener: Mapping[str, Any], namespace: str) -> Listener:
     allowed = listener.get("allowedRoutes") or {}
     return Listener(
         name=listener["name"],
@@ -357,7 +368,6 @@ def _parse_listener(listener: Mapping[str, Any], namespace: str, *, is_unprogram
         protocol=listener.get("protocol") or "",
         namespaces=_parse_allowed(allowed, namespace, default="Same"),
         kinds=tuple(each["kind"] for each in allowed.get("kinds") or ()),
-        is_unprogrammed=is_unprogrammed,
     )
 
 
@@ -391,7 +401,9 @@ def _parse_accepted(status: Mapping[str, Any]) -> tuple[AcceptedCondition, ...]:
 
 
 def _parse_addresses(addresses: Iterable[Mapping[str, Any]]) -> Targets:
-    found = [(address.get("type") or "IPAddress", str(address["value"])) for address in addresses]
+    # The routability `Cluster` marks the cluster IP of the Gateway's Service, which no client outside can reach.
+    routable = (address for address in addresses if address.get("routability") != "Cluster")
+    found = [(address.get("type") or "IPAddress", str(address["value"])) for address in routable]
     return parse_targets(
         (value for kind, value in found if kind == "IPAddress"), (value for kind, value in found if kind == "Hostname")
     )
@@ -502,6 +514,7 @@ class _Parent:
         hostnames: The route's hostnames that match those listeners, each with the best acceptance among the listeners.
         unprogrammed: The hostnames for which one of those listeners reports Programmed=False. One is enough: a working
             HTTP listener does not make up for an HTTPS listener without a certificate.
+        excluded: The route's hostnames that match an excluded listener. Such a listener adds nothing to `hostnames`.
     """
 
     ref: ParentRef
@@ -510,6 +523,7 @@ class _Parent:
     listeners: Set[str] = frozenset()
     hostnames: Mapping[str, RouteEvaluation] = field(default_factory=dict)
     unprogrammed: Set[str] = frozenset()
+    excluded: Set[str] = frozenset()
 
     def serves(self, name: str, published: HostnameSpec | None) -> bool:
         """Return whether the route's hostname `name` should point to this parent's current addresses.
@@ -640,9 +654,13 @@ def _evaluate_parent(
         listeners += evaluated
         of_references.append(max((each.evaluation for each in evaluated), key=_rank, default=evaluations[ref]))
     best = max(of_references, key=_rank)
+    excluded = _match_hostnames(route, [each for each in listeners if each.is_excluded])
+    listeners = [each for each in listeners if not each.is_excluded]
     hostnames = _match_hostnames(route, listeners)
     unprogrammed = _match_hostnames(route, [each for each in listeners if each.is_unprogrammed])
-    return _Parent(parent, gateway, best, {each.hostname for each in attached}, hostnames, unprogrammed.keys())
+    return _Parent(
+        parent, gateway, best, {each.hostname for each in attached}, hostnames, unprogrammed.keys(), excluded.keys()
+    )
 
 
 def _match_hostnames(route: Route, listeners: Sequence[Listener]) -> dict[str, RouteEvaluation]:
@@ -713,7 +731,7 @@ class _RoutePlan:
             # A parent does not exist, so its listeners are unknown. Any of the route's hostnames may match later.
             names |= set(route.hostnames) - {""}
         elif route.supported_parents:
-            skipped += _skip_unmatched(route, names)
+            skipped += _skip_unmatched(route, names.union(*(each.excluded for each in parents)))
 
         hostnames = {}
         for name in sorted(names | _still_requested(route, self._published)):
@@ -812,7 +830,7 @@ class _RoutePlan:
             return LostParent(origin, _skip_missing(name, parent.ref))
         if name not in parent.hostnames:
             if not parent.listeners.isdisjoint(_patterns(name)):
-                # A listener still matches, so the user has removed the hostname from the route on purpose.
+                # A listener still matches, so the user has removed the hostname or excluded the listener on purpose.
                 return None
             return LostParent(origin, _skip_without_listener(name, self._route, [parent.ref]))
 
@@ -917,6 +935,11 @@ def _combine_targets(gateways: Sequence[Gateway]) -> Targets:
 
 def _find_unsupported_parents(route: Route) -> Iterator[SourceWarning]:
     """Yield a warning for each of a route's parents that is neither a Gateway nor a ListenerSet."""
+    if route.uses_default_gateways:
+        message = (
+            "spec.useDefaultGateways is not supported. To publish a Gateway's addresses, list it in spec.parentRefs."
+        )
+        yield SourceWarning(_PARENT_UNSUPPORTED, message)
     for parent in route.parents:
         # A service mesh route has a Service as its parent. Without hostnames it needs no DNS, and so no warning.
         is_mesh_route = parent.kind == "Service" and not any(route.hostnames)

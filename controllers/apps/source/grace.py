@@ -22,6 +22,7 @@ from typing import Final
 from controllers.api.endpoint import MAX_ORIGINS, MAX_TARGETS, EndpointReason, HostnameSpec, Origin, ParentKey
 from controllers.apps.endpoint.discovered import own_targets
 from controllers.apps.shared.hostnames import SkippedHostname
+from controllers.apps.source.node_status import INTERNAL_IP, is_link_local
 from controllers.apps.source.plan import DesiredHostname, LossKind, LostParent, skip_without_targets
 from controllers.apps.source.zones import SourceZones
 
@@ -84,6 +85,8 @@ class GracePeriods:
         spec = _build_hostname(name, desired)
         if published is not None and desired.has_content:
             spec = self._keep_discovered(spec, published)
+            if desired.missing_type:
+                spec = self._keep_node_addresses(spec, published, desired.missing_type)
         if published is not None and (kept := self._keep_lost(spec, desired, published)):
             return kept
         if desired.has_content:
@@ -205,6 +208,32 @@ class GracePeriods:
                 message = f"{subject} has no address for the Zones that ignore target annotations."
                 self._report(skip_without_targets(name, message), origin.parent_key)
         return spec
+
+    def _keep_node_addresses(self, spec: HostnameSpec, published: HostnameSpec, missing_type: str) -> HostnameSpec:
+        """Apply the grace period to a Node that had external and internal addresses, and has lost those of one type.
+
+        The hostname still has targets, but public Zones publish the external addresses, and private Zones the internal.
+        """
+        (origin,), earlier = spec.origins or (), next(iter(published.origins or ()), None)
+        if earlier is None or not earlier.internal:
+            return spec
+        current = spec.targets if origin.inferred else origin.discovered
+        had_external = published.targets if earlier.inferred else earlier.discovered
+        had = earlier.internal if missing_type == INTERNAL_IP else had_external
+        lost = tuple(each for each in had or () if not is_link_local(each.value))
+        timer: ParentKey = (missing_type, None)
+        if not lost or lost == current or not self._is_running(spec.hostname, timer, self.grace_s):
+            return spec
+        self._report(skip_without_targets(spec.hostname, f"The Node has no {missing_type} address."), timer)
+        if missing_type == INTERNAL_IP:
+            return spec.model_copy(update={"origins": (origin.model_copy(update={"internal": lost}),)})
+        if origin.inferred:
+            return spec.model_copy(
+                update={"targets": lost, "origins": (origin.model_copy(update={"internal": current}),)}
+            )
+        return spec.model_copy(
+            update={"origins": (origin.model_copy(update={"internal": current, "discovered": lost}),)}
+        )
 
     def _remaining_s(self, name: str, parent: ParentKey, keep_s: float) -> float:
         """Start or continue the timer for a hostname and parent, and return how many of `keep_s` seconds remain."""

@@ -12,9 +12,10 @@ get no address.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
+from itertools import chain
 from typing import Any, Final
 
 from controllers.api.endpoint import MAX_TARGETS
@@ -31,6 +32,7 @@ from controllers.apps.source.annotations import (
 from controllers.apps.source.controller import MapFunc, Source, attach_sources, keep_while_unknown
 from controllers.apps.source.ingress import INGRESSES
 from controllers.apps.source.plan import (
+    MAX_QUOTED_CHARS,
     AllAnnotations,
     DesiredEndpoint,
     DesiredHostname,
@@ -46,6 +48,7 @@ from controllers.apps.source.plan import (
 )
 from controllers.apps.source.writer import ISTIO_GROUP
 from controllers.runtime.controller import old_and_new
+from lib.base.text import format_list
 from lib.kube.client import Client
 from lib.kube.informer import Change, Informer
 from lib.kube.objects import ObjectKey, ObjectMeta, ResourceRef
@@ -63,9 +66,7 @@ _SELECTOR_INDEX: Final = "selector"
 _INGRESS_INDEX: Final = "ingress"
 _GATEWAY_INDEX: Final = "gateway"
 _NOT_ADMITTED: Final = "No Gateway in spec.gateways admits this host from this namespace."
-_NO_ADDRESS: Final = (
-    "The Gateway has no address. Its Service must be in the same namespace, or in one that --istio-namespace lists."
-)
+_USE_ANNOTATION: Final = "Set the target or the ingress annotation of external-dns on the Gateway."
 _AMBIGUOUS: Final = Targets(
     errors=("Services in several namespaces match the Gateway's selector. Set the target annotation on the Gateway",)
 )
@@ -98,7 +99,8 @@ class IstioGateway:
 class VirtualService:
     """The VirtualService fields that affect DNS.
 
-    `exported_to` lists the namespaces of `spec.exportTo`, or `*` for all.
+    `exported_to` lists the namespaces of `spec.exportTo`, or `*` for all. `dotted` has the references in `spec.gateways`
+    that Istio reads as NAME.NAMESPACE, each as the key that it would be if it were only a name.
     """
 
     meta: ObjectMeta
@@ -107,19 +109,20 @@ class VirtualService:
     gateways: tuple[ObjectKey, ...]
     exported_to: frozenset[str]
     all_annotations: AllAnnotations = None
+    dotted: tuple[ObjectKey, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Balancer:
     """A Service that may be the load balancer of an Istio Gateway.
 
-    If the Service is neither of type LoadBalancer nor has external IPs, `selector` is left empty, so that no Gateway
-    matches the Service.
+    `is_exposed` says whether the Service is of type LoadBalancer or has external IPs. No other gives a Gateway addresses.
     """
 
     namespace: str
     selector: Selector
     addresses: Targets
+    is_exposed: bool = True
 
 
 def parse_istio_gateway(obj: Mapping[str, Any]) -> IstioGateway:
@@ -146,9 +149,10 @@ def parse_virtual_service(obj: Mapping[str, Any]) -> VirtualService:
         parse_annotations(meta.annotations, COMMON_NAMES | {"target"}),
         # Skip hosts without a dot. Such a host is `*` or the short name of a Service, and not a name to publish.
         hosts=tuple(normalize_hostname(each) for each in hosts if "." in each),
-        gateways=tuple(_resolve_key(each, meta) for each in gateways if each != _MESH),
+        gateways=tuple(_resolve_gateway(each, meta) for each in gateways if each != _MESH),
         exported_to=frozenset(_resolve_namespace(each, meta) for each in exported_to),
         all_annotations=read_all_annotations(obj),
+        dotted=tuple(ObjectKey(meta.namespace, each) for each in gateways if _is_dotted(each)),
     )
 
 
@@ -158,7 +162,7 @@ def _parse_balancer(obj: Mapping[str, Any]) -> Balancer:
         return Balancer(namespace, _parse_selector(spec), parse_targets(external_ips, ()))
     if spec.get("type") == "LoadBalancer":
         return Balancer(namespace, _parse_selector(spec), load_balancer_targets(obj))
-    return Balancer(namespace, frozenset(), Targets())
+    return Balancer(namespace, _parse_selector(spec), Targets(), is_exposed=False)
 
 
 def _parse_selector(spec: Mapping[str, Any]) -> Selector:
@@ -180,10 +184,34 @@ def _resolve_key(text: str, meta: ObjectMeta) -> ObjectKey:
     return ObjectKey(_resolve_namespace(namespace or ".", meta), name)
 
 
+def _is_dotted(reference: str) -> bool:
+    return "." in reference and "/" not in reference
+
+
+def _resolve_gateway(reference: str, meta: ObjectMeta) -> ObjectKey:
+    """Resolve an entry of `spec.gateways`. The older forms are `front.edge` and `front.edge.svc.cluster.local`."""
+    if not _is_dotted(reference):
+        return _resolve_key(reference, meta)
+    name, namespace, *_ = reference.split(".", 2)
+    return ObjectKey(namespace, name)
+
+
 def _admitting_entries(namespace: str, host: str) -> set[tuple[str, str]]:
     """Return every (namespace, host) pair with which a Gateway would allow a VirtualService to use `host`."""
     wildcards = [f"*{host[index:]}" for index, char in enumerate(host[:MAX_HOST_CHARS]) if char == "."]
     return {(scope, pattern) for scope in (namespace, _ANY) for pattern in (host, _ANY, *wildcards)}
+
+
+def _find_admitted(
+    route: VirtualService, names: Sequence[str], gateways: Mapping[ObjectKey, IstioGateway]
+) -> dict[str, tuple[ObjectKey, ...]]:
+    """Return the `names` that some of the `gateways` admit for a VirtualService, each with those Gateways."""
+    admitted = {}
+    for name in names:
+        entries = _admitting_entries(route.meta.namespace, name)
+        if admitting := tuple(key for key, gateway in gateways.items() if not gateway.hosts.isdisjoint(entries)):
+            admitted[name] = admitting
+    return admitted
 
 
 def _count(groups: Iterable[Targets]) -> int:
@@ -232,7 +260,7 @@ async def find_balancer_namespaces(client: Client) -> frozenset[str]:
     for key, gateway in gateways.items():
         if gateway.annotations.targets or gateway.ingress is not None:
             continue
-        namespaces = {each.namespace for each in _find_balancers(gateway, balancers)}
+        namespaces = {each.namespace for each in _find_balancers(gateway, balancers) if each.is_exposed}
         if len(namespaces) == 1:
             found |= namespaces - {key.namespace}
     return frozenset(found)
@@ -248,7 +276,7 @@ class IstioPlanner:
         self._gateways.add_index(_SELECTOR_INDEX, lambda each: sorted(each.selector)[:1])
         self._gateways.add_index(_INGRESS_INDEX, lambda each: [each.ingress])
         self._routes = Informer(client, VIRTUAL_SERVICES, parse_virtual_service, other_versions=_OLDER_VERSIONS)
-        self._routes.add_index(_GATEWAY_INDEX, lambda each: each.gateways)
+        self._routes.add_index(_GATEWAY_INDEX, lambda each: (*each.gateways, *each.dotted))
         self._balancers = _create_balancer_informer(client)
         self._ingresses = Informer(client, INGRESSES, load_balancer_targets)
 
@@ -275,7 +303,8 @@ class IstioPlanner:
         targets = self._find_targets(gateway)
         discovered = self._discover(gateway) if annotations.targets else None
         hostnames = dict.fromkeys(names, DesiredHostname(targets, annotations.options, discovered=discovered))
-        skipped = [skip_without_targets(name, _NO_ADDRESS) for name in names if targets == Targets()]
+        cause = self._explain_no_address(gateway) if targets == Targets() else ""
+        skipped = [skip_without_targets(name, cause) for name in names if cause]
         origin = build_origin(SourceKind.ISTIO_GATEWAY, inferred=not annotations.targets)
         return annotations.apply(DesiredEndpoint(hostnames, skipped).with_origin(origin), published)
 
@@ -293,12 +322,17 @@ class IstioPlanner:
         if any(key in self._gateways.undecodable for key in route.gateways):
             annotations = annotations.blocked_by("A Gateway in spec.gateways is too large or malformed")
         names = annotations.select_hostnames(route.hosts)
+        visible = [key for key in route.gateways if route.exported_to & {_ANY, key.namespace}]
+        gateways = {key: gateway for key in visible if (gateway := self._gateways.get(key))}
+        admitted = _find_admitted(route, names, gateways)
         if annotations.targets:
             declared = classify_targets(annotations.targets)
             targets = dict.fromkeys(names, declared)
         else:
-            targets = self._find_admitted(route, names, self._find_targets)
-        discovered = self._find_admitted(route, names, self._discover)
+            targets = _merge_by_name(admitted, {key: self._find_targets(each) for key, each in gateways.items()})
+            if problem := self._find_unknown_targets(route, set(chain.from_iterable(admitted.values()))):
+                annotations = annotations.blocked_by(problem)
+        discovered = _merge_by_name(admitted, {key: self._discover(each) for key, each in gateways.items()})
         hostnames = {}
         for name in names:
             chosen, own = targets.get(name, Targets()), discovered.get(name, Targets())
@@ -306,25 +340,48 @@ class IstioPlanner:
             hostnames[name] = DesiredHostname(
                 chosen, annotations.options, takes_default=name in targets, discovered=own if is_replaced else None
             )
-        skipped = [skip_without_targets(name, _NOT_ADMITTED) for name in names if name not in targets]
-        skipped += [skip_without_targets(name, _NO_ADDRESS) for name, each in targets.items() if each == Targets()]
+        refusal = self._explain_not_admitted(route)
+        skipped = [skip_without_targets(name, refusal) for name in names if name not in targets]
+        without_address = {name: admitted[name][0] for name, each in targets.items() if each == Targets()}
+        causes = {key: self._explain_no_address(gateways[key]) for key in set(without_address.values())}
+        skipped += [skip_without_targets(name, causes[key]) for name, key in without_address.items()]
         origin = build_origin(SourceKind.VIRTUAL_SERVICE, inferred=not annotations.targets)
         return annotations.apply(DesiredEndpoint(hostnames, skipped).with_origin(origin), published)
 
-    def _find_admitted(
-        self, route: VirtualService, names: Sequence[str], targets_of: Callable[[IstioGateway], Targets]
-    ) -> dict[str, Targets]:
-        """Return the `names` that some Gateway of the VirtualService admits, each with those Gateways' targets."""
-        visible = [key for key in route.gateways if route.exported_to & {_ANY, key.namespace}]
-        gateways = {key: gateway for key in visible if (gateway := self._gateways.get(key))}
-        targets = {key: targets_of(gateway) for key, gateway in gateways.items()}
+    def _find_unknown_targets(self, route: VirtualService, admitting: Collection[ObjectKey]) -> str:
+        """Return why it is unclear which addresses a VirtualService is meant to have, or ""."""
+        for key in sorted(admitting):
+            if (gateway := self._gateways.get(key)) is not None and gateway.annotations.has_foreign_targets:
+                return f"Gateway {key} has the annotation target-from, which is not supported"
+        for key in route.dotted:
+            resolved = _resolve_gateway(key.name, route.meta)
+            if self._gateways.get(key) is not None and self._gateways.get(resolved) is None:
+                return f"Istio reads {key.name} in spec.gateways as the missing Gateway {resolved}; write {key} instead"
+        return ""
 
-        admitted = {}
-        for name in names:
-            entries = _admitting_entries(route.meta.namespace, name)
-            if admitting := tuple(key for key, gateway in gateways.items() if not gateway.hosts.isdisjoint(entries)):
-                admitted[name] = admitting
-        return _merge_by_name(admitted, targets)
+    def _explain_not_admitted(self, route: VirtualService) -> str:
+        if missing := [str(key)[:MAX_QUOTED_CHARS] for key in route.gateways if self._gateways.get(key) is None]:
+            problem = f"spec.gateways refers to Gateway {format_list(missing, 2)}, which does not exist."
+            return problem if len(missing) == len(route.gateways) else f"{problem} No other admits this host."
+        if hidden := [key for key in route.gateways if not route.exported_to & {_ANY, key.namespace}]:
+            return f"{_NOT_ADMITTED} spec.exportTo leaves out the namespace of Gateway {hidden[0]}."
+        return _NOT_ADMITTED
+
+    def _explain_no_address(self, gateway: IstioGateway) -> str:
+        """Return why `_discover` finds no address for a Gateway."""
+        subject = f"Gateway {gateway.meta.key} has no address"
+        if gateway.ingress is not None:
+            state = "does not exist" if self._ingresses.get(gateway.ingress) is None else "has none"
+            return f"{subject}, because the Ingress in its ingress annotation {state}."
+        matching = _find_balancers(gateway, self._balancers)
+        usable = [each for each in matching if each.namespace in (gateway.meta.namespace, *self._trusted_namespaces)]
+        if any(each.is_exposed for each in usable):
+            return f"{subject}, because the load balancer of its Service has none yet."
+        if usable:
+            return f"{subject}, because its Service has no load balancer. {_USE_ANNOTATION}"
+        if matching:
+            return f"{subject}. Its Service must be in the same namespace, or in one that --istio-namespace lists."
+        return f"{subject}, because no Service matches its selector. {_USE_ANNOTATION}"
 
     def _find_targets(self, gateway: IstioGateway) -> Targets:
         return gateway.annotated_targets if gateway.annotations.targets else self._discover(gateway)
@@ -334,7 +391,7 @@ class IstioPlanner:
             return self._ingresses.get(gateway.ingress) or Targets()
         # Use only Services in the Gateway's namespace, or else in a namespace that `--istio-namespace` lists. Any
         # tenant can create a Service with the same selector, and that Service must not get the Gateway's traffic.
-        matching = _find_balancers(gateway, self._balancers)
+        matching = [each for each in _find_balancers(gateway, self._balancers) if each.is_exposed]
         beside = [each for each in matching if each.namespace == gateway.meta.namespace]
         chosen = beside or [each for each in matching if each.namespace in self._trusted_namespaces]
         if len({each.namespace for each in chosen}) > 1:

@@ -4,7 +4,8 @@ A kubelet can annotate its own Node, so the hostnames in annotations are not tru
 `nodes.example.com`, and that the cluster has the Nodes `red` and `blue`:
 
 - Only `red` can publish `red.nodes.example.com` and the names below it, such as `*.red.nodes.example.com`.
-- Both Nodes can publish `ingress.nodes.example.com`, which then has the addresses of both.
+- Both Nodes can publish `ingress.nodes.example.com`, which then has the addresses of both. If only `blue` is cordoned or not
+  ready, that name has only the addresses of `red`.
 - Neither can publish `www.example.com`, `nodes.example.com` or `*.nodes.example.com`.
 """
 
@@ -25,6 +26,7 @@ from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.shared.nodes import NodeSettings
 from controllers.apps.source.annotations import COMMON_NAMES, Annotations, parse_annotations
 from controllers.apps.source.controller import Source
+from controllers.apps.source.node_status import EXTERNAL_IP, INTERNAL_IP, is_cordoned, is_ready, list_node_addresses
 from controllers.apps.source.plan import (
     KEEP,
     AllAnnotations,
@@ -56,7 +58,8 @@ _PTR_IGNORED: Final = f"{PTR_ANNOTATION} has no effect on a Node. Remove it, and
 class Node:
     """The Node fields that affect DNS. A heartbeat changes none of them, so it causes no reconcile.
 
-    A Node that does not match the selector has only its identity, which reserves its name.
+    A Node that does not match the selector has only its identity, which reserves its name. `is_standby` says that
+    the Node is cordoned or not ready. Only annotated hostnames can be shared, so it is false for a Node without any.
     """
 
     meta: ObjectMeta
@@ -65,6 +68,7 @@ class Node:
     external: Targets = _NO_TARGETS
     internal: Targets = _NO_TARGETS
     all_annotations: AllAnnotations = None
+    is_standby: bool = False
 
 
 def parse_node(obj: Mapping[str, Any], settings: NodeSettings) -> Node:
@@ -77,18 +81,19 @@ def parse_node(obj: Mapping[str, Any], settings: NodeSettings) -> Node:
         # A kubelet chooses its own addresses, so the annotation would let it ask for a record in any reverse Zone.
         annotations = replace(annotations, ignored=(*annotations.ignored, _PTR_IGNORED))
     kept = {key: value for key, value in full.annotations.items() if key != PTR_ANNOTATION}
-    addresses = (obj.get("status") or {}).get("addresses") or ()
+    addresses = list_node_addresses(obj)
 
     def of_type(address_type: str) -> Targets:
-        return parse_targets((each["address"] for each in addresses if each["type"] == address_type), ())
+        return parse_targets((address for kind, address in addresses if kind == address_type), ())
 
     return Node(
         replace(meta, labels=full.labels, annotations=kept, deletion_timestamp=full.deletion_timestamp),
         is_selected=True,
         annotations=_NO_ANNOTATIONS if annotations == _NO_ANNOTATIONS else annotations,
-        external=of_type("ExternalIP"),
-        internal=of_type("InternalIP"),
+        external=of_type(EXTERNAL_IP),
+        internal=of_type(INTERNAL_IP),
         all_annotations=read_all_annotations(obj),
+        is_standby=bool(annotations.hostnames) and (is_cordoned(obj) or not is_ready(obj)),
     )
 
 
@@ -105,21 +110,26 @@ class NodePlanner:
         self.source = Source(NODES, self._nodes, self.plan, {self._nodes: self._map_rivals}, settings.namespace)
 
     def plan(self, node: Node, published: Published) -> DesiredEndpoint:
-        """Plan a Node's own name and its annotated hostnames. Whether the Node is ready or cordoned does not matter."""
+        """Plan a Node's own name and its annotated hostnames."""
         if not node.is_selected:
             return DesiredEndpoint()
         annotations = node.annotations
         addresses = node.external if node.external.valid or not node.internal.valid else node.internal
         targets = classify_targets(annotations.targets) if annotations.targets else addresses
         request = DesiredHostname(targets, annotations.options, discovered=addresses if annotations.targets else None)
+        if bool(node.external.valid) != bool(node.internal.valid):
+            request = replace(request, missing_type=INTERNAL_IP if node.external.valid else EXTERNAL_IP)
 
         own_name = self._settings.hostname_of(node.meta.name)
         hostnames, skipped = {}, []
         for name in dict.fromkeys((own_name, *annotations.hostnames)):
             if problem := self._find_problem(node, name):
                 skipped.append(_skip(name, problem))
-            else:
+            elif not node.is_standby or self._find_holder(name) is not None:
                 hostnames[name] = request
+            else:
+                # A Zone uses a standby only if no other source has targets, so a shared name never loses its last Node.
+                hostnames[name] = replace(request, standby=True)
         former = self._find_former_names(node, own_name)
         for name in former:
             hostnames[name] = KEEP

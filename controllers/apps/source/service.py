@@ -6,11 +6,11 @@ Service keeps its records when its type changes.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
 from itertools import chain, islice, product
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason, HostnameSpec
 from controllers.api.group import ENDPOINT_SLICES, NODES, PODS, SERVICES
@@ -19,6 +19,7 @@ from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRe
 from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.source.annotations import COMMON_NAMES, MAX_LIST_ITEMS, Annotations, parse_annotations
 from controllers.apps.source.controller import MapFunc, Source, keep_while_unknown
+from controllers.apps.source.node_status import EXTERNAL_IP, INTERNAL_IP, is_cordoned, is_ready, list_node_addresses
 from controllers.apps.source.plan import (
     KEEP,
     AllAnnotations,
@@ -105,6 +106,14 @@ class Pod:
     health: PodHealth
 
 
+class _Node(NamedTuple):
+    """The Node fields that affect a NodePort Service. `addresses` has pairs of type and address."""
+
+    addresses: Sequence[tuple[str, str]]
+    is_ready: bool
+    is_cordoned: bool
+
+
 @dataclass(frozen=True, slots=True)
 class Backend:
     """An endpoint in an EndpointSlice."""
@@ -156,15 +165,11 @@ def _parse_service_annotations(meta: ObjectMeta, source: str) -> Annotations:
     return parse_annotations(meta.annotations, names | {_ADDRESS_ANNOTATIONS[source]})
 
 
-def _is_ready(status: Mapping[str, Any]) -> bool:
-    return any((each["type"], each["status"]) == ("Ready", "True") for each in status.get("conditions") or ())
-
-
 def _parse_pod(obj: Mapping[str, Any]) -> Pod:
     meta, spec, status = ObjectMeta.parse(obj), obj.get("spec") or {}, obj.get("status") or {}
     if status.get("phase") != "Running":
         health = PodHealth.NOT_RUNNING
-    elif not _is_ready(status):
+    elif not is_ready(obj):
         health = PodHealth.RUNNING
     else:
         health = PodHealth.TERMINATING if meta.deleting else PodHealth.READY
@@ -172,12 +177,8 @@ def _parse_pod(obj: Mapping[str, Any]) -> Pod:
     return Pod(meta.namespace, meta.labels, spec.get("hostname", ""), spec.get("nodeName", ""), targets, health)
 
 
-def _parse_node(obj: Mapping[str, Any]) -> tuple[list[tuple[str, str]], bool]:
-    """Return the (type, address) pairs of a Node, and whether it is ready. A cordoned Node has no addresses."""
-    if (obj.get("spec") or {}).get("unschedulable"):
-        return [], False
-    status = obj.get("status") or {}
-    return [(each["type"], each["address"]) for each in status.get("addresses") or ()], _is_ready(status)
+def _parse_node(obj: Mapping[str, Any]) -> _Node:
+    return _Node(list_node_addresses(obj), is_ready(obj), is_cordoned(obj))
 
 
 def _parse_slice(obj: Mapping[str, Any]) -> list[Backend]:
@@ -210,15 +211,14 @@ def _merge_hostnames(requests: Sequence[DesiredHostname]) -> DesiredHostname:
     return replace(merged, discovered=merge_targets([each.discovered or each.targets for each in requests]))
 
 
-def _nodes_with(address_type: str, nodes: Mapping[str, Iterable[tuple[str, str]]]) -> set[str]:
-    """Return the names of the Nodes that have an address of this type. `nodes` has pairs of type and address."""
-    return {name for name, addresses in nodes.items() if address_type in dict(addresses)}
+def _nodes_with(address_type: str, nodes: Mapping[str, _Node]) -> dict[str, _Node]:
+    return {name: node for name, node in nodes.items() if address_type in dict(node.addresses)}
 
 
-def _choose_nodes(candidates: set[str], ready: set[str], pods: Sequence[Pod]) -> set[str]:
+def _choose_nodes(candidates: Mapping[str, _Node], pods: Sequence[Pod]) -> set[str]:
     """Return the ready Nodes among `candidates`. If some of them run `pods`, return those with the healthiest Pods."""
     # If no Node is ready, the control plane may only have lost contact with them, so the name keeps all of them.
-    usable = candidates & ready or candidates
+    usable = {name for name, node in candidates.items() if node.is_ready} or set(candidates)
     reachable_pods = [pod for pod in pods if pod.node in usable]
     if not reachable_pods:
         return usable
@@ -391,20 +391,21 @@ class ServicePlanner:
         """
         if not self._nodes.synced.is_set():
             return Targets(errors=("This API server has no Nodes. Set the target annotation instead",))
-        nodes = {key.name: addresses for key, (addresses, _) in self._nodes.items()}
-        ready = {key.name for key, (_, is_ready) in self._nodes.items() if is_ready}
+        nodes = {key.name: node for key, node in self._nodes.items()}
         pods: list[Pod] = []
         if service.local_traffic:
             in_namespace = self._pods.by_index(NAMESPACE_INDEX, service.meta.namespace)
             pods = [pod for pod in in_namespace if pod.health is not PodHealth.NOT_RUNNING and service.selects(pod)]
             nodes = {pod.node: nodes[pod.node] for pod in pods if pod.node in nodes}
+        # A cordoned Node still forwards traffic, so it counts if there is no other.
+        nodes = {name: node for name, node in nodes.items() if not node.is_cordoned} or nodes
         # Choose the type of address first, so that a public name does not get internal addresses when a Node fails.
-        preferred = "ExternalIP" if _nodes_with("ExternalIP", nodes) else "InternalIP"
-        chosen = _choose_nodes(_nodes_with(preferred, nodes), ready, pods)
-        addresses = (address for name in sorted(chosen) for kind, address in nodes[name] if kind == preferred)
+        preferred = EXTERNAL_IP if _nodes_with(EXTERNAL_IP, nodes) else INTERNAL_IP
+        chosen = _choose_nodes(_nodes_with(preferred, nodes), pods)
+        addresses = (address for name in sorted(chosen) for kind, address in nodes[name].addresses if kind == preferred)
         return parse_targets(addresses, ())
 
-    def _map_node(self, change: Change[object]) -> list[ObjectKey]:
+    def _map_node(self, change: Change[_Node]) -> list[ObjectKey]:
         return self._services.keys_by_index(SOURCE_INDEX, "nodeport") if change.old != change.new else []
 
     def _map_slice(self, change: Change[list[Backend]]) -> list[ObjectKey]:

@@ -37,7 +37,12 @@ EXPECTED_TARGET: Final = "an IP address in canonical form, or a lowercase hostna
 MAX_PATTERN_INSTRUCTIONS: Final = 8192
 """The combined RE2 program size of a list of patterns, which bounds the cost of matching a hostname."""
 _KINDS_BY_FIELD: Final = {
-    "ingressClasses": {SourceKind.INGRESS},
+    "ingressClasses": {
+        SourceKind.INGRESS,
+        SourceKind.INGRESS_ROUTE,
+        SourceKind.INGRESS_ROUTE_TCP,
+        SourceKind.INGRESS_ROUTE_UDP,
+    },
     "serviceTypes": {SourceKind.SERVICE},
     "gateways": set(ROUTE_KINDS),
     "gatewayLabels": set(ROUTE_KINDS),

@@ -98,3 +98,18 @@ async def test_sources_share_one_record_set_until_the_last_is_deleted(tmp_path: 
         assert after["metadata"]["uid"] == before["metadata"]["uid"]
         await harness.client.delete(HTTP_ROUTES, namespace=NAMESPACE, name="one")
         await harness.until_records()
+
+
+@pytest.mark.parametrize("prefix", ["external-dns.kubernetes.io/", "external-dns.alpha.kubernetes.io/"])
+@pytest.mark.parametrize(
+    ("others", "supported", "is_frozen"),
+    [({}, {"target"}, True), ({"target": "192.0.2.1"}, {"target"}, False), ({}, {"hostname"}, False)],
+    ids=["alone", "beside a target", "on a kind without targets"],
+)
+def test_target_from_freezes_the_records_unless_it_would_have_no_effect(
+    prefix: str, others: dict[str, str], supported: set[str], is_frozen: bool
+) -> None:
+    settings = {"target-from": "services/lb#{{ .spec.clusterIP }}", **others}
+    found = parse_annotations({prefix + name: text for name, text in settings.items()}, supported)
+    assert bool(found.blockers) is is_frozen
+    assert len(found.warnings()) == 1

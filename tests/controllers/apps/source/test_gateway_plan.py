@@ -267,3 +267,37 @@ def test_disabling_listener_sets_freezes_their_hostnames() -> None:
     desired = plan(attached.route, attached.edge, published=published_through_set())
     assert (desired.hostnames, desired.skipped[0].reason) == ({WWW: KEEP}, EndpointReason.SOURCE_DISABLED)
     assert not plan(attached.route, attached.edge).hostnames
+
+
+def test_cluster_only_address_of_a_gateway_is_left_out() -> None:
+    obj = gateway("x")
+    obj["status"]["addresses"] = [
+        {"value": "192.168.1.20", "routability": ""},
+        {"value": "192.168.1.21", "routability": "example.com/CorpWan"},
+        {"value": "10.96.0.7", "routability": "Cluster"},
+    ]
+    assert targets(plan(route("x"), obj)) == {WWW: "192.168.1.20,192.168.1.21"}
+
+
+@pytest.mark.parametrize("hostnames", [(WWW, "api.dev.test"), ("*.dev.test",), ()])
+@pytest.mark.parametrize("published", [{}, published_on("x")], ids=["new", "published"])
+def test_excluded_listener_gives_no_hostname_and_no_warning(hostnames: tuple[str, ...], published: Published) -> None:
+    obj = gateway("x", "192.0.2.1")
+    obj["spec"]["listeners"] = [
+        {"name": name, "port": 80, "protocol": "HTTP", "hostname": hostname}
+        for name, hostname in (("managed", WWW), ("api", "api.dev.test"))
+    ]
+    obj["metadata"]["annotations"] = {"gateway.endpoint.dns.appthrust.io/excluded-listeners": "gone, managed,"}
+    desired = plan(route("x", hostnames=hostnames), obj, published=published)
+    assert list(desired.hostnames) == ["api.dev.test"]
+    assert [*desired.skipped, *desired.warnings] == []
+
+    obj["spec"]["listeners"].append({"name": "any", "port": 81, "protocol": "HTTP"})
+    assert plan(route("x", hostnames=(WWW,)), obj, published=published).hostnames[WWW].targets.valid
+
+
+def test_route_that_uses_default_gateways_gets_a_warning() -> None:
+    obj = route()
+    obj["spec"]["useDefaultGateways"] = "All"
+    (warning,) = plan(obj).warnings
+    assert "spec.parentRefs" in warning.message

@@ -18,7 +18,9 @@ from controllers.apps.shared.filters import parse_selector
 from controllers.apps.shared.nodes import NodeSettings
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.controller import SourceController
+from controllers.apps.source.grace import GracePeriods, Timers
 from controllers.apps.source.node import Node, NodePlanner, parse_node
+from controllers.apps.source.zones import SourceZones
 from lib.kube.objects import ObjectKey
 from tests.controllers.apps.caches import Caches, store
 from tests.controllers.apps.source_objects import annotated, source_context, targets
@@ -153,3 +155,62 @@ def test_unread_node_delays_deletions_in_the_namespace_of_nodes() -> None:
     assert (backlog.may_request("infra", ["a"]), backlog.may_request("shop", ["a"]), enqueued) == (True, False, [key])
     backlog.remove(key)
     assert not backlog.may_request("infra", ["a"])
+
+
+OWN, SHARED = f"red.{DOMAIN}", f"ingress.{DOMAIN}"
+INTERNAL, EXTERNAL = ADDRESSES
+
+
+@pytest.mark.parametrize("address", ["fe80::1", "fe80::1%eth0", "169.254.10.1"])
+@pytest.mark.parametrize("address_type", ["InternalIP", "ExternalIP"])
+def test_link_local_address_is_left_out(nodes: Nodes, address: str, address_type: str) -> None:
+    node = nodes.add("red", {"addresses": [INTERNAL, {"type": address_type, "address": address}]})
+    desired = nodes.source.plan(node, {})
+    assert targets(desired) == {OWN: "10.0.0.1"}
+    assert desired.hostnames[OWN].targets.errors == ()
+
+
+@pytest.mark.parametrize(
+    ("ready", "is_cordoned", "is_standby"),
+    [("True", False, False), ("True", True, True), ("Unknown", False, True), ("False", False, True)],
+)
+def test_node_that_takes_no_traffic_is_a_standby_only_for_shared_names(
+    nodes: Nodes, ready: str, is_cordoned: bool, is_standby: bool
+) -> None:
+    status = {"addresses": ADDRESSES, "conditions": [{"type": "Ready", "status": ready}]}
+    body = {"spec": {"unschedulable": is_cordoned}, "status": status}
+    annotations = {HOSTNAMES_ANNOTATION: f"{SHARED},*.{OWN}"}
+    node = store(nodes.source.objects, "red", body, namespace="", annotations=annotations)
+    found = {name: each.standby for name, each in nodes.source.plan(node, {}).hostnames.items()}
+    assert found == {OWN: False, f"*.{OWN}": False, SHARED: is_standby}
+
+
+@pytest.mark.parametrize("target", ["", "198.51.100.1"], ids=["own addresses", "target annotation"])
+@pytest.mark.parametrize(("remaining", "lost"), [(INTERNAL, EXTERNAL), (EXTERNAL, INTERNAL)])
+def test_lost_type_of_address_stays_for_the_grace_period(
+    nodes: Nodes, remaining: dict[str, str], lost: dict[str, str], target: str
+) -> None:
+    metadata = {"annotations": {"external-dns.kubernetes.io/target": target}} if target else {}
+    published: HostnameSpec | None = None
+    timers: Timers = {}
+
+    def reconcile(now: float, *addresses: dict[str, str]) -> tuple[list[str], list[str], str]:
+        """Return the addresses for a public and for a private Zone that ignore annotations, and the warning."""
+        nonlocal published, timers
+        desired = nodes.source.plan(nodes.add("red", {"addresses": list(addresses)}, **metadata), {})
+        grace = GracePeriods(SourceZones(Caches().context), lambda _: (), {}, 300, now, "", timers)
+        published, timers = grace.resolve(OWN, desired.hostnames[OWN], published), grace.timers
+        assert published is not None
+        public = with_discovered_targets(published)
+        views = [[each.value for each in view.targets or ()] for view in (public, with_internal_targets(public))]
+        return views[0], views[1], "".join(each.message for each in grace.notices.losses.values())
+
+    both = (["192.0.2.1"], ["10.0.0.1"])
+    warning = f"The Node has no {lost['type']} address. The affected targets are removed within five minutes."
+    assert reconcile(0, *ADDRESSES) == (*both, "")
+    assert reconcile(10, remaining) == (*both, warning)
+    assert reconcile(200, *ADDRESSES) == (*both, "")
+    assert reconcile(210, remaining) == (*both, warning)
+    assert reconcile(509, remaining) == (*both, warning)
+    for now in (510, 511):
+        assert reconcile(now, remaining) == ([remaining["address"]], [remaining["address"]], "")

@@ -44,6 +44,8 @@ def planner() -> ServicePlanner:
         pytest.param(["True", "Unknown", "False"], None, "192.0.2.1", id="one is ready"),
         pytest.param(["Unknown", "False"], None, "192.0.2.1,192.0.2.2", id="none is ready"),
         pytest.param(["Unknown", "cordoned"], None, "192.0.2.1", id="only a cordoned Node is ready"),
+        pytest.param(["cordoned", "cordoned"], None, "192.0.2.1,192.0.2.2", id="all are cordoned"),
+        pytest.param(["True", "cordoned"], {2: True}, "192.0.2.2", id="local, Pods only on a cordoned Node"),
         pytest.param(["Unknown", "internal"], None, "192.0.2.1", id="no fallback to internal addresses"),
         pytest.param(["True", "Unknown"], {1: True, 2: True}, "192.0.2.1", id="local"),
         pytest.param(["True", "Unknown"], {2: True}, "192.0.2.2", id="local, no Pod on a ready Node"),
@@ -78,3 +80,10 @@ def test_change_of_readiness_is_reconciled_but_a_heartbeat_is_not(
     new = store(planner._nodes, "node", node(1, ready, "2026-01-01T00:05:00Z"), namespace="")
     enqueued = planner.source.related[planner._nodes](Change(ObjectKey("", "node"), old, new))
     assert bool(enqueued) is is_enqueued
+
+
+def test_link_local_address_of_a_node_is_left_out(planner: ServicePlanner) -> None:
+    body = node(1, "internal")
+    body["status"]["addresses"] += [{"type": "InternalIP", "address": "fe80::1"}]
+    store(planner._nodes, "node", body, namespace="")
+    assert targets(planner.plan(parse_service(manifest({"type": "NodePort"}, hostname="a")), {})) == {"a": "10.0.0.1"}

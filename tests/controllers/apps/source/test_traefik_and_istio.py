@@ -15,12 +15,12 @@ from controllers.apps.source.istio import (
     find_balancer_namespaces,
     parse_virtual_service,
 )
-from controllers.apps.source.plan import KEEP, DesiredHostname, Targets
+from controllers.apps.source.plan import KEEP, DesiredEndpoint, DesiredHostname, Published, Targets
 from controllers.apps.source.traefik import MAX_RULE_CHARS, parse_ingress_route, plan_ingress_route, rule_hosts
 from lib.kube.informer import Informer
 from tests.controllers.apps.caches import Caches
 from tests.controllers.apps.source_objects import PUBLISHED, source_context
-from tests.interop.external_dns.workloads import hosts, istio_balancer, istio_gateway, traefik, virtual_service
+from tests.interop.external_dns.workloads import hosts, istio_balancer, istio_gateway, service, traefik, virtual_service
 
 
 @pytest.mark.parametrize(
@@ -30,6 +30,7 @@ from tests.interop.external_dns.workloads import hosts, istio_balancer, istio_ga
         ('Host(`a.test`, `B.test.`) || (HostSNI("c.test"))', ["a.test", "b.test", "c.test"]),
         ("!Host(`a.test`) && !(Path(`/`) || Host(`b.test`)) && Host(`c.test`)", ["c.test"]),
         ('HostRegexp(`.+\\.test`) && Header(`x`, "Host(`a.test`)")', []),
+        ("Host(`**.a.test`) || HostSNI(`**.b.test`) || Host(`*.c.test`)", ["*.a.test", "*.b.test", "*.c.test"]),
         (")))Host(`a.test`)", ["a.test"]),
     ],
 )
@@ -46,9 +47,16 @@ def targets_of(*objects: dict[str, Any], **options: Any) -> Targets:
     return plan_www(*objects, **options).targets
 
 
-def plan_www(
-    *objects: dict[str, Any], export_to: str = "*", gateways: Sequence[str] = ("edge/public",)
-) -> DesiredHostname:
+def plan_www(*objects: dict[str, Any], **options: Any) -> DesiredHostname:
+    return plan_route(*objects, **options).hostnames[hosts("www")]
+
+
+def plan_route(
+    *objects: dict[str, Any],
+    export_to: str = "*",
+    gateways: Sequence[str] = ("edge/public",),
+    published: Published | None = None,
+) -> DesiredEndpoint:
     context = replace(source_context(Caches()), istio_namespaces=frozenset({"istio", "mesh"}))
     source = IstioPlanner(context).sources[VIRTUAL_SERVICE_SOURCE.name]
     for informer in source.related:
@@ -56,7 +64,7 @@ def plan_www(
         for each in objects:
             informer.assume_manifest(each)
     route = parse_virtual_service(virtual_service("shop/www", *gateways, export_to=export_to))
-    return source.plan(route, {}).hostnames[hosts("www")]
+    return source.plan(route, published or {})
 
 
 @pytest.mark.parametrize(
@@ -108,3 +116,65 @@ def test_merging_of_addresses_is_bounded() -> None:
     gateways = [istio_gateway(key, "*", target=",".join(addresses[:100])) for key in keys]
     assert len(targets_of(*gateways, gateways=keys[:20]).valid) == 100
     assert targets_of(*gateways, gateways=keys).unknown
+
+
+@pytest.mark.parametrize(
+    ("field", "annotation", "expected"), [("", "", ""), ("", "lan", "lan"), ("public", "lan", "public")]
+)
+@pytest.mark.parametrize("kind", ["IngressRoute", "IngressRouteTCP", "IngressRouteUDP"])
+def test_route_has_a_class(kind: str, field: str, annotation: str, expected: str) -> None:
+    obj = traefik("web", "", kind, target="192.0.2.1", hostname="a.test")
+    obj["spec"]["ingressClassName"] = field or None
+    obj["metadata"]["annotations"]["kubernetes.io/ingress.class"] = annotation
+    (origin,) = plan_ingress_route(SourceKind(kind), parse_ingress_route(obj), {}).hostnames["a.test"].origins or ()
+    assert origin.ingress_class == expected
+
+
+@pytest.mark.parametrize("reference", ["edge/public", "public.edge", "public.edge.svc.cluster.local"])
+def test_every_form_of_a_gateway_reference_is_read(reference: str) -> None:
+    found = targets_of(istio_gateway("edge/public", "*", target="192.0.2.1"), gateways=[reference])
+    assert [each.value for each in found.valid] == ["192.0.2.1"]
+
+
+def test_reference_that_only_looks_like_the_name_of_a_gateway_freezes_the_records() -> None:
+    gateway = istio_gateway("shop/public.v2", "*", target="192.0.2.1")
+    desired = plan_route(gateway, gateways=["public.v2"], published=PUBLISHED)
+    assert desired.hostnames == dict.fromkeys(PUBLISHED, KEEP)
+    assert "write shop/public.v2 instead" in desired.skipped[0].message
+    assert targets_of(gateway, gateways=["shop/public.v2"]).valid
+
+
+GATEWAY = istio_gateway("edge/public", "*")
+SELECTOR = {"selector": {"istio": "ingressgateway"}}
+NODE_PORT = service("edge/ports", spec={"type": "NodePort", **SELECTOR})
+
+
+@pytest.mark.parametrize(
+    ("objects", "options", "expected"),
+    [
+        ([], {"gateways": ["front.default"]}, "Gateway default/front, which does not exist"),
+        ([GATEWAY], {"export_to": "."}, "spec.exportTo leaves out the namespace of Gateway edge/public"),
+        ([istio_gateway("edge/public", "*.org")], {}, "No Gateway in spec.gateways admits this host"),
+        ([GATEWAY], {}, "no Service matches its selector"),
+        ([GATEWAY, NODE_PORT], {}, "its Service has no load balancer. Set the target or the ingress annotation"),
+        ([GATEWAY, NODE_PORT, service("edge/new", spec=SELECTOR)], {}, "load balancer of its Service has none yet"),
+        ([GATEWAY, istio_balancer("rival/copy", "192.0.2.66")], {}, "must be in the same namespace"),
+        ([istio_gateway("edge/public", "*", ingress="alb")], {}, "ingress annotation does not exist"),
+    ],
+)
+def test_each_cause_of_a_missing_address_has_its_own_message(
+    objects: list[dict[str, Any]], options: dict[str, Any], expected: str
+) -> None:
+    (skipped,) = plan_route(*objects, **options).skipped
+    assert expected in skipped.message
+
+
+def test_service_without_a_load_balancer_does_not_hide_one_in_a_trusted_namespace() -> None:
+    found = targets_of(GATEWAY, NODE_PORT, istio_balancer("istio/real", "192.0.2.1"))
+    assert [each.value for each in found.valid] == ["192.0.2.1"]
+
+
+def test_gateway_with_target_from_freezes_its_virtual_services() -> None:
+    gateway = istio_gateway("edge/public", "*", target_from="services/lb#{{ .spec.clusterIP }}")
+    desired = plan_route(gateway, istio_balancer("edge/real", "192.0.2.1"), published=PUBLISHED)
+    assert desired.hostnames == dict.fromkeys(PUBLISHED, KEEP)
