@@ -46,6 +46,7 @@ from controllers.core.webhook.handler import AdmissionHandlers, LookupUnavailabl
 from controllers.core.webhook.server import WebhookConfig, WebhookServer
 from controllers.core.zoneunit.controller import CoreReconciler
 from controllers.core.zoneunit.metrics import UnprogrammedMetrics, export_orphans
+from controllers.derived.clearance import Clearances
 from controllers.pause import PauseReporter
 from controllers.providers.registration import EnabledProvider, ProviderContext
 from controllers.providers.shared.context import SharedInformers
@@ -193,6 +194,7 @@ class Manager:
         extension_kinds = [*ENDPOINT_KINDS, *(kind for provider in config.providers for kind in provider.kinds)]
         reader = CachedReader(client, self._core)
         self.admission = AdmissionHandlers(reader, extension_kinds, self._core.all_units.get, reader.is_terminating)
+        self._clearances: Clearances | None = None
         self._apps = self._attach_apps(config.apps) if config.apps is not None else []
         self._invalid_objects: InvalidObjects | None = None
         if not config.has_admission:
@@ -231,6 +233,7 @@ class Manager:
         context = build_app_context(self._client, self._core, self._recorder, conversions)
         if not self._config.has_admission:
             context = replace(context, admit=partial(admit, self.admission.hooks()))
+        self._clearances = context.clearances
         return list(attach_apps(config, context))
 
     async def run(self) -> None:
@@ -318,7 +321,12 @@ class Manager:
         # It subscribes before the core controller, so that its report is ready when the same event changes a status.
         delegations = DelegationReconciler(self._client, self._core, reports)
         reconciler = CoreReconciler(
-            self._client, self._core, self._recorder, delegation_reports=reports, endpoint_namespace=endpoint_namespace
+            self._client,
+            self._core,
+            self._recorder,
+            delegation_reports=reports,
+            clearances=self._clearances,
+            endpoint_namespace=endpoint_namespace,
         )
         assert self._core.withdrawals is not None
         waivers = WaiverReconciler(self._client, self._core.withdrawals, self._recorder)

@@ -68,6 +68,8 @@ class ProviderTraits:
         has_proxy: Whether `options.proxied` puts a proxy in front of a name, or None if that is unknown.
         max_comment_chars: The length of the longest `options.comment`, or 0 if the provider stores no comments.
         flattens_cnames: Whether a CNAME can share its name with every type except A, AAAA and a delegation.
+        rfc4592_name_servers: The domains of the name servers at which a name that only has names below it switches a
+            wildcard off, or None if that holds for all.
         aliases: Whether the provider has aliases, and how they identify their target.
         accepts_translated_weights: Whether weighted routing that was written for another provider means the same here.
         setting_scopes: The groups of source annotations that the provider acts on.
@@ -90,6 +92,7 @@ class ProviderTraits:
     has_proxy: bool | None = None
     max_comment_chars: int = 0
     flattens_cnames: bool = False
+    rfc4592_name_servers: tuple[str, ...] | None = None
     aliases: Aliases = Aliases.UNKNOWN
     accepts_translated_weights: bool = False
     setting_scopes: frozenset[SettingScope] = _ALL_FEATURES
@@ -127,6 +130,8 @@ TRAITS: Final[Mapping[str, ProviderTraits]] = MappingProxyType(
             has_proxy=True,
             max_comment_chars=100,
             flattens_cnames=True,
+            # Only the advanced name servers do ("Set up advanced nameservers" in Cloudflare's documentation).
+            rfc4592_name_servers=("foundationdns.com", "foundationdns.net", "foundationdns.org"),
             aliases=Aliases.NONE,
             setting_scopes=frozenset({SettingScope.CLOUDFLARE}),
         ),

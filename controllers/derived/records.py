@@ -149,7 +149,12 @@ def plan_removal(derivations: Collection[Derivation], record_sets: Iterable[Reco
     )
 
 
-async def apply_derived(client: Client, plan: DerivedPlan, find: Callable[[ObjectKey], RecordSet | None]) -> list[str]:
+async def apply_derived(
+    client: Client,
+    plan: DerivedPlan,
+    find: Callable[[ObjectKey], RecordSet | None],
+    on_refusal: Callable[[ObjectKey], None] = lambda _: None,
+) -> list[str]:
     """Carry out a plan, and return a message for each write that was refused. `find` looks up any RecordSet.
 
     Raises:
@@ -163,6 +168,7 @@ async def apply_derived(client: Client, plan: DerivedPlan, find: Callable[[Objec
         if change.existing is None and occupant is not None:  # A predecessor is re-created after it is gone.
             if derivation_of(occupant) is not record.derivation:
                 rejections.append(f"RecordSet {key} has the name of a derived record. Delete it or use another name.")
+                on_refusal(key)
             return
         try:
             manifest, manager = record.manifest(key), record.derivation.manager
@@ -170,6 +176,7 @@ async def apply_derived(client: Client, plan: DerivedPlan, find: Callable[[Objec
         except REJECTION_ERRORS as error:
             subject = f"{record.spec.type} at {record.spec.name} of namespace {record.tenant}"
             rejections.append(f"{subject} cannot be written to Zone {record.zone}: {error.message}")
+            on_refusal(key)
 
     async def delete(record_set: RecordSet) -> None:
         await delete_unchanged(client, RECORD_SETS, record_set.meta)

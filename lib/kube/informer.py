@@ -90,6 +90,9 @@ class Indexer[T]:
     def keys_by_index(self, name: str, value: Hashable) -> list[ObjectKey]:
         return list(self._indexes[name].get(value, ()))
 
+    def has_index_value(self, name: str, value: Hashable) -> bool:
+        return bool(self._indexes[name].get(value))
+
     def by_index(self, name: str, value: Hashable) -> list[T]:
         found = self._indexes[name].get(value)
         return [] if found is None else list(found.values())
@@ -229,6 +232,10 @@ class ObjectCache[T]:
 
     def keys_by_index(self, name: str, value: Hashable) -> list[ObjectKey]:
         return self._store.keys_by_index(name, value)
+
+    def has_index_value(self, name: str, value: Hashable) -> bool:
+        """Return whether any object has the given index value, in constant time."""
+        return self._store.has_index_value(name, value)
 
     def _notify_handlers(self, change: Change[T]) -> None:
         for handler in tuple(self._handlers):

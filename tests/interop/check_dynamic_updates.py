@@ -11,6 +11,7 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
@@ -27,6 +28,7 @@ from tests.product.conftest import new_harness
 from tests.product.product import Product
 from tests.product.run import run_product
 from tests.product.update.client import create_key
+from tools.polling import poll_until
 
 DOMAINS = ("-d", "example.com", "-d", "*.example.com")
 SEQUENCES, PARALLEL, MESSAGES = 1000, 50, 4
@@ -85,6 +87,33 @@ def test_certbot_gets_a_wildcard_certificate(product: Product, acme_url: str, tm
     run(tmp_path, "certbot", "certonly", *options.split(), *DOMAINS)
     assert_issued(product, tmp_path / "config/live/example.com/cert.pem")
     assert re.search("update applied.*key=certbot.default", product.log.read_text())
+
+
+def test_certbot_takes_no_name_from_a_wildcard(product: Product, acme_url: str, tmp_path: Path) -> None:
+    Cli({"KUBECONFIG": str(product.kubeconfig)}).ok("record", "add", "*.apps.example.com", "A", "203.0.113.10")
+    (tmp_path / "key.ini").write_text(new_key(product, "shop", "--acme", "--format=certbot"))
+    options = (
+        "--dns-rfc2136 --dns-rfc2136-credentials=key.ini --dns-rfc2136-propagation-seconds=1 -n --agree-tos "
+        f"--register-unsafely-without-email --config-dir=config --work-dir=work --logs-dir=logs --server={acme_url}"
+    )
+    answers: Counter[str] = Counter()
+
+    def has_stand_ins() -> bool:
+        return "shop.apps" in Cli({"KUBECONFIG": str(product.kubeconfig)}).ok("record", "list", "example.com")
+
+    def get_certificate() -> None:
+        run(tmp_path, "certbot", "certonly", *options.split(), "-d", "shop.apps.example.com")
+        poll_until(lambda: not has_stand_ins(), "the stand-ins to go")
+
+    with ThreadPoolExecutor(1) as pool:
+        renewal = pool.submit(get_certificate)
+        while not renewal.done():
+            for name in ("shop.apps.example.com", "img.shop.apps.example.com"):
+                answers[" ".join(str(each[0]) for each in product.dns.query(name, "A").answer)] += 1
+        renewal.result()
+
+    assert certificate_names(tmp_path / "config/live/shop.apps.example.com/cert.pem") == {"shop.apps.example.com"}
+    assert list(answers) == ["203.0.113.10"], answers
 
 
 def test_lego_gets_a_wildcard_certificate(product: Product, acme_url: str, tmp_path: Path) -> None:

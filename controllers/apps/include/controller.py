@@ -1,20 +1,23 @@
-"""The controller that keeps the copies of included records up to date, keyed by the including Zone."""
+"""The controller that keeps a Zone's copies of included records and its stand-ins up to date, keyed by that Zone."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
+from enum import Enum, auto
 from functools import partial
 from typing import Any, Final
 
 from controllers.api.condition import ConditionType, find_condition
-from controllers.api.derived import INCLUDED, WILDCARD, derivation_of, tenant_of
+from controllers.api.derived import INCLUDED, WILDCARD, derivation_of, is_for_source, tenant_of
 from controllers.api.group import ZONES
 from controllers.api.include import FOLLOWS_ANNOTATION, INCLUDE_MANAGER
 from controllers.api.record_set import RecordSet
 from controllers.api.reverse import PTR_ANNOTATION
+from controllers.api.wildcards import hosts_above, is_wildcard
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import ZoneUnit
+from controllers.api.zone_unit import ZoneUnit, is_rejected
+from controllers.apps.include.lost_names import report_lost_names
 from controllers.apps.include.plan import (
     SettledCopies,
     Tenancy,
@@ -23,7 +26,7 @@ from controllers.apps.include.plan import (
     plan_include,
     view_to_follow,
 )
-from controllers.apps.include.wildcard import plan_next_removals, with_stand_ins
+from controllers.apps.include.wildcard import NextStep, Progress, plan_next_step
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.derived import is_spec_change, report_problems
 from controllers.derived.records import DerivedPlan, apply_derived, plan_removal
@@ -39,8 +42,21 @@ from controllers.runtime.controller import (
 )
 from lib.kube.informer import Change
 from lib.kube.objects import ObjectKey
+from lib.zonemodel.hostname import is_challenge
 
 INCLUDED_INDEX: Final = "include/source"
+ROLE_INDEX: Final = "include/role"
+MAX_WAIT_S: Final = 60.0
+"""The time after which an automatic record is published although its stand-ins have neither arrived nor failed."""
+POLL_S: Final = 5.0
+
+
+class _Role(Enum):
+    """What a RecordSet has to do with stand-ins."""
+
+    WILDCARD = auto()
+    CAUSE = auto()
+    STAND_IN = auto()
 
 
 def attach(context: AppContext, endpoint_namespace: str | None = None) -> AttachedApp:
@@ -49,6 +65,7 @@ def attach(context: AppContext, endpoint_namespace: str | None = None) -> Attach
     `endpoint_namespace` is the namespace that holds the RecordSets of all endpoints, if there is one.
     """
     context.zones.add_index(INCLUDED_INDEX, lambda zone: filter(None, [_included_key(zone)]))
+    context.record_sets.add_index(ROLE_INDEX, _index_roles)
 
     @contextmanager
     def lead() -> Iterator[Sequence[Controller[Any]]]:
@@ -60,7 +77,13 @@ def attach(context: AppContext, endpoint_namespace: str | None = None) -> Attach
             watches.watch(context.zones, reconciler.zones_for_zone, controller)
             watches.watch(context.record_sets, reconciler.zones_for_record_set, controller)
             watches.watch(context.zone_units, reconciler.zones_for_zone_unit, controller)
-            yield (controller,)
+            watches.watch(context.clearances.requested.changes, lambda key: (key,), controller)
+            unsubscribe = context.zone_units.subscribe(reconciler.report_lost_names)
+            try:
+                yield (controller,)
+            finally:
+                unsubscribe()
+                context.clearances.reset()
 
     return AttachedApp(lead)
 
@@ -71,18 +94,43 @@ class IncludeReconciler:
         endpoint_namespaces = [endpoint_namespace] if endpoint_namespace else []
         self._tenancy = Tenancy(partial(tenant_of, endpoint_namespaces=endpoint_namespaces), self._is_granted)
         self._settled: dict[ObjectKey, SettledCopies] = {}
+        self._endpoint_namespace = endpoint_namespace
+        self._refused: dict[ObjectKey, set[ObjectKey]] = {}
+        self._waiting: dict[ObjectKey, dict[ObjectKey, float]] = {}
+        """The Zones in which a record waits for its stand-ins, each with the times of the core controller's requests."""
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Write and delete the copies in a Zone. Raises KubeError for retryable errors."""
+        """Write and delete the copies and stand-ins in a Zone. Raises KubeError for retryable errors."""
         context = self._context
         if key in context.zones.undecodable:
             return None  # The Zone still exists, so keep its records.
         async with context.scheduler.turn(group=key.namespace, member=key.name):
             zone = context.zones.get(key)
-            plan = self._plan(key, zone)
+            step = self._take_step(key, zone)
         rejections = await self._record_followed_view(zone) if zone is not None else []
-        rejections += await apply_derived(context.client, plan, context.record_sets.get)
-        return report_problems(context, zone, "IncludeFailed", rejections, plan.problems) if zone is not None else None
+        refused: set[ObjectKey] = set()
+        rejections += await apply_derived(context.client, step.plan, context.record_sets.get, refused.add)
+        has_new_refusals = not refused <= self._refused.pop(key, set())
+        if zone is None:
+            return None
+        if refused:
+            self._refused[key] = refused
+        requeue = report_problems(context, zone, "IncludeFailed", rejections, step.plan.problems)
+        if has_new_refusals and step.is_waiting:  # The waiting records may now go ahead.
+            return Requeue(BATCH_DELAY_S)
+        return Requeue(POLL_S) if step.is_waiting and context.clearances.requested.get(key) else requeue
+
+    def _take_step(self, key: ObjectKey, zone: Zone | None) -> NextStep:
+        """Plan the next writes, and tell the core controller what it may publish."""
+        clearances, now = self._context.clearances, self._context.clock()
+        earlier = self._waiting.pop(key, {})
+        since = {each: earlier.get(each, now) for each in clearances.requested.get(key)}
+        overdue = {each for each, started in since.items() if now - started >= MAX_WAIT_S}
+        step = self._plan(key, zone, Progress(since, overdue, self._refused.get(key, ())))
+        if step.is_waiting or since:
+            self._waiting[key] = since
+        clearances.cleared.put(key, step.cleared)
+        return step
 
     async def _record_followed_view(self, zone: Zone) -> list[str]:
         """Update the Zone's annotation, which outlasts the included Zone. Return a message if that is refused."""
@@ -100,22 +148,22 @@ class IncludeReconciler:
             return [f"The annotation {FOLLOWS_ANNOTATION} cannot be written: {error.message}"]
         return []
 
-    def _plan(self, key: ObjectKey, zone: Zone | None) -> DerivedPlan:
+    def _plan(self, key: ObjectKey, zone: Zone | None, progress: Progress) -> NextStep:
         settled = self._settled.pop(key, None) or SettledCopies()
         if zone is None or zone.deleting:
-            return plan_removal((INCLUDED, WILDCARD), self._context.record_sets_of(key))
+            return NextStep(plan_removal((INCLUDED, WILDCARD), self._context.record_sets_of(key)))
+        target, included = self._read(zone), None
         source_key = _included_key(zone)
+        source = self._context.zones.get(source_key) if source_key is not None else None
         if source_key is None:
-            return plan_next_removals(list(self._context.record_sets_of(key)))
-        source = self._context.zones.get(source_key)
-        problem = find_include_problem(zone, source)
-        target = self._read(zone)
-        if source is None or problem is not None:  # A misspelled name must not delete the records.
-            copies = DerivedPlan(problems=[str(problem)])
+            copies = plan_removal((INCLUDED,), target.record_sets.values())
+        elif (problem := find_include_problem(zone, source)) is not None or source is None:
+            copies = DerivedPlan(problems=[str(problem)])  # A misspelled name must not delete the records.
         else:
-            copies = plan_include(target, self._read(source), self._tenancy, settled)
+            included = self._read(source)
+            copies = plan_include(target, included, self._tenancy, settled)
             self._settled[key] = settled
-        return with_stand_ins(copies, target, self._context.namespaces.get)
+        return plan_next_step(copies, target, included, self._context.namespaces.get, progress)
 
     def _read(self, zone: Zone) -> ZoneState:
         record_sets = {each.key: each for each in self._context.record_sets_of(zone.key)}
@@ -128,9 +176,23 @@ class IncludeReconciler:
         labels = namespace.labels if namespace is not None else {}
         return self._context.evaluate_grant(zone, labels, spec.name, spec.type).accepted
 
+    def _has(self, zone: ObjectKey, role: _Role) -> bool:
+        return self._context.record_sets.has_index_value(ROLE_INDEX, (zone, role))
+
+    def _may_need_stand_ins(self, zone: ObjectKey) -> bool:
+        """Return whether a Zone needs a plan even without `spec.include`. Most have no wildcard."""
+        return self._has(zone, _Role.STAND_IN) or (self._has(zone, _Role.WILDCARD) and self._has(zone, _Role.CAUSE))
+
+    def report_lost_names(self, change: Change[ZoneUnit]) -> None:
+        if is_spec_change(change) and self._has(old_and_new(change)[-1].spec.zone.ref.key, _Role.WILDCARD):
+            report_lost_names(self._context, change, self._endpoint_namespace)
+
     def zones_for_zone_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
+        key = old_and_new(change)[-1].spec.zone.ref.key
         if is_spec_change(change):
-            yield from self._zones_affected_by(old_and_new(change)[-1].spec.zone.ref.key)
+            yield from self._zones_affected_by(key)
+        if key in self._waiting or (is_spec_change(change) and self._may_need_stand_ins(key)):
+            yield key
 
     def _zones_affected_by(self, key: ObjectKey) -> list[ObjectKey]:
         """Return the Zones whose copies depend on the records of a Zone."""
@@ -145,7 +207,8 @@ class IncludeReconciler:
     def zones_for_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
         if not has_changed(change, _zone_fingerprint):
             return
-        if any(each.spec.include or FOLLOWS_ANNOTATION in each.meta.annotations for each in old_and_new(change)):
+        is_view = any(each.spec.include or FOLLOWS_ANNOTATION in each.meta.annotations for each in old_and_new(change))
+        if is_view or self._may_need_stand_ins(change.key):
             yield change.key
         yield from self._context.zones.keys_by_index(INCLUDED_INDEX, change.key)
 
@@ -153,10 +216,22 @@ class IncludeReconciler:
         record_set = old_and_new(change)[-1]
         key = record_set.spec.zone_ref.resolve_key(record_set.meta.namespace)
         affected = self._zones_affected_by(key)
-        if derivation_of(record_set) in (INCLUDED, WILDCARD) and key not in affected:
+        is_repeated = is_wildcard(record_set.spec.name) and self._may_need_stand_ins(key)
+        if (is_repeated or derivation_of(record_set) in (INCLUDED, WILDCARD)) and key not in affected:
             affected.append(key)
         if affected and has_changed(change, _fingerprint):
             yield from affected
+
+
+def _index_roles(record_set: RecordSet) -> Iterator[tuple[ObjectKey, _Role]]:
+    name, zone = record_set.spec.name, record_set.spec.zone_ref.resolve_key(record_set.meta.namespace)
+    if derivation_of(record_set) is WILDCARD:
+        yield zone, _Role.STAND_IN
+        return
+    if is_wildcard(name):
+        yield zone, _Role.WILDCARD
+    if "." in name and (is_for_source(record_set) or is_challenge(name)) and hosts_above(name):
+        yield zone, _Role.CAUSE
 
 
 def _included_key(zone: Zone) -> ObjectKey | None:
@@ -183,4 +258,5 @@ def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
 
 def _fingerprint(record_set: RecordSet) -> tuple[object, ...]:
     meta, accepted = record_set.meta, find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
-    return meta.uid, meta.generation, meta.deleting, dict(meta.labels), meta.annotations.get(PTR_ANNOTATION), accepted
+    choice, is_refused = meta.annotations.get(PTR_ANNOTATION), is_rejected(record_set.status.conditions)
+    return meta.uid, meta.generation, meta.deleting, dict(meta.labels), choice, accepted, is_refused

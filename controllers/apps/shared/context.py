@@ -27,6 +27,7 @@ from controllers.api.zone_unit import (
 from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.shared.nodes import NodeSettings
+from controllers.derived.clearance import Clearances
 from controllers.derived.writes import Admit, leave_to_api_server
 from controllers.runtime.controller import Blocked, Channel, Controller
 from controllers.runtime.recorder import EventRecorder
@@ -44,6 +45,15 @@ class GrantEvaluator(Protocol):
     def __call__(
         self, zone: Zone, labels: Mapping[str, str], name: str, record_type: str, *, adopts: bool = False
     ) -> ConditionResult: ...
+
+
+@dataclass(frozen=True, slots=True)
+class EndpointWarning:
+    """An Event for the source of the EndpointRecordSet `endpoint`."""
+
+    endpoint: ObjectKey
+    reason: str
+    message: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,6 +101,9 @@ class AppContext:
 
     The endpoint controller publishes them here, so that the source controller can emit an Event on the source object.
     """
+    endpoint_warnings: Channel[EndpointWarning] = field(default_factory=Channel)
+    """Warnings about generated records, which the source controller emits as Events on the source object."""
+    clearances: Clearances = field(default_factory=Clearances)
     backlogs: list[SourceBacklog] = field(default_factory=list)
 
     def class_of(self, zone: Zone) -> ZoneClass | None:

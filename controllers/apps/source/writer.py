@@ -34,7 +34,7 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.apps.endpoint.budget import Budget
-from controllers.apps.shared.context import SourceContext
+from controllers.apps.shared.context import EndpointWarning, SourceContext
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, Hostnames, SkippedHostname, encode_skipped
 from controllers.apps.shared.names import hashed_name
 from controllers.apps.source.events import HostnameEvents
@@ -335,6 +335,10 @@ class EndpointWriter:
 
     def report_blocked(self, owner: ObjectMeta, blocked: Blocked[ObjectKey]) -> None:
         self._events.record_blocked(ObjectReference.from_meta(self._ref, owner), blocked)
+
+    def report_warning(self, owner: ObjectMeta, warning: EndpointWarning) -> None:
+        regarding = ObjectReference.from_meta(self._ref, owner)
+        self._context.recorder.event(regarding, EventType.WARNING, warning.reason, warning.message)
 
     def _warn(self, owner: ObjectMeta, *warnings: SourceWarning) -> None:
         counts: Counter[ObjectReference] = Counter()

@@ -24,8 +24,9 @@ from itertools import islice
 from typing import Final, Protocol
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
-from controllers.api.derived import included_from
+from controllers.api.derived import WILDCARD, derivation_of, included_from
 from controllers.api.record_set import RecordSet
+from controllers.api.wildcards import WildcardRules, rules_of
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.celruntime.expression import Bindings
@@ -69,6 +70,7 @@ class OcclusionIndex:
         self._zone = zone
         self._inputs = inputs
         self._children = inputs.authority.children
+        self._wildcard_rules = rules_of(zone)
         self._subtrees: dict[str, dict[ObjectKey, UnitRecordSet]] = defaultdict(dict)
         self._cuts: dict[str, UnitRecordSet] = {}
         self._dnames: dict[str, UnitRecordSet] = {}
@@ -232,10 +234,12 @@ class OcclusionIndex:
 
         Suppose that `shop` has `* A`, and `blog` creates `x.www`. The name `www` then exists without records, so the
         wildcard no longer matches `www`. That is allowed only if `blog` has a grant for `www A`, with which `blog`
-        could override the wildcard anyway.
+        could override the wildcard anyway. An ACME challenge takes no name from a wildcard, because it gets stand-ins.
         """
-        created = [name for name in ancestors(item.name) if name not in self._subtrees]
-        if not created or self._is_from_zone_owner(item):
+        if self._is_from_zone_owner(item) or not ends_wildcard(item, None, self._wildcard_rules):
+            return
+        created = [name for name in ancestors(item.name) if not any(map(self._ends_wildcard, self._subtree(name)))]
+        if not created:
             return
         top = created[-1]
         wildcard_name = ".".join(("*", *top.split(".")[1:]))
@@ -250,6 +254,9 @@ class OcclusionIndex:
                     f"Ask the Zone's owner to create a record at {top} or to grant type {wildcard.type} for it."
                 )
 
+    def _ends_wildcard(self, item: UnitRecordSet) -> bool:
+        return ends_wildcard(item, self._claim_of(item.key), self._wildcard_rules)
+
     def _are_included_together(self, item: UnitRecordSet, other: UnitRecordSet) -> bool:
         """Return whether both items are copies from one included Zone, which has already checked them for conflicts.
 
@@ -261,6 +268,12 @@ class OcclusionIndex:
 
     def _is_from_zone_owner(self, item: UnitRecordSet) -> bool:
         return item.tenant == self._zone.meta.namespace
+
+
+def ends_wildcard(item: UnitRecordSet, claim: RecordSet | None, rules: WildcardRules) -> bool:
+    """Return whether an item puts the names above it out of a wildcard's reach. Challenges and stand-ins do not."""
+    is_stand_in = claim is not None and derivation_of(claim) is WILDCARD
+    return not is_stand_in and rules.classify(item.name, item.type, is_for_source=False).cause is None
 
 
 def _is_excluded_by_dname(item: UnitRecordSet, dname: str) -> bool:
@@ -479,6 +492,7 @@ def find_related(
     claims: Collection[RecordSet],
     *,
     are_from_owner: bool = False,
+    proves_name: Callable[[ObjectKey], bool] = lambda _: True,
 ) -> list[ObjectKey]:
     """Return the sorted keys of the items that are needed to check the RecordSets in `claims` for conflicts.
 
@@ -490,6 +504,7 @@ def find_related(
         keys_at: The keys of `items` by DNS name. Keys that are not in `items` are ignored.
         are_from_owner: Whether all RecordSets belong to the Zone's owner. The owner may stop any wildcard from matching
             a name, so the wildcards and the name below `www` are not needed.
+        proves_name: Returns whether an item shows that the names above it exist. See `ends_wildcard`.
     """
     above = {name for claim in claims for name in ancestors(claim.spec.name)}
     cuts = {claim.spec.name for claim in claims if claim.spec.type in (RecordType.NS, RecordType.DNAME)}
@@ -497,14 +512,14 @@ def find_related(
     if APEX in cuts or len(masking) + len(cuts) > _MAX_SUBTREE_SCANS:
         return sorted(items)
     related = {APEX, *above, *(claim.spec.name for claim in claims)}
-    related.update(_names_that_decide_masking(masking, items, keys_at))
+    related.update(_names_that_decide_masking(masking, lambda key: key in items and proves_name(key), keys_at))
     for cut in cuts:
         related.update(_names_below(cut, keys_at))
     return sorted(key for name in related for key in keys_at.get(name, ()) if key in items)
 
 
 def _names_that_decide_masking(
-    above: Collection[str], items: Collection[ObjectKey], keys_at: Mapping[str, Collection[ObjectKey]]
+    above: Collection[str], counts: Callable[[ObjectKey], bool], keys_at: Mapping[str, Collection[ObjectKey]]
 ) -> Iterator[str]:
     """Yield the names that show whether a new record would stop a wildcard from matching one of its ancestors.
 
@@ -514,15 +529,15 @@ def _names_that_decide_masking(
     if above:  # Only an ancestor that starts to exist, such as `www` for a new `x.www`, can mask a wildcard.
         yield from (name for name in keys_at if "*" in name)
     for ancestor in above:
-        yield from islice(_existing_names_below(ancestor, items, keys_at), 1)
+        yield from islice(_existing_names_below(ancestor, counts, keys_at), 1)
 
 
 def _existing_names_below(
-    ancestor: str, items: Collection[ObjectKey], keys_at: Mapping[str, Collection[ObjectKey]]
+    ancestor: str, counts: Callable[[ObjectKey], bool], keys_at: Mapping[str, Collection[ObjectKey]]
 ) -> Iterator[str]:
-    """Yield the DNS names below `ancestor` at which the zone has at least one of the `items`."""
+    """Yield the DNS names below `ancestor` at which the zone has at least one item that `counts`."""
     for name in _names_below(ancestor, keys_at):
-        if any(key in items for key in keys_at[name]):
+        if any(map(counts, keys_at[name])):
             yield name
 
 

@@ -23,7 +23,7 @@ from controllers.api.condition import (
     condition_false,
     condition_unknown,
 )
-from controllers.api.derived import CHILD_DS, DELEGATION, INCLUDED, derivation_of
+from controllers.api.derived import AUTOMATIC_ANNOTATION, CHILD_DS, DELEGATION, INCLUDED, derivation_of
 from controllers.api.record_set import RecordSet
 from controllers.api.transfer_limit import find_transfer_problem
 from controllers.api.translation import translate_exactly
@@ -69,7 +69,8 @@ def _find_adoption(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> dict[str
     rejected, because the provider may have no records to adopt.
     """
     adoption = claim.spec.adoption
-    if adoption is None and derivation_of(claim) is not None:
+    # A stand-in for `shop` would overwrite a hand-made record there, and delete it together with the challenge.
+    if adoption is None and derivation_of(claim) is not None and AUTOMATIC_ANNOTATION not in claim.meta.annotations:
         adoption = generated_adoption(zone, contracts_of(inputs)[0].version)
     if adoption is None or may_adopt(claim, zone, inputs.labels_of(claim.meta.namespace)):
         return adoption

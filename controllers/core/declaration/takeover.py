@@ -11,14 +11,15 @@ from __future__ import annotations
 
 import hashlib
 from collections import defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.condition import AdvisoryType, ConditionType, Reason, is_condition_true
-from controllers.api.derived import CHILD_DS, DELEGATION, WILDCARD, derivation_of
+from controllers.api.derived import CHILD_DS, DELEGATION, WILDCARD, derivation_of, is_for_source
 from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.traits import traits_of
+from controllers.api.wildcards import is_wildcard, keeps_answering, names_in_child, rules_of
 from controllers.api.zone import BlockCause, BlockedChange, Zone
 from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, items_of, results_of
@@ -100,17 +101,6 @@ def _is_served(unit: ZoneUnit) -> bool:
 
 def _has_provider_data(unit: ZoneUnit, field: str) -> bool:
     return field in unit.status.zone_data
-
-
-def _keeps_answering(parent_type: RecordType, child_types: Collection[RecordType]) -> bool:
-    """Return whether a name still answers the queries for `parent_type` once the child zone serves the name.
-
-    `child_types` are the child's record types at that name. A CNAME in the child replaces any type, and any type
-    replaces a CNAME of the parent. The record values are not compared.
-    """
-    if parent_type is RecordType.CNAME:
-        return bool(child_types)
-    return parent_type in child_types or RecordType.CNAME in child_types
 
 
 class Handover:
@@ -250,7 +240,28 @@ class Handover:
             # A provider does not publish an item whose grant was revoked before the item's first publication.
             if item.allowed and not item.deletion_requested:
                 types[item.name].append(item.type)
-        return {(name, kind) for name, kind in self._find_covered(parent) if not _keeps_answering(kind, types[name])}
+        answered = self._find_covered(parent) | self._find_under_wildcard(parent)
+        return {(name, kind) for name, kind in answered if not keeps_answering(kind, types[name])}
+
+    def _find_under_wildcard(self, parent: Parent) -> Names:
+        """Return what the child needs in order to replace a wildcard of the parent that answers for the child's domain."""
+        child = self._child
+        items = [item for item in items_of(self._lookups.units_of(parent.key)) if not item.deletion_requested]
+        # A ZoneUnit that awaits nothing has taken over before, and is only being restored.
+        is_restored = self._is_neighbor(parent) and child.units[0].spec.zone.awaits is None
+        if is_restored or parent.zone is None or not any(is_wildcard(item.name) for item in items):
+            return set()
+        rules, entries, older = rules_of(parent.zone), [], []
+        for item in items:
+            claim = self._lookups.record_set(item.key)
+            if claim is not None and derivation_of(claim) in (WILDCARD, DELEGATION, CHILD_DS):
+                continue
+            entries.append(rules.classify(item.name, item.type, is_for_source=bool(claim and is_for_source(claim))))
+            # If a cluster is rebuilt, the wildcard comes with the child, and has never answered for the child's names.
+            if claim is not None and claim.meta.creation_timestamp < child.zone.meta.creation_timestamp:
+                older.append(item)
+        wildcard = rules.index(entries).wildcard_for(parent.name)
+        return {(name, item.type) for item in older if item.name == wildcard for name in names_in_child(item.type)}
 
     def _live_items(self) -> list[UnitRecordSet]:
         results = results_of(self._child.units)

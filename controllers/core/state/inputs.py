@@ -27,6 +27,7 @@ from controllers.core.providercontract.conversion import ConversionKey, Conversi
 from controllers.core.state import active_units
 from controllers.core.state.authority import AuthorityResult, ZoneDirectory, domain_keys
 from controllers.core.state.withdrawal_informers import WithdrawalInformers
+from controllers.derived.clearance import Clearance
 from lib.kube.client import Client
 from lib.kube.informer import Informer
 from lib.kube.objects import ObjectKey, ObjectMeta
@@ -252,6 +253,8 @@ class ZoneInputs:
         units: The zone's ZoneUnits, sorted by part number.
         references_result: The saved result of `validate_references`, or None if that has not run yet. Several steps
             need the result, and computing it reads every part.
+        cleared: The stand-ins and automatic records that need not wait for each other any more. With None, as in a
+            preview, none of them waits.
     """
 
     key: ObjectKey
@@ -274,6 +277,7 @@ class ZoneInputs:
     delegation: DelegationInputs = field(default_factory=DelegationInputs)
     sources: SourceInputs = field(default_factory=SourceInputs)
     move: MoveInputs = field(default_factory=MoveInputs)
+    cleared: Set[Clearance] | None = None
 
     def with_endpoint_namespaces(self, names: frozenset[str]) -> ZoneInputs:
         return replace(self, namespaces=replace(self.namespaces, endpoint=names))

@@ -356,6 +356,11 @@ def assign_parts(
     return dict(sorted(layout.parts.items()))
 
 
+def _wildcard_twin(name: str) -> str:
+    """Return `*.shop` for `shop`, and the reverse. The stand-ins at the two names must come and go in one write."""
+    return name.removeprefix("*.") if name.startswith("*.") else f"*.{name}"
+
+
 @dataclass(slots=True)
 class _Layout:
     """The items of each part while `assign_parts` is running.
@@ -397,9 +402,10 @@ class _Layout:
         """
         if not additions:
             return
-        part_of_name = self._find_highest_parts({item.name for item in additions})
+        names = {item.name for item in additions}
+        part_of_name = self._find_highest_parts(names.union(map(_wildcard_twin, names)))
         for item in additions:
-            part = part_of_name.get(item.name)
+            part = part_of_name.get(item.name, part_of_name.get(_wildcard_twin(item.name)))
             if part is None:
                 part = self._first_fit(item, lowest)
             elif not self._has_room(part, item, MAX_UNIT_BYTES):

@@ -38,6 +38,7 @@ from controllers.core.zoneunit.rules import (
     rename,
     replacement,
     secondary,
+    stand_ins,
     withdrawal,
 )
 
@@ -116,13 +117,14 @@ RULES: Final[Mapping[Step, tuple[Rule, ...]]] = {
         replacement.hold_for_other_types,
         rename.hold_for_replacement_zone,
         include.hold_for_included_records,
+        stand_ins.hold_deleted_stand_ins,
         # The change guard follows the rules above, so that it does not count the changes that they have held.
         change_guard.hold_unconfirmed,
         # This rule follows the change guard, because deletion protection does not count held deletions. A child zone
         # that returns its names to the parent is still being deleted, which may need confirmation.
         rename.hold_for_parent,
     ),
-    Step.ADMIT_RECORD_SETS: (replacement.hold_in_accepted_zone,),
+    Step.ADMIT_RECORD_SETS: (stand_ins.hold_for_stand_ins, replacement.hold_in_accepted_zone),
     Step.DELETE_UNITS: (
         keep_records.hold_for_sources,
         delegation.hold_delegated_zone,

@@ -95,8 +95,10 @@ from controllers.core.zoneunit.projection import (
     with_reporter,
 )
 from controllers.core.zoneunit.rules.rename import find_replacement_zone
+from controllers.core.zoneunit.rules.stand_ins import find_requests
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
 from controllers.core.zoneunit.writer import ZoneUnitWriter, find_plain_edits
+from controllers.derived.clearance import Clearances
 from controllers.derived.unreported import UnreportedChanges
 from controllers.runtime import metrics
 from controllers.runtime.controller import (
@@ -244,6 +246,7 @@ class CoreReconciler:
         recorder: EventRecorder,
         *,
         delegation_reports: DelegationReports | None = None,
+        clearances: Clearances | None = None,
         endpoint_namespace: str | None = None,
         converter: Converter | None = None,
         wall_clock: Callable[[], datetime] = utc_now,
@@ -264,6 +267,7 @@ class CoreReconciler:
         self._overlaps = OverlapTracker(informers)
         self._contracts = ContractCache()
         self._delegation_reports = delegation_reports or DelegationReports()
+        self._clearances = clearances
         self._batch_window = BatchWindow(clock)
         self._rejections: RejectionCache[tuple[str, ObjectKey]] = RejectionCache(clock)
         self.controller = Controller(
@@ -327,6 +331,9 @@ class CoreReconciler:
         if backlog := find_backlog(inputs, cache.progress.postponed, cache.merge(inputs).items):
             inputs = replace(inputs, record_sets=tuple(each for each in inputs.record_sets if each.key not in backlog))
         plan = self._decide(inputs, cache, backlog)
+        if self._clearances is not None:
+            requested = self._clearances.requested
+            requested.put(key, find_requests(plan.composition, requested.get(key), cache.pending))
         if self._overlaps.must_wait(inputs, plan.composition):
             return Requeue(BATCH_DELAY_S)
 
@@ -436,6 +443,7 @@ class CoreReconciler:
             include=IncludeInputs(included, partial(find_included, informers, included) if included else None),
             delegation=DelegationInputs(takeover.awaits, takeover.blocked, lasting),
             sources=read_sources(informers, zone),
+            cleared=self._clearances.cleared.get(inputs.key) if self._clearances is not None else None,
         )
 
     def _record_sets_of(self, zone: ObjectKey) -> list[RecordSet]:
@@ -677,6 +685,8 @@ class CoreReconciler:
         watches.watch(informers.providers, self._keys_for_provider, self.controller)
         watches.watch(informers.namespaces, self._keys_for_namespace, self.controller)
         watches.watch(self._delegation_reports.changes, lambda key: (key,), self.controller)
+        if self._clearances is not None:
+            watches.watch(self._clearances.cleared.changes, lambda key: (key,), self.controller)
         if informers.withdrawals is not None:
             watches.watch(informers.withdrawals.claims, keys_for_claim, self.controller)
             watches.watch(informers.withdrawals.waivers, self._keys_for_waiver, self.controller)

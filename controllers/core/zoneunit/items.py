@@ -16,10 +16,11 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_unknown
 from controllers.api.derived import derivation_of, gives_way, is_for_source
 from controllers.api.record_set import RecordSet, is_active, is_fallback
+from controllers.api.wildcards import rules_of
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, ownership_of
 from controllers.core.declaration.eviction import EVICTED, is_claim_evicted
 from controllers.core.declaration.hostname import HostnameIndex
-from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
+from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, ends_wildcard, find_related, sort_by_age
 from controllers.core.declaration.record_rule import with_adoption_right
 from controllers.core.declaration.refused import Rank
 from controllers.core.state.empty_part import build_empty_part, with_main_fields
@@ -310,7 +311,14 @@ class ItemComposer:
     def _find_related(self, claims: Sequence[RecordSet]) -> list[ObjectKey]:
         """Return the items that can conflict with `claims`. Call this before any item is added to the draft."""
         are_from_owner = all(self.draft.inputs.tenant_of(claim) == self.zone.meta.namespace for claim in claims)
-        return find_related(self.draft.items, self.current.keys_at, claims, are_from_owner=are_from_owner)
+        items, rules = self.draft.items, rules_of(self.zone)
+        return find_related(
+            items,
+            self.current.keys_at,
+            claims,
+            are_from_owner=are_from_owner,
+            proves_name=lambda key: ends_wildcard(items[key], self.draft.find_claim(key), rules),
+        )
 
     def _build_owner_index(self, keys: Sequence[ObjectKey]) -> OwnerIndex:
         owners = OwnerIndex(self.cache.pair_validator(), self.draft.inputs.has_atomic_replacement)

@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from controllers.api.derived import WILDCARD
+from controllers.api.wildcards import WildcardIndex, find_lost_names, is_wildcard, name_server_entries, rules_of
 from dns_api.operations.change.records import Change
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import Record
-from lib.zonemodel.chain import ZoneContent
-from lib.zonemodel.name import APEX, WireName, is_at_or_below, to_wire, with_ancestors
+from lib.zonemodel.name import APEX, Fqdn, WireName, is_at_or_below, relative_to, to_wire
 from lib.zonemodel.records import RecordType
 from lib.zonemodel.records.model import name_text
 from lib.zonemodel.rrset import RRset, ZoneData
@@ -100,31 +101,19 @@ class ZoneAfterChanges:
             return []
         return [each for each in self._kept if _find(self._after, each) and not _find(self._before, each)]
 
-    def taken_from_wildcards(self, domain: str) -> dict[str, list[str]]:
-        """Map each wildcard to the host names that get their address from it now, and that would have none.
-
-        A wildcard answers only for names that do not exist (RFC 4592). So `shop TXT` takes the address of `*` away from
-        `shop`. So does `_acme-challenge.shop TXT`, because a name also exists if it only has names below it.
-        """
-        if not any(each.name.startswith("*") for each in self._kept):
+    def taken_from_wildcards(self, zone: StoredZone) -> dict[str, list[str]]:
+        """Map each wildcard to the hosts that get their address from it now, and would have none. Names are relative."""
+        if not any(is_wildcard(each.name) for each in self._kept):
             return {}
-        before, after = _content(domain, self._records), _content(domain, [*self._kept, *self._written])
-        taken: dict[str, list[str]] = {}
-        for name in sorted(with_ancestors(each.fqdn for each in self._written)):
-            if name.startswith(("_", "*")) or "._" in name or not is_at_or_below(name, domain):
-                continue
-            wildcard = before.wildcard_for(name) if name != domain else None
-            is_lost = not after.leads_to_address(name) and not after.find_barrier(name)
-            if wildcard and is_lost and before.leads_to_address(wildcard) and after.leads_to_address(wildcard):
-                taken.setdefault(wildcard, []).append(name)
-        return taken
+        before, after = _index_wildcards(zone, self._records), _index_wildcards(zone, [*self._kept, *self._written])
+        return find_lost_names(before, after, (each.name for each in self._written))
 
 
-def _content(domain: str, records: Sequence[Record]) -> ZoneContent:
-    content = ZoneContent(domain)
-    for each in records:
-        content.add(each.fqdn, each.type)
-    return content
+def _index_wildcards(zone: StoredZone, records: Sequence[Record]) -> WildcardIndex:
+    rules = rules_of(zone)
+    declared = (each for each in records if each.derivation is not WILDCARD)
+    entries = (rules.classify(each.name, each.type, is_for_source=each.is_for_source) for each in declared)
+    return rules.index([*name_server_entries(zone), *entries])
 
 
 def find_answered_below(records: Sequence[Record], domain: str) -> list[Record]:
@@ -138,16 +127,14 @@ def find_answered_below(records: Sequence[Record], domain: str) -> list[Record]:
     return [each for each in below if (each.fqdn, each.type.code) != (domain, _DS) and not _follows_zone(each)]
 
 
-def find_wildcard_above(records: Sequence[Record], parent: str, domain: str) -> list[Record]:
+def find_wildcard_above(records: Sequence[Record], parent: StoredZone, domain: str) -> list[Record]:
     """Return the wildcard records from which the zone `parent` answers for `domain` and the names below (RFC 4592).
 
     For example, `*.example.com` answers for lab.example.com as long as example.com has no records at or below `lab`.
     """
-    content = _content(parent, records)
-    if content.find_barrier(domain):
-        return []
-    wildcard = content.wildcard_for(domain)
-    return [each for each in records if each.fqdn == wildcard]
+    index, name = _index_wildcards(parent, records), relative_to(Fqdn(domain), parent.domain)
+    wildcard = index.wildcard_for(name) if name is not None and not index.is_cut_off(name) else None
+    return [each for each in records if each.name == wildcard]
 
 
 def _follows_zone(record: Record) -> bool:

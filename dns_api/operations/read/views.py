@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Final
 
 from controllers.api.condition import Reason
-from controllers.api.derived import INCLUDED, WILDCARD
+from controllers.api.derived import AUTOMATIC_ANNOTATION, INCLUDED, WILDCARD
 from controllers.api.group import NAMESPACES, ZONES
 from controllers.api.server_group import group_in
 from controllers.api.zone import Zone, parse_zone
@@ -75,7 +75,10 @@ async def _check_included_records(client: Client, manifest: Manifest) -> list[st
     source_key = ObjectKey(zone.meta.namespace, zone.spec.include.name) if zone.spec.include else zone.key
     listed = await Reader(client, zone.meta.namespace).list_record_sets([zone.key, source_key])
     members = [each for each in map(StoredRecordSet, listed) if each.zone_key == zone.key]
-    statuses = {str(each.key): each.status_text for each in members if each.derivation in (INCLUDED, WILDCARD)}
+    derived = [each for each in members if each.derivation in (INCLUDED, WILDCARD)]
+    statuses = {
+        str(each.key): each.status_text for each in derived if AUTOMATIC_ANNOTATION not in each.meta.annotations
+    }
     if zone.spec.include is None:
         return None if statuses else []
     source = parse_zone(await client.get(ZONES, **source_key._asdict()))
@@ -88,7 +91,7 @@ async def _check_included_records(client: Client, manifest: Manifest) -> list[st
 
     target, included = await read(zone), await read(source)
     copies = plan_include(target, included, Tenancy.from_units(included.units))
-    plan = with_stand_ins(copies, target, (await _read_limited_namespaces(client, zone)).get)
+    plan = with_stand_ins(copies, target, included, (await _read_limited_namespaces(client, zone)).get)
     in_progress = {ObjectStatus.PENDING, ObjectStatus.DELETING, Reason.PROVIDER_CHANGE_PENDING}
     if plan.writes or plan.deletions or not in_progress.isdisjoint(statuses.values()):
         return None

@@ -15,12 +15,13 @@ from controllers.api.proxy import declare_proxy
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.server_group import group_in
 from controllers.api.translation import PORTABLE_TTLS_S
+from controllers.api.wildcards import names_in_child
 from controllers.api.zone_sources import unsupported_defaults
 from controllers.api.zone_tree import Link, Servers, find_link, view_of_delegation
 from dns_api.operations.change.builder import record_set_object_name
 from dns_api.operations.change.checks.evidence import find_parents
 from dns_api.operations.change.diff import Section, compare_changes
-from dns_api.operations.change.occlusion import find_answered_below
+from dns_api.operations.change.occlusion import find_answered_below, find_wildcard_above
 from dns_api.operations.change.proposal import Effect, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change, apply_changes, check_changes, is_served
 from dns_api.operations.change.result import Deed, Verb
@@ -39,7 +40,7 @@ from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden
 from lib.kube.objects import Manifest
-from lib.zonemodel.name import APEX, relative_to
+from lib.zonemodel.name import APEX, OwnerName, relative_to
 from lib.zonemodel.records import RecordType
 
 FIELD_MANAGER: Final = "dns-api-zone"
@@ -149,10 +150,19 @@ async def _plan(reader: Reader, step: CreateZone | AwaitZone, parent: StoredZone
     existing = {str(each): each for each in await _read(reader.client, child)}
     # A record that has been hidden for long must not come back because a script repeats the command.
     may_copy = isinstance(step, CreateZone) or lacks_names(child)
-    originals = find_answered_below(await _read(reader.client, parent), child.domain)
+    records = await _read(reader.client, parent)
+    originals = find_answered_below(records, child.domain)
+    # The parent keeps its wildcard for its other names.
+    wildcards = find_wildcard_above(records, parent, child.domain) if may_copy else []
+    repeated = (_build_copy(each, child, OwnerName(name)) for each in wildcards for name in names_in_child(each.type))
+    taken = {relative_to(each.fqdn, child.domain) for each in originals}
+    additions = [
+        Change(None, each) for each in repeated if each and str(each) not in existing and each.name not in taken
+    ]
     servers = step.effects()[0].servers if isinstance(step, CreateZone) else servers_of(child)
     takes_over = _is_delegated(child, servers, parent) or (is_hosted(child) and is_hosted(parent))
-    return _plan_changes(child, parent, originals, existing, may_copy=may_copy, takes_over=takes_over)
+    copies, deletions = _plan_changes(child, originals, existing, may_copy=may_copy, takes_over=takes_over)
+    return TakeRecords(child, parent, [*copies, *additions], deletions) if copies or additions or deletions else None
 
 
 def _is_delegated(child: StoredZone, servers: Servers, parent: StoredZone) -> bool:
@@ -163,17 +173,16 @@ def _is_delegated(child: StoredZone, servers: Servers, parent: StoredZone) -> bo
 
 def _plan_changes(
     child: StoredZone,
-    parent: StoredZone,
     originals: Iterable[Record],
     existing: dict[str, Record],
     *,
     may_copy: bool,
     takes_over: bool,
-) -> TakeRecords | None:
+) -> tuple[list[Change], list[Change]]:
     """Copy the `originals` that the child lacks. If the child `takes_over`, delete those that it has with equal values."""
     copies, deletions = [], []
     for original in originals:
-        copy = _build_copy(original, child)
+        copy = _build_copy(original, child, relative_to(original.fqdn, child.domain))
         if copy is None:
             continue
         if may_copy and str(copy) not in existing:
@@ -181,7 +190,7 @@ def _plan_changes(
             existing[str(copy)] = copy
         if takes_over and str(copy) in existing and existing[str(copy)].format_lines() == original.format_lines():
             deletions.append(Change(original, None))
-    return TakeRecords(child, parent, copies, deletions) if copies or deletions else None
+    return copies, deletions
 
 
 async def _read(client: Client, zone: StoredZone) -> list[Record]:
@@ -190,9 +199,8 @@ async def _read(client: Client, zone: StoredZone) -> list[Record]:
     return [each for each in published if not each.meta.deleting and not each.is_for_child_zone]
 
 
-def _build_copy(original: Record, child: StoredZone) -> Record | None:
+def _build_copy(original: Record, child: StoredZone, name: OwnerName | None) -> Record | None:
     """Return None if the record is not the user's to move, or cannot be the same in the child."""
-    name = relative_to(original.fqdn, child.domain)
     if name is None or original.owner is not None or original.key.namespace != child.key.namespace:
         return None
     # If the parent has moved, the RecordSet may name another provider than its Zone.

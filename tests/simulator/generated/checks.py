@@ -23,6 +23,7 @@ from tests.simulator.generated.findings import Finding
 from tests.simulator.generated.model import ABSENT, DELEGATED, Answer, Model, Place, Probe, Zone
 from tests.simulator.resolver import ResolverCaches, proves_absence, proves_zone_cut
 from tests.simulator.site import HOSTED, TTL
+from tests.simulator.wildcards import WildcardMonitor
 
 REGISTRY: Final = "test"
 """The parent of the top-level zones, on the cluster's `primary`."""
@@ -62,7 +63,12 @@ class Checker:
         self._hooks.callback(cluster.zone_listeners.remove, self._on_zone_change)
         for provider in cluster.backends:
             self._hooks.enter_context(faults.after_provider_write(cluster, provider, self._check_providers))
+        self._hooks.enter_context(WildcardMonitor(cluster, self._report_lost_name).running())
         self.check_everything()
+
+    def _report_lost_name(self, domain: str, message: str) -> None:
+        if domain not in self.muted:
+            self._report(Finding("name_keeps_its_wildcard", domain, message))
 
     def stop(self) -> None:
         self._hooks.close()

@@ -46,6 +46,8 @@ LOGIN: Final = "login.apps"
 BULK_RECORDS: Final = 7
 """More than the change guard lets through at once, in any zone that is drawn."""
 CHANGE_GUARD: Final = {"maxPercent": 20, "minRecords": 5}
+OPEN: Final = "open"
+"""The name whose wildcard has a challenge and a source below it."""
 WILDCARD_NAME: Final = "nas.wild"
 PUBLIC_SERVER_ADDRESSES: Final = ("203.0.113.51", "203.0.113.52")
 """What a class lists for name servers behind NAT. The servers' own addresses are private."""
@@ -157,6 +159,12 @@ class _Drawing:
             zone.features.add("guard")
             for number in range(BULK_RECORDS):
                 zone.add(Record(zone, f"bulk-{number}", owner, "bulk", is_pinned=True))
+        if owner == PLATFORM and dice.chance("automatic", 0.3):
+            # `WildcardMonitor` checks the names that these records would take from the wildcard.
+            zone.features.add("wildcard")
+            zone.add(Record(zone, f"*.{OPEN}", owner, "manifest", is_pinned=True))
+            zone.add(Record(zone, f"_acme-challenge.shop.{OPEN}", owner, "manifest", "TXT"))
+            zone.add(Record(zone, f"api.store.{OPEN}", owner, dice.pick("source", self._sources)))
         if place == PUBLIC:
             self._add_hosted_features(zone)
         else:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import Final
 
@@ -19,6 +20,8 @@ SITUATIONS: Final = {
 }
 """The commands whose previews are compared, and what each counts as in the coverage of a run."""
 _UNKNOWN_SERVERS: Final = "(known when the zone is live)"
+_STAND_IN: Final = re.compile(r"(\*\.)?(shop|store)\.open\.")
+"""The stand-ins of automatic records. They change no answer, so a preview need not list them."""
 _WEBHOOK: Final = Place("webhook")
 _CHOSEN_BY_PROVIDER: Final = ("alias", "health")
 """The writers of records whose addresses are chosen while they are served, so that no preview can know them."""
@@ -62,7 +65,11 @@ class Preview:
         creates_or_deletes_zone = SITUATIONS[self.command] is Situation.PREVIEW_OF_ZONE
         if creates_or_deletes_zone and is_header(line, self._zone.name, lines):
             return True
-        if self._is_chosen_by_provider(line) or self._is_announced_without_servers(line, after):
+        if (
+            _STAND_IN.match(line.name)
+            or self._is_chosen_by_provider(line)
+            or self._is_announced_without_servers(line, after)
+        ):
             return True
         # The deletion of a Zone lists every RecordSet that it deletes, even if the Zone has not published it.
         if self.command == "zone delete" and line.zone == self._zone.name and line not in lines:

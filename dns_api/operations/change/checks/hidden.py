@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Sequence
+from collections import defaultdict
+from collections.abc import AsyncIterator, Mapping, Sequence
 
 from controllers.api.group import ZONES
 from controllers.api.server_group import group_in
+from controllers.api.wildcards import describe_lost_names, keeps_answering, names_in_child
 from controllers.api.zone import covers_child, is_usable
 from controllers.api.zone_tree import Servers, is_cut_off
 from dns_api.operations.change.checks.evidence import MAX_LISTED, Evidence, find_parents
@@ -19,7 +21,8 @@ from dns_api.operations.read.selection import MAX_REQUESTS, below_domains, with_
 from dns_api.operations.read.store import Record, short_name
 from lib.base.text import format_list
 from lib.kube.errors import Forbidden
-from lib.zonemodel.name import is_at_or_below, relative_to, with_ancestors
+from lib.zonemodel.name import APEX, is_at_or_below, relative_to, with_ancestors
+from lib.zonemodel.records import RecordType
 
 
 async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
@@ -40,12 +43,11 @@ async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
             yield Concern(text, Severity.HIDDEN, hidden=record.key)
         if hidden := after.newly_hidden():
             yield Concern(f"this change hides {format_list(hidden, MAX_LISTED)}", Severity.OUTAGE)
-        for wildcard, names in after.taken_from_wildcards(effect.zone.domain).items():
-            problem = f"{wildcard} will no longer give an address to {format_list(names, MAX_LISTED)}"
-            cause = "because a wildcard does not answer for a name that has records at or below it"
+        domain = effect.zone.domain
+        for wildcard, names in after.taken_from_wildcards(effect.zone).items():
             # A file that has both the wildcard and the new name gives the same answers on any name server.
-            severity = Severity.WARNING if wildcard in effect.restated else Severity.OUTAGE
-            yield Concern(f"{problem}, {cause}; add an address for each name that is in use", severity)
+            severity = Severity.WARNING if f"{wildcard}.{domain}" in effect.restated else Severity.OUTAGE
+            yield Concern(describe_lost_names(wildcard, names, domain), severity)
 
 
 async def _read_children(evidence: Evidence, parent: Effect) -> list[StoredZone]:
@@ -175,14 +177,31 @@ def _describe_taken(view: StoredZone, domain: str, records: str, *, is_frozen: b
 
 
 async def wildcards_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Warn if a wildcard in the parent zone will stop answering for the names in a new child zone.
+    """Ask if a wildcard in the parent zone will stop answering for the names in a new child zone.
 
-    For example, `*.example.com` answers for app.lab.example.com only until the zone lab.example.com takes over. No
-    record shows which of these names are in use, so the user must add the needed names to the child.
+    For example, `*.example.com` answers for lab.example.com and app.lab.example.com only until the zone lab.example.com
+    takes over. No record shows which of these names are in use, so the child needs the wildcard's records too.
     """
     for child in evidence.having(Fate.CREATED):
         domain = child.zone.domain
+        own = (change for each in evidence.effects if each.zone.key == child.zone.key for change in each.changes)
+        types_at: dict[str, set[RecordType]] = defaultdict(set)
+        for record in (each.new for each in own if each.new and not each.new.disabled):
+            types_at[record.name].add(record.type)
         for parent in await evidence.read_parents(child):
-            if found := find_wildcard_above(await evidence.read_answers(parent, child), parent.domain, domain):
-                problem = f"{format_list(found, MAX_LISTED)} will no longer answer for {domain} and the names below it"
-                yield Concern(f"{problem}; the new zone needs its own records for those that are in use")
+            lost: dict[str, list[str]] = defaultdict(list)
+            for wildcard in find_wildcard_above(await evidence.read_answers(parent, child), parent, domain):
+                for name in names_in_child(wildcard.type):
+                    if not keeps_answering(wildcard.type, types_at[name]):
+                        lost[str(wildcard)].append(name)
+            if lost:
+                yield Concern(_describe_lost_wildcards(lost, parent, domain), Severity.OUTAGE)
+
+
+def _describe_lost_wildcards(lost: Mapping[str, Sequence[str]], parent: StoredZone, domain: str) -> str:
+    names = {name for each in lost.values() for name in each}
+    subject = " and ".join(text for name, text in ((APEX, domain), ("*", f"the names below {domain}")) if name in names)
+    fix = "the new zone takes over only after you add such records to it, or confirm the loss"
+    if parent.spec.secondary is not None:
+        fix = "the new zone needs its own records for those that are in use"
+    return f"{format_list(list(lost), MAX_LISTED)} will no longer answer for {subject}; {fix}"

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 
 from controllers.api.condition import ConditionResult
 from controllers.api.delegation import is_signed
-from controllers.api.derived import INCLUDED, REVERSE, WILDCARD, derivation_of
+from controllers.api.derived import INCLUDED, REVERSE, derivation_of
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnit
@@ -158,14 +158,15 @@ class _Planner:
         return [unit for unit in units if not unit.spec.part]
 
     def plan_include(self, zone: Zone) -> DerivedPlan:
+        target, included, copies = self._read(zone), None, DerivedPlan()
         if zone.spec.include is None:
-            return plan_removal((INCLUDED, WILDCARD), self._claims.get(zone.key, ()))
-        source = self._state.zones.get(ObjectKey(zone.meta.namespace, zone.spec.include.name))
-        target, copies = self._read(zone), DerivedPlan()
-        if source is not None and not find_include_problem(zone, source):  # Otherwise, the copies stay as they are.
-            included = self._read(source)
-            copies = plan_include(target, included, Tenancy.from_units(included.units))
-        return with_stand_ins(copies, target, self._state.namespaces.get, is_preview=True)
+            copies = plan_removal((INCLUDED,), target.record_sets.values())
+        else:
+            source = self._state.zones.get(ObjectKey(zone.meta.namespace, zone.spec.include.name))
+            if source is not None and not find_include_problem(zone, source):  # Otherwise, the copies stay as they are.
+                included = self._read(source)
+                copies = plan_include(target, included, Tenancy.from_units(included.units))
+        return with_stand_ins(copies, target, included, self._state.namespaces.get)
 
     def _read(self, zone: Zone) -> ZoneState:
         claims = {each.key: each for each in self._claims.get(zone.key, ())}

@@ -15,7 +15,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.apps.include.controller import INCLUDED_INDEX, IncludeReconciler, attach
 from controllers.apps.include.plan import plan_include, translate
-from controllers.apps.include.wildcard import with_stand_ins
+from controllers.apps.include.wildcard import Progress, with_stand_ins
 from controllers.core.state.parts import build_item
 from controllers.core.webhook.zone_sources import validate_include
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
@@ -61,7 +61,7 @@ class Zones(Caches):
     def outcome(self) -> str:
         """Summarize the next plan, which must not depend on what the reconciler remembers of earlier ones."""
         reconcilers = (self.reconciler, self.reconciler, IncludeReconciler(self.context, NAMESPACE))
-        plan, *others = (each._plan(INSIDE, self.context.zones.get(INSIDE)) for each in reconcilers)
+        plan, *others = (each._plan(INSIDE, self.context.zones.get(INSIDE), Progress()).plan for each in reconcilers)
         assert others == [plan, plan]
         steps = ["update" if each.existing else "create" for each in plan.writes]
         return " ".join(
@@ -117,7 +117,7 @@ def test_settled_copy_is_built_again_only_after_a_change(zones: Zones, monkeypat
     with monkeypatch.context() as patch:
         patch.setattr("controllers.apps.include.plan.translate", spy := Mock(wraps=translate))
         zones.member("other", {"name": "other"})
-        assert zones.reconciler._plan(INSIDE, zones.context.zones.get(INSIDE)).writes == []
+        assert zones.reconciler._plan(INSIDE, zones.context.zones.get(INSIDE), Progress()).plan.writes == []
         assert spy.call_count == 0
     for change in (
         lambda: zones.original(OTHER_ADDRESS),
@@ -268,7 +268,7 @@ def test_copies_stay_while_the_included_zone_is_unusable_and_go_with_the_setting
 )
 async def test_copy_never_overwrites_another_object(zones: Zones, occupant: Any, writes: int, warnings: int) -> None:
     zones.original()
-    (copy,) = zones.reconciler._plan(INSIDE, zones.context.zones.get(INSIDE)).writes
+    (copy,) = zones.reconciler._plan(INSIDE, zones.context.zones.get(INSIDE), Progress()).plan.writes
     if occupant is not None:
         zones.member(copy.key.name, {"name": "other"}, **occupant)
     await zones.reconciler.reconcile(INSIDE)
@@ -394,7 +394,7 @@ def test_wildcard_is_repeated_at_the_names_that_copies_create(
     zones.original(included)
     target, source = zones.reconciler._read(inside), zones.reconciler._read(zones.zone())
     plan = with_stand_ins(
-        plan_include(target, source, zones.reconciler._tenancy), target, zones.context.namespaces.get, is_preview=True
+        plan_include(target, source, zones.reconciler._tenancy), target, source, zones.context.namespaces.get
     )
     names = [each.record.spec.name for each in plan.writes if each.record.derivation is WILDCARD]
     assert (sorted(names), len(plan.problems)) == (stand_ins.split(), problems)
@@ -408,6 +408,6 @@ def test_stand_ins_count_against_the_grant_of_their_wildcard(zones: Zones) -> No
     zones.original({"name": "a.b.nas", **TEXT})
     target, source = zones.reconciler._read(inside), zones.reconciler._read(zones.zone())
     copies = plan_include(target, source, zones.reconciler._tenancy)
-    plan = with_stand_ins(copies, target, zones.context.namespaces.get, is_preview=True)
+    plan = with_stand_ins(copies, target, source, zones.context.namespaces.get)
     names = [each.record.spec.name for each in plan.writes if each.record.derivation is WILDCARD]
     assert (names, len(plan.problems)) == (["nas", "*.nas"], 1)

@@ -2,7 +2,7 @@ import pytest
 
 from dns_api.operations.change.occlusion import ZoneAfterChanges
 from dns_api.operations.change.records import Change
-from tests.dns_api.operations.objects import content, record, record_set
+from tests.dns_api.operations.objects import content, parsed_zone, record, record_set
 
 WILDCARD = content("*")
 
@@ -12,7 +12,10 @@ WILDCARD = content("*")
     [
         ([WILDCARD], [content("shop", "text", "TXT")], ["shop"]),
         ([content("*", "lb.example.net", "CNAME")], [content("shop", "text", "TXT")], ["shop"]),
-        ([WILDCARD], [content("_acme-challenge.shop", "text", "TXT")], ["shop"]),
+        ([WILDCARD], [content("_acme-challenge.shop", "text", "TXT")], []),
+        ([WILDCARD], [content("_acme-challenge.shop", "acme.example.net", "CNAME")], ["shop"]),
+        ([WILDCARD], [content("_acme-challenge.e.d.c.b.a", "text", "TXT")], ["e.d.c.b.a"]),
+        ([WILDCARD], [content("_dmarc.shop", "text", "TXT")], ["shop"]),
         ([WILDCARD], [content("a.eu")], ["eu"]),
         ([WILDCARD], [content("shop")], []),
         ([WILDCARD], [content("shop"), content("shop", "text", "TXT")], []),
@@ -26,5 +29,5 @@ WILDCARD = content("*")
 def test_names_that_lose_the_address_of_a_wildcard(stored, added, expected):
     records = [record(record_set(f"old-{number}", each)) for number, each in enumerate(stored)]
     changes = [Change(None, record(record_set(f"new-{number}", each))) for number, each in enumerate(added)]
-    taken = ZoneAfterChanges(records, changes).taken_from_wildcards("z.test")
-    assert taken == ({"*.z.test": [f"{each}.z.test" for each in expected]} if expected else {})
+    taken = ZoneAfterChanges(records, changes).taken_from_wildcards(parsed_zone())
+    assert taken == ({"*": expected} if expected else {})
