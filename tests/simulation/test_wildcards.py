@@ -68,7 +68,7 @@ def run_site(
 def site() -> Iterator[Site]:
     with run_site() as created:
         yield created
-        assert created.cluster.world.logged_errors() == ""
+        assert not (errors := created.cluster.world.logged_errors()), errors
 
 
 def list_stand_ins(view: View) -> list[Object]:
@@ -263,8 +263,7 @@ def test_view_repeats_an_included_wildcard_for_included_automatic_records() -> N
 
 
 def test_stand_in_never_takes_a_hand_made_record() -> None:
-    with run_site("route53") as site:
-        publish(site, site.change(PLATFORM, "other"))  # The monitor then sees the hand-made record.
+    with run_site("route53", losses=[]) as site:  # The monitor takes the hand-made record for the stand-in.
         site.cluster.patch(site.public.zone(), {"metadata": {"annotations": {ADOPTION_ANNOTATION: "enabled"}}})
         challenge = replace(CHALLENGE, label=f"_acme-challenge.{FOREIGN}")
         publish(site, challenge)
@@ -319,7 +318,7 @@ def test_new_child_waits_for_the_wildcard_of_its_parent(site: Site) -> None:
 
 
 def test_zone_create_takes_the_wildcard_along(site: Site) -> None:
-    command = ("zone", "create", f"dev.{site.domain}", "-n", PLATFORM, "--class", site.public.name)
+    command = ("zone", "create", f"dev.{site.domain}", "-n", PLATFORM, "--zone-class", site.public.name)
     seen = set()
     site.cluster.zone_listeners.append(lambda *_: seen.update(site.public.answers("x.dev"), site.public.answers("dev")))
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections import defaultdict
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import Final
@@ -10,6 +11,7 @@ from typing import Final
 import dns.name
 import dns.rdatatype
 
+from controllers.api.endpoint_group import MANAGED_BY_LABEL, OWNER_NAME_LABEL
 from controllers.api.group import RECORD_SETS
 from dns_api.standalone.store.record import Event
 from tests.simulator import faults
@@ -48,8 +50,10 @@ class WildcardMonitor:
         self._cluster = cluster
         self._report = report
         self._before: dict[tuple[str, str], Content] = {}
-        self._writers: dict[tuple[str, str], str] = {}
-        """The controller that last had a RecordSet for each relative name and type, or an empty string."""
+        self._stand_ins: set[tuple[str, str]] = set()
+        """The relative names and types that have ever had a stand-in."""
+        self._others: dict[tuple[str, str], dict[str, bool]] = defaultdict(dict)
+        """The UIDs of the other RecordSets at each relative name and type, and whether they are those of sources."""
 
     @contextmanager
     def running(self) -> Iterator[WildcardMonitor]:
@@ -70,10 +74,13 @@ class WildcardMonitor:
 
     def _note(self, record_set: Object) -> None:
         metadata, spec = record_set["metadata"], record_set["spec"]
-        manager = metadata.get("labels", {}).get("app.kubernetes.io/managed-by", "")
-        if manager != "dns-api-include":
-            is_source = any(label.endswith("/endpointrecordset-name") for label in metadata.get("labels", {}))
-            self._writers[spec["name"], spec["type"]] = "source" if is_source else manager
+        key, labels = (spec["name"], spec["type"]), metadata.get("labels", {})
+        if labels.get(MANAGED_BY_LABEL) == "dns-api-wildcard":
+            self._stand_ins.add(key)
+        elif "deletionTimestamp" in metadata and not metadata.get("finalizers"):
+            self._others[key].pop(metadata["uid"], None)
+        elif labels.get(MANAGED_BY_LABEL) != "dns-api-include":
+            self._others[key][metadata["uid"]] = OWNER_NAME_LABEL in labels
 
     def _on_swap(self, server: str, domain: str) -> None:
         zone = self._cluster.served_zones(server).get(dns.name.from_text(domain).to_wire())
@@ -83,24 +90,23 @@ class WildcardMonitor:
         names = ((dns.name.from_wire(each.owner, 0)[0].to_text(True), each.rdtype) for each in rrsets)
         content = frozenset((name, dns.rdatatype.to_text(kind)) for name, kind in names)
         self._check(
-            server, domain, frozenset(each for each in content if each[1] not in ("NSEC", "RRSIG")), ("source",)
+            server, domain, frozenset(each for each in content if each[1] not in ("NSEC", "RRSIG")), is_hosted=True
         )
 
     def _on_batch(self, provider: str) -> None:
         for domain, records in self._cluster.backends[provider].zones():
             content = frozenset((name.replace("\\052", "*"), kind) for name, kind, _, _ in records)
-            self._check(provider, domain.removesuffix("."), content, ())
+            self._check(provider, domain.removesuffix("."), content, is_hosted=False)
 
-    def _check(self, server: str, domain: str, content: Content, automatic_writers: Collection[str]) -> None:
+    def _check(self, server: str, domain: str, content: Content, *, is_hosted: bool) -> None:
         before = self._before.get((server, domain), frozenset())
         self._before[server, domain] = content
 
-        def writer(name: str, kind: str) -> str:
-            return self._writers.get((name.removesuffix(f".{domain}"), kind), "")
-
-        stand_ins = {each for each in content if writer(*each) == "dns-api-wildcard"}
+        keys = {each: (each[0].removesuffix(f".{domain}"), each[1]) for each in content}
+        stand_ins = {each for each, key in keys.items() if key in self._stand_ins and not self._others.get(key)}
         challenges = {(name, kind) for name, kind in content if kind == "TXT" and name.startswith("_acme-challenge.")}
-        hostnames = {each for each in content if writer(*each) in automatic_writers and not each[0].startswith("*")}
+        generated = {each for each, key in keys.items() if set(self._others.get(key, {}).values()) == {True}}
+        hostnames = {each for each in generated if is_hosted and not each[0].startswith("*")}
         ordinary = content - stand_ins - challenges - hostnames
         ask = partial(resolve, domain=domain, ignores_empty_names=server == "cloudflare")
         hosts = {each for name, _ in content - ordinary for each in (name, *_above(name, domain))}

@@ -23,6 +23,9 @@ from lib.zonemodel.name import APEX, ancestors
 AWAITING_STAND_INS: Final = condition_unknown(
     Reason.RECONCILING, "Waiting for the records that keep a wildcard answering for the names above this one."
 )
+AWAITING_OTHERS: Final = condition_unknown(
+    Reason.RECONCILING, "Waiting for the records that are published with this one."
+)
 
 
 def hold_deleted_stand_ins(draft: Draft) -> Iterator[Hold]:
@@ -50,7 +53,7 @@ def hold_for_stand_ins(draft: Draft) -> Iterator[Hold]:
             continue
         if derivation_of(claim) is WILDCARD:
             del draft.items[claim.key]
-            yield Hold(claim.key)
+            yield Hold(claim.key, AWAITING_OTHERS)
         elif _may_take_names(draft, claim):
             del draft.items[claim.key]
             yield Hold(claim.key, AWAITING_STAND_INS)
@@ -92,7 +95,7 @@ def _hold_rest_of_update(draft: Draft, namespaces: Collection[str]) -> Iterator[
             continue
         if key not in draft.stored.items:
             del draft.items[key]
-        yield Hold(key)
+        yield Hold(key, AWAITING_OTHERS)
 
 
 def find_requests(composition: Composition, earlier: Set[ObjectKey], pending: Collection[ObjectKey]) -> set[ObjectKey]:
