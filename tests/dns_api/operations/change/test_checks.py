@@ -76,7 +76,9 @@ pytestmark = pytest.mark.slow
 @pytest.fixture(autouse=True)
 def _name_that_fills_the_history(monkeypatch: pytest.MonkeyPatch) -> None:
     """No single record is that large. tests/simulation/test_undo.py tries the real limit."""
-    monkeypatch.setattr(checks, "fits_in_history", lambda changes: all(each.record.name != "huge" for each in changes))
+    monkeypatch.setattr(
+        checks.deletions, "fits_in_history", lambda changes: all(each.record.name != "huge" for each in changes)
+    )
 
 
 @dataclass(frozen=True)
@@ -182,7 +184,7 @@ class Situation:
 
 
 def other_zone(domain: str, fields: Manifest, group: str = "", meta: Manifest | None = None) -> list[Manifest]:
-    state = SERVED | {"provider": {"data": {"serverGroup": group} if group else {}}}
+    state = SERVED | {"provider": {"data": {"serverGroup": group} if group else {}}, "nameServers": ["ns.example.net"]}
     neighbor = zone("y", state=state, domainName=domain, zoneClassRef={"name": "y"})
     return [neighbor, zone_class("y"), record_set("other", fields | {"zoneRef": {"name": "y"}}, meta=meta or {})]
 
@@ -226,7 +228,7 @@ SITUATIONS = [
         "add",
         checks.hidden_records,
         "*.z.test will no longer give an address to shop.z.test,",
-        new=content("_acme-challenge.shop", "token", "TXT"),
+        new=content("_dmarc.shop", "token", "TXT"),
         others=[record_set("any", content("*"))],
     ),
     Situation(
