@@ -322,6 +322,7 @@ def test_zone_create_takes_the_wildcard_along(site: Site) -> None:
     seen = set()
     site.cluster.zone_listeners.append(lambda *_: seen.update(site.public.answers("x.dev"), site.public.answers("dev")))
 
+    assert site.cluster.run_patiently(*command).code == 1
     result = site.cluster.run_patiently(*command, "--yes")
     assert result.code == 0, result.output
     site.cluster.world.sleep(PROMPT_S)

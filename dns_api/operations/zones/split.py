@@ -55,10 +55,14 @@ class TakeRecords(Step):
     parent: StoredZone
     copies: Sequence[Change]
     deletions: Sequence[Change]
+    repetitions: int = 0
+    """How many of the `copies` repeat a wildcard, which the parent keeps."""
 
     def deeds(self) -> Sequence[Deed]:
-        count = max(len(self.copies), len(self.deletions))
-        return [Deed(Verb.MOVE, f"{pluralize(count, 'record set')} out of {self.parent.domain}")] if count else []
+        count = max(len(self.copies) - self.repetitions, len(self.deletions))
+        moved = [Deed(Verb.MOVE, f"{pluralize(count, 'record set')} out of {self.parent.domain}")] if count else []
+        repeated = [Deed(Verb.SAVE, f"a copy of the wildcard of {self.parent.domain}")] if self.repetitions else []
+        return [*moved, *repeated]
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.child, self.copies)]  # The deletions change no answer.
@@ -162,7 +166,8 @@ async def _plan(reader: Reader, step: CreateZone | AwaitZone, parent: StoredZone
     servers = step.effects()[0].servers if isinstance(step, CreateZone) else servers_of(child)
     takes_over = _is_delegated(child, servers, parent) or (is_hosted(child) and is_hosted(parent))
     copies, deletions = _plan_changes(child, originals, existing, may_copy=may_copy, takes_over=takes_over)
-    return TakeRecords(child, parent, [*copies, *additions], deletions) if copies or additions or deletions else None
+    copies += additions
+    return TakeRecords(child, parent, copies, deletions, len(additions)) if copies or deletions else None
 
 
 def _is_delegated(child: StoredZone, servers: Servers, parent: StoredZone) -> bool:

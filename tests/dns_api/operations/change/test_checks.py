@@ -240,7 +240,12 @@ SITUATIONS = [
         "takes db.z.test A out of Zone y",
         others=other_zone("test", content("db.z"), "inner", {"labels": {MANAGED_BY_LABEL: ENDPOINT_MANAGER}}),
     ),
-    Situation("create", checks.wildcards_of_parent, "*.test A will no longer", others=other_zone("test", content("*"))),
+    Situation(
+        "create",
+        checks.wildcards_of_parent,
+        "*.test CNAME will no longer",
+        others=other_zone("test", content("*", "a.example.net", "CNAME")),
+    ),
     Situation(
         "add",
         checks.hidden_records,
