@@ -113,6 +113,7 @@ class HostedZoneBackend(Backend):
             propagation=self,
             partial_listing=PartialListing(self.list_names, RECORDS_PER_PAGE),
             ownership=self.ownership_backend,
+            find_by_name=self.find_by_name,
         )
 
     @property
@@ -138,6 +139,11 @@ class HostedZoneBackend(Backend):
         else:
             self.denials.record_allowed(Permission.GET_HOSTED_ZONE)
         return zone
+
+    async def find_by_name(self) -> list[str]:
+        # The role of an external-dns installation may list all zones, but not search them by name.
+        wanted = self.spec.domain_name, self.parameters.zone_type is ZoneType.PRIVATE
+        return [zone.id for zone in await self.client.list_zones() if (zone.name, zone.private) == wanted]
 
     async def find_zone(self, creation_token: str | None) -> ZoneSearch:
         new_token = f"dns-api-{system.token_hex(16)}"

@@ -47,6 +47,7 @@ from controllers.providers.route53.config import PROVIDER_NAME
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
 from controllers.providers.route53.routing import HOSTED_ZONE_ID_PATTERN, AliasTarget, PolicyKind, Route53Routing
 from controllers.providers.shared.api import (
+    BY_NAME,
     VERSION,
     CreationPolicy,
     DeletionPolicy,
@@ -245,15 +246,29 @@ def _validate_tags(tags: Mapping[str, str]) -> Iterator[FieldError]:
 
 
 class ZoneAdoption(Payload):
-    """An existing hosted zone to adopt."""
+    """An existing hosted zone to adopt. Set exactly one field."""
 
     hosted_zone_id: Annotated[
-        str,
+        str | None,
         Field(
             pattern=HOSTED_ZONE_ID_PATTERN,
             description="ID of the hosted zone to adopt, such as Z10219583PPQMV0U1KGN2, without a path or ARN prefix.",
         ),
-    ]
+    ] = None
+    by_name: Annotated[
+        bool | None,
+        Field(
+            description="Adopts the hosted zone with the Zone's domain and the ZoneClass's zoneType, if the account has "
+            "exactly one. The Zone then keeps that hosted zone. Must be true.",
+            json_schema_extra={"enum": [True]},
+        ),
+    ] = None
+
+
+ADOPTION_RULE: Final = ValidationRule(
+    rule="!has(self.spec.adoption) || has(self.spec.adoption.hostedZoneId) != has(self.spec.adoption.byName)",
+    message="spec.adoption: set either hostedZoneId or byName.",
+)
 
 
 class Route53ZoneProviderData(Model):
@@ -282,13 +297,16 @@ class Options(Payload):
 
 
 def parse_adopted_zone_id(payload: Mapping[str, Any] | None) -> str | None:
-    """Return the ID of the hosted zone to adopt, if any. Raises ValueError with the path of an invalid field."""
+    """Return the ID of the hosted zone to adopt, BY_NAME or None. Raises ValueError with the path of an invalid field."""
     if not payload:
         return None
     try:
-        return ZoneAdoption.model_validate(payload, strict=True).hosted_zone_id
+        adoption = ZoneAdoption.model_validate(payload, strict=True)
     except ValidationError as error:
         raise ValueError(_format_first_error(error, "adoption")) from error
+    if adoption.by_name is False or bool(adoption.by_name) == bool(adoption.hosted_zone_id):
+        raise ValueError("adoption: must have either hostedZoneId, or byName with the value true")
+    return adoption.hosted_zone_id or BY_NAME
 
 
 def parse_alias_target(payload: Mapping[str, Any] | None) -> AliasTarget | None:
@@ -341,6 +359,7 @@ ELB_HOSTED_ZONES: Final = {
     "eu-north-1": ("Z23TAZ6LKFMNIO", "Z1UDT6IFJ4EJM"),
     "eu-south-1": ("Z3ULH7SSC9OV64", "Z23146JA1KNAFP"),
     "eu-south-2": ("Z0956581394HF5D5LXGAP", "Z1011216NVTVYADP1SSV"),
+    "eusc-de-east-1": ("Z0848868QWAJZ5VHWSVJ", "Z083927214YZ13IELVBCU"),
     "sa-east-1": ("Z2P70J7HTTTPLU", "ZTK26PT1VY4CU"),
     "il-central-1": ("Z09170902867EHPV2DABU", "Z0313266YDI6ZRHTGQY4"),
     "me-central-1": ("Z08230872XQRWHG2XF6I", "Z00282643NTTLPANJJG2P"),
@@ -400,16 +419,13 @@ def parse_load_balancer(hostname: str) -> LoadBalancer | None:
     """Parse an Elastic Load Balancing host name, or return None for any other name.
 
     Application and Classic Load Balancers use `<name>.<region>.elb.amazonaws.com`; Network Load Balancers use
-    `<name>.elb.<region>.amazonaws.com`. In China, both end in `.com.cn`.
+    `<name>.elb.<region>.amazonaws.com`. Some regions have another top-level domain.
     """
-    match hostname.split("."):
-        case [*names, region, "elb", "amazonaws", "com"] if names and not _is_china_region(region):
+    labels, _, suffix = hostname.rpartition(".amazonaws.")
+    match labels.split("."):
+        case [_, *_, region, "elb"] if suffix == _suffix_of(region):
             return _lookup_load_balancer(region, 0)
-        case [*names, region, "elb", "amazonaws", "com", "cn"] if names and _is_china_region(region):
-            return _lookup_load_balancer(region, 0)
-        case [*names, "elb", region, "amazonaws", "com"] if names and not _is_china_region(region):
-            return _lookup_load_balancer(region, 1)
-        case [*names, "elb", region, "amazonaws", "com", "cn"] if names and _is_china_region(region):
+        case [_, *_, "elb", region] if suffix == _suffix_of(region):
             return _lookup_load_balancer(region, 1)
         case _:
             return None
@@ -420,8 +436,9 @@ def _lookup_load_balancer(region: str, family: int) -> LoadBalancer:
     return LoadBalancer(region, zone_ids[family] if zone_ids is not None else None)
 
 
-def _is_china_region(region: str) -> bool:
-    return region.startswith("cn-")
+def _suffix_of(region: str) -> str:
+    """Return what follows `amazonaws.` in China, in the European Sovereign Cloud, or elsewhere."""
+    return {"cn": "com.cn", "eusc": "eu"}.get(region.partition("-")[0], "com")
 
 
 def _service_zone_id(hostname: str) -> str | None:
@@ -562,9 +579,10 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone=ZoneContract(
             schemas=ZoneSchemas(
-                adoption=payload_schema(ZoneAdoption, "An existing hosted zone to adopt."),
+                adoption=payload_schema(ZoneAdoption, "An existing hosted zone to adopt. Set exactly one field."),
                 status_provider_data=payload_schema(Route53ZoneProviderData, "Observed state of the hosted zone."),
-            )
+            ),
+            validation_rules=(ADOPTION_RULE,),
         ),
         record_set=with_routing(
             RecordSetContract(

@@ -110,6 +110,10 @@ def is_ready[SpecT: Model, IdentityStatusT: IdentityStatus](identity: ApiObject[
     return ready is not None and ready.status is ConditionStatus.TRUE
 
 
+BY_NAME: Final = "(by name)"
+"""Stands for the ID of a zone to adopt, if the Zone's domain selects that zone."""
+
+
 class Payload(Model):
     """The base of the models for provider-specific fields, such as `spec.parameters`. Unknown fields are rejected."""
 

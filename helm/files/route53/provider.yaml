@@ -129,18 +129,25 @@ spec:
                         type: string
                         maxLength: 64
     zone:
+      validationRules:
+      - rule: '!has(self.spec.adoption) || has(self.spec.adoption.hostedZoneId) != has(self.spec.adoption.byName)'
+        message: 'spec.adoption: set either hostedZoneId or byName.'
       schemas:
         adoption:
           openAPIV3Schema:
             type: object
-            description: An existing hosted zone to adopt.
-            required:
-            - hostedZoneId
+            description: An existing hosted zone to adopt. Set exactly one field.
             properties:
               hostedZoneId:
                 type: string
                 description: ID of the hosted zone to adopt, such as Z10219583PPQMV0U1KGN2, without a path or ARN prefix.
                 pattern: ^Z[A-Z0-9]{1,31}$
+              byName:
+                type: boolean
+                description: Adopts the hosted zone with the Zone's domain and the ZoneClass's zoneType, if the account has
+                  exactly one. The Zone then keeps that hosted zone. Must be true.
+                enum:
+                - true
         statusProviderData:
           openAPIV3Schema:
             type: object

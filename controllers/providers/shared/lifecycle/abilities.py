@@ -201,6 +201,7 @@ class BackendAbilities:
         adjust: Returns the items as the service would store them, with an `error` for each one that it cannot store.
         find_unserved: Gets items whose records the service lists, and returns a message for each item that the zone's
             name servers do not serve yet.
+        find_by_name: Returns the IDs of the zones that a Zone with the adoption `BY_NAME` could mean.
         on_failure: Called with the error that ended a reconcile.
     """
 
@@ -211,4 +212,5 @@ class BackendAbilities:
     ownership: Callable[[RemoteZone], OwnershipBackend] = _refuse_ownership
     adjust: Callable[[Sequence[Item]], Awaitable[Sequence[Item]]] = unadjusted
     find_unserved: Callable[[RemoteZone, Sequence[Item]], Awaitable[Mapping[ObjectKey, str]]] | None = None
+    find_by_name: Callable[[], Awaitable[Sequence[str]]] | None = None
     on_failure: Callable[[ProviderError], None] = lambda error: None

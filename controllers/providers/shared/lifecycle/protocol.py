@@ -176,7 +176,7 @@ class ApiProvider:
         parse_parameters: Parses a ZoneClass's `spec.parameters`, or returns the condition that rejects them.
         adopted_zone_id: Returns the ID of the existing zone that a Zone's `spec.adoption` selects, or raises ValueError
             with a path relative to spec. The field is None if zones must already exist and are identified by domain.
-            The zone ID is then `DOMAIN@ACCOUNT_ID`.
+            The zone ID is then `DOMAIN@ACCOUNT_ID`. A backend with `find_by_name` also allows the result `BY_NAME`.
         check_namespace: Returns the condition that rejects parsed parameters in a ZoneClass of this namespace, if any.
         connect: Returns the backend for credentials and parsed parameters. It sends no request.
         zone_adoption_field: The field that adopts a zone, for messages.

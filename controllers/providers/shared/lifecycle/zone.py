@@ -16,7 +16,7 @@ from typing import Final
 
 from controllers.api.condition import ACCEPTED, PROGRAMMED, ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.zone_unit import UnitZone
-from controllers.providers.shared.api import CreationPolicy
+from controllers.providers.shared.api import BY_NAME, CreationPolicy
 from controllers.providers.shared.lifecycle.abilities import ZoneAdministration
 from controllers.providers.shared.lifecycle.errors import CreationTokenUsedError, ProviderError
 from controllers.providers.shared.lifecycle.events import ADOPTED, DELETED, ZoneEvents
@@ -99,6 +99,10 @@ class ZoneManager:
         except ValueError as error:
             return _not_accepted(Reason.INVALID_ADOPTION, f"spec.{error}.")
         managed_id = self.store.zone.zone_id
+        if adopted_id == BY_NAME:
+            if managed_id is None:
+                return await self._adopt_by_name()
+            adopted_id = managed_id  # A zone with the same name that is created later must not take its place.
         if managed_id is None:
             return await (self._create() if adopted_id is None else self._adopt(adopted_id))
         if adopted_id not in (None, managed_id):
@@ -160,6 +164,19 @@ class ZoneManager:
             return self.provider.adopted_zone_id(self.spec)
         # The account is part of the ID because separate servers can each have a zone for the domain.
         return self.store.zone.zone_id or f"{self.spec.domain_name}@{self.backend.account_id}"
+
+    async def _adopt_by_name(self) -> ZoneOutcome:
+        find_by_name = self.backend.abilities.find_by_name
+        assert find_by_name is not None, "only a provider that can search returns BY_NAME"
+        found = await find_by_name()
+        if len(found) == 1:
+            return await self._adopt(found[0])
+        subject = f"for {self.spec.domain_name} that the ZoneClass allows"
+        if not found:
+            message = f"{self.provider.title} has no zone {subject}. Create it there, or remove spec.adoption."
+            return ZoneOutcome(condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, message), is_gone=True)
+        message = f"{self.provider.title} has {len(found)} zones {subject}. Choose one with {self.provider.zone_adoption_field}."
+        return ZoneOutcome(condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message))
 
     async def _adopt(self, zone_id: str) -> ZoneOutcome:
         outcome = await self.observe(zone_id)

@@ -92,6 +92,8 @@ def test_route53_converts_load_balancer_to_a_and_aaaa_aliases(name: str) -> None
         ("a.elb.eu-west-1.amazonaws.com", "Z2IFOLAFXWLO4F"),
         ("a.cn-north-1.elb.amazonaws.com.cn", "Z1GDH35T77C1KE"),
         ("a.elb.cn-north-1.amazonaws.com.cn", "Z3QFB96KMJ7ED6"),
+        ("a.eusc-de-east-1.elb.amazonaws.eu", "Z0848868QWAJZ5VHWSVJ"),
+        ("a.elb.eusc-de-east-1.amazonaws.eu", "Z083927214YZ13IELVBCU"),
         ("a.ap-south-2.elb.amazonaws.com", "Z0173938T07WNTVAEPZN"),
         ("a.elb.ap-south-2.amazonaws.com", "Z0711778386UTO08407HT"),
         ("a.ap-southeast-4.elb.amazonaws.com", "Z09517862IB2WZLPXG76F"),
@@ -106,6 +108,8 @@ def test_route53_converts_load_balancer_to_a_and_aaaa_aliases(name: str) -> None
         ("a.mars-1.elb.amazonaws.com", None),
         ("a.cn-north-1.elb.amazonaws.com", None),
         ("a.eu-west-1.elb.amazonaws.com.cn", None),
+        ("a.eu-west-1.elb.amazonaws.eu", None),
+        ("a.eusc-de-east-1.elb.amazonaws.com", None),
         ("d1.cloudfront.net", None),
     ],
 )

@@ -6,6 +6,7 @@ import os
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from uuid import uuid4
 
 from controllers.api.group import RECONCILE_REQUEST, RECORD_SETS, ZONES
 from controllers.providers.route53.config import Intervals, Route53Config
@@ -158,7 +159,7 @@ def api_record_set(name: str, rdtype: str, *values: str, ttl: int = 60, **more: 
 
 def foreign_zone(aws: FakeAws, domain: str = DOMAIN, *, private: bool = False) -> HostedZone:
     """Create a hosted zone out of band."""
-    request = {"Name": domain, "CallerReference": f"{domain}-{len(aws.route53.zones)}", "HostedZoneConfig": {}}
+    request = {"Name": domain, "CallerReference": str(uuid4()), "HostedZoneConfig": {}}
     if private:
         request["VPC"] = {"VPCId": "vpc-1"}
     with aws.lock:

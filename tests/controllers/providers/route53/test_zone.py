@@ -7,6 +7,7 @@ import pytest
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
 from lib.kube.errors import Invalid
+from tests.conformance.drivers import route53_answers
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.harness import (
     DOMAIN,
@@ -397,6 +398,57 @@ async def test_malformed_names_and_ids_are_rejected(env: Harness) -> None:
     patch = {"status": {"provider": {"data": {"hostedZoneID": "/hostedzone/Z1"}}}}
     with pytest.raises(Invalid, match="hostedZoneID"):
         await env.client.patch_merge(ZONES, patch, namespace=TEAM, name="zone", subresource="status")
+
+
+@pytest.mark.slow
+async def test_adoption_by_name_needs_exactly_one_zone_of_the_type(env: Harness) -> None:
+    by_name = zone()
+    by_name["spec"]["adoption"] = {"byName": True}
+    foreign_zone(env.aws, private=True)
+    await env.apply(identity(), zone_class(), by_name)
+    await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceNotFound")
+
+    wanted, other = foreign_zone(env.aws), foreign_zone(env.aws)
+    await env.request_reconcile("two")
+    await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceMismatch")
+    del env.aws.route53.zones[other.id]
+    await env.request_reconcile("one")
+    await env.wait_until_programmed(ZONES, "zone")
+    assert (await env.get(ZONES, "zone"))["status"]["provider"]["data"]["hostedZoneID"] == wanted.id
+
+    successor = foreign_zone(env.aws)
+    del env.aws.route53.zones[wanted.id]
+    await env.request_reconcile("replaced")
+    await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceNotFound")
+    assert (successor.tags, len(env.zones)) == ({}, 2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("adoption", [{}, {"byName": False}, {"byName": True, "hostedZoneId": "Z1"}])
+async def test_adoption_has_exactly_one_field(env: Harness, adoption: dict[str, object]) -> None:
+    invalid = zone()
+    invalid["spec"]["adoption"] = adoption
+    await env.apply(identity(), zone_class())
+    with pytest.raises(Invalid, match="adoption"):
+        await env.apply(invalid)
+
+
+@pytest.mark.slow
+async def test_go_zone_that_was_adopted_by_name_keeps_its_hosted_zone(env: Harness) -> None:
+    by_name, adopted = zone(), foreign_zone(env.aws)
+    by_name["spec"]["adoption"] = {"byName": True}
+    await env.apply(identity(), zone_class(), by_name, a("www", "192.0.2.1", name="www"))
+    await env.wait_until_programmed(RECORD_SETS, "www")
+    await env.stop_manager()
+    patch = [{"op": "add", "path": "/status/provider", "value": {"state": {"hostedZoneID": adopted.id}}}]
+    await env.client.patch_json(ZONE_UNITS, patch, namespace=TEAM, name="zone", subresource="status")
+    foreign_zone(env.aws)
+
+    await env.start_manager()
+    await env.apply(a("www", "192.0.2.2", name="www"))
+    await env.wait_until_programmed(RECORD_SETS, "www")
+
+    assert (f"www.{DOMAIN}", "A", 60, "192.0.2.2") in route53_answers(adopted)
 
 
 @pytest.mark.slow
