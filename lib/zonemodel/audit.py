@@ -199,8 +199,7 @@ def check_record(record: CheckedRecord, scope: Scope, ignored: Collection[str] =
 def _is_hidden(record: CheckedRecord, scope: Scope) -> bool:
     """Return whether a delegation or DNAME keeps the record from being answered."""
     scope.find_zone(record.name)  # A scope that tracks dependencies must learn of this one.
-    barrier = scope.zone.find_barrier(record.name)
-    return barrier is not None and not (barrier == record.name and record.type in ("NS", "DS"))
+    return scope.zone.occlusion.find_hiding(record.name, record.type) is not None
 
 
 def _find_problems(record: CheckedRecord, scope: Scope) -> Iterator[Problem]:

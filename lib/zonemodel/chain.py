@@ -8,11 +8,11 @@ from enum import Enum, auto
 from typing import Final
 
 from lib.zonemodel.name import MAX_NAME_OCTETS, ancestors, is_at_or_below
+from lib.zonemodel.occlusion import BARRIER_TYPES, Occlusion
 
 MAX_REDIRECTIONS: Final = 32
 """More than resolvers follow. The end of a longer chain is unknown."""
 ADDRESS_TYPES: Final = ("A", "AAAA")
-_BARRIER_TYPES: Final = ("NS", "DNAME")
 
 Node = Mapping[str, Sequence[str]]
 """The values at one name by type.
@@ -58,11 +58,13 @@ class ZoneContent:
         # A name has a type twice while one record set replaces another.
         self._records: dict[str, tuple[tuple[str, Sequence[str]], ...]] = {}
         self._records_below: dict[str, int] = {}
+        self.occlusion = Occlusion(domain)
 
     def add(self, name: str, record_type: str, values: Sequence[str] = ()) -> str | None:
         """Add a record set. Returns the topmost name whose descendants may now resolve differently, if any."""
         subtree = self._affected_subtree(name, record_type)
         self._records[name] = (*self._records.get(name, ()), (record_type, values))
+        self.occlusion.add(name, record_type, values)
         for above in self._names_above(name):
             self._records_below[above] = self._records_below.get(above, 0) + 1
         return subtree
@@ -71,6 +73,7 @@ class ZoneContent:
         """Undo one call of `add`, and return the same kind of result."""
         remaining = list(self._records.pop(name))
         remaining.remove((record_type, values))
+        self.occlusion.remove(name, record_type, values)
         if remaining:
             self._records[name] = tuple(remaining)
         for above in self._names_above(name):
@@ -81,7 +84,7 @@ class ZoneContent:
 
     def _affected_subtree(self, name: str, record_type: str) -> str | None:
         """Return the subtree that a record set affects, while it is absent. A new name hides wildcards (RFC 4592)."""
-        top = name if record_type in _BARRIER_TYPES else None
+        top = name if record_type in BARRIER_TYPES else None
         for each in (name, *self._names_above(name)):
             if self._exists(each):
                 break
@@ -121,10 +124,8 @@ class ZoneContent:
 
     def find_barrier(self, name: str) -> str | None:
         """Return the topmost zone cut at or above a name, or DNAME above it."""
-        for above in reversed(self._names_above(name)):
-            if above in self._records and (self.is_cut(above) or "DNAME" in self.at(above)):
-                return above
-        return name if self.is_cut(name) else None
+        barrier = self.occlusion.find_barrier(name)
+        return barrier.name if barrier is not None else None
 
     def is_cut(self, name: str) -> bool:
         return name != self.domain and "NS" in self.at(name)

@@ -37,6 +37,7 @@ from controllers.core.state.inputs import ZoneInputs
 from lib.base.field import FieldError
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import APEX, ancestors
+from lib.zonemodel.occlusion import Occlusion
 from lib.zonemodel.records import RecordType
 
 _MAX_SUBTREE_SCANS: Final = 32
@@ -165,7 +166,7 @@ class OcclusionIndex:
         receive the queries for all of `eu`.
         """
         parties = (cut.tenant, self._children.get(cut.name), self._zone.meta.namespace)
-        return item.tenant in parties and _is_glue(item, _name_servers([cut]), self._zone.spec.domain_name)
+        return item.tenant in parties and _is_glue(item, _name_servers(cut), self._zone.spec.domain_name)
 
     def _foreign_ds(self, item: UnitRecordSet, cut: UnitRecordSet | None) -> Iterator[str]:
         """Yield a conflict if a DS item comes from a namespace that has no authority over the child zone.
@@ -289,8 +290,8 @@ def _replaces(item: UnitRecordSet, other: UnitRecordSet) -> bool:
     return other.deletion_requested and (other.name, other.type) == (item.name, item.type)
 
 
-def _name_servers(cuts: Iterable[UnitRecordSet]) -> set[str]:
-    return {server for cut in cuts if cut.ns is not None for server in cut.ns.name_servers}
+def _name_servers(cut: UnitRecordSet) -> Collection[str]:
+    return cut.ns.name_servers if cut.ns is not None else ()
 
 
 def _is_glue(item: UnitRecordSet, servers: Collection[str], domain: str) -> bool:
@@ -299,32 +300,13 @@ def _is_glue(item: UnitRecordSet, servers: Collection[str], domain: str) -> bool
 
 
 def find_hidden(items: Collection[UnitRecordSet], domain: str) -> dict[ObjectKey, UnitRecordSet]:
-    """Map the key of each item that a delegation hides to the topmost NS item that hides it.
-
-    If the zone delegates `eu`, a query for `api.eu` gets a referral, so `api.eu A` is hidden. Glue addresses are not
-    hidden, and neither are the NS and DS records at `eu` itself.
-    """
-    cuts = _topmost_cuts(items)
-    if not cuts:
-        return {}
-    servers = _name_servers(cuts.values())
-    hidden = {}
-    for item in items:
-        if _is_glue(item, servers, domain):
-            continue
-        hiding_names = ancestors(item.name)
-        if item.type not in (RecordType.NS, RecordType.DS):
-            hiding_names.append(item.name)
-        for name in hiding_names:
-            if name in cuts:
-                hidden[item.key] = cuts[name]
-    return hidden
-
-
-def _topmost_cuts(items: Iterable[UnitRecordSet]) -> dict[str, UnitRecordSet]:
-    """Return the delegations that are not below another one, by name."""
-    cuts = {item.name: item for item in items if item.type is RecordType.NS and item.name != APEX}
-    return {name: cut for name, cut in cuts.items() if cuts.keys().isdisjoint(ancestors(name))}
+    """Map the key of each item that a delegation hides to the topmost NS item that hides it."""
+    cuts = {f"{item.name}.{domain}": item for item in items if item.type is RecordType.NS and item.name != APEX}
+    occlusion = Occlusion(domain)
+    for name, cut in cuts.items():
+        occlusion.add(name, cut.type, _name_servers(cut))
+    barriers = ((item, occlusion.find_hiding(f"{item.name}.{domain}", item.type)) for item in items if cuts)
+    return {item.key: cuts[barrier.name] for item, barrier in barriers if barrier is not None}
 
 
 CNAME_CONFLICT: Final = "a CNAME cannot share its name with other records"

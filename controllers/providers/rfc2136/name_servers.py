@@ -7,7 +7,6 @@ import struct
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import ip_address
-from itertools import takewhile
 from typing import Final
 
 import dns.exception
@@ -29,7 +28,7 @@ from controllers.providers.shared.lifecycle.rrset import RRset
 from lib.base import system
 from lib.kube.objects import ObjectKey
 from lib.zonemodel import rdtype
-from lib.zonemodel.name import ancestors
+from lib.zonemodel.occlusion import Occlusion
 from lib.zonemodel.protocol.client import Client, PrimaryError
 from lib.zonemodel.protocol.parser import parse_response
 from lib.zonemodel.protocol.tsig import TsigKey
@@ -132,7 +131,8 @@ async def find_unserved(
     A server that lacks the records is asked again with `key`, which may select another view.
     """
     # No query shows a hidden record set. The deletion of a child zone waits for such records, so they must not wait for it.
-    items = [item for item in items if not _is_hidden(listing, domain, item.desired)]
+    occlusion = _index_delegations(listing, domain)
+    items = [item for item in items if occlusion.is_shown_by_query(item.desired.name, item.desired.type)]
     clients = [BoundedDnsClient(network, budget_s=BUDGET_S)]
     if key is not None:
         clients.append(BoundedDnsClient(SignedDnsClient(key), MAX_SIGNED_QUERIES, BUDGET_S))
@@ -146,7 +146,7 @@ async def find_unserved(
         )
         return {item.key: message for item in items}
     lagging = await asyncio.gather(
-        *(_find_lagging(servers, item.desired, _find_cut(listing, domain, item.desired)) for item in items)
+        *(_find_lagging(servers, item.desired, _find_cut(occlusion, item.desired)) for item in items)
     )
     return {
         item.key: f"The zone has the records, but {name} does not answer with them yet."
@@ -184,23 +184,18 @@ def _rrsets(listing: Listing, name: str) -> list[RRset]:
     return [record for record in listing.at_name(name) if isinstance(record, RRset)]
 
 
-def _find_cut(listing: Listing, domain: str, desired: RRset) -> str | None:
+def _index_delegations(listing: Listing, domain: str) -> Occlusion:
+    occlusion = Occlusion(domain)
+    for each in listing.records:
+        if isinstance(each, RRset) and each.type is RecordType.NS:
+            occlusion.add(each.name, each.type, map(RecordType.NS.model.from_rdata, each.values))
+    return occlusion
+
+
+def _find_cut(occlusion: Occlusion, desired: RRset) -> str | None:
     """Return the child zone whose referral has these records. A DS set is the parent's own data."""
-    if desired.type is RecordType.DS:
-        return None
-    for name in takewhile(lambda each: each != domain, (desired.name, *ancestors(desired.name))):
-        if any(each.type is RecordType.NS for each in _rrsets(listing, name)):
-            return name
-    return None
-
-
-def _is_hidden(listing: Listing, domain: str, desired: RRset) -> bool:
-    """Return whether a record set is at or below a delegation, and is no part of its referral."""
-    cut = _find_cut(listing, domain, desired)
-    if cut is None or desired.type is RecordType.NS:
-        return False
-    is_glue = desired.type in (RecordType.A, RecordType.AAAA) and desired.name in apex_name_servers(listing, cut)
-    return not is_glue
+    barrier = occlusion.find_barrier(desired.name) if desired.type is not RecordType.DS else None
+    return barrier.name if barrier is not None else None
 
 
 async def _has_zone(clients: Sequence[DnsClient], address: Address, domain: str) -> bool:

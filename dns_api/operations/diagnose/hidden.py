@@ -12,8 +12,8 @@ from dns_api.operations.diagnose.finding import Finding, Status
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import Record
 from lib.kube.objects import ObjectKey
-from lib.zonemodel.chain import ADDRESS_TYPES, ZoneContent
 from lib.zonemodel.name import ancestors
+from lib.zonemodel.occlusion import Occlusion
 
 HIDDEN: Final = "Hidden"
 
@@ -29,10 +29,10 @@ class Barrier:
 def find_barriers(zones: Sequence[AuditedZone]) -> dict[ObjectKey, Barrier]:
     """Return what hides each hidden RecordSet (RFC 1034 section 4.2.1)."""
     # A server answers from the closest zone that it has, even without a delegation.
-    children: dict[tuple[Hashable, str], list[str]] = {}
+    children: dict[tuple[Hashable, str], list[AuditedZone]] = {}
     for zone in zones:
         for above in ancestors(zone.domain) if zone.is_hosted and zone.name_servers else ():
-            children.setdefault((zone.view, above), []).append(zone.domain)
+            children.setdefault((zone.view, above), []).append(zone)
     return {
         each.record.owner: each
         for zone in zones
@@ -40,25 +40,16 @@ def find_barriers(zones: Sequence[AuditedZone]) -> dict[ObjectKey, Barrier]:
     }
 
 
-def _find_in_zone(zone: AuditedZone, children: Sequence[str]) -> Iterator[Barrier]:
-    delegations = [each for each in zone.records if each.type == "NS"]
-    if not delegations and not children:
-        return
-    content, servers = ZoneContent(zone.domain), set(zone.name_servers)
-    for child in children:
-        content.add(child, "NS")
-    for record in delegations:
-        content.add(*record.entry)
-        servers.update(record.targets)
+def _find_in_zone(zone: AuditedZone, children: Sequence[AuditedZone]) -> Iterator[Barrier]:
+    occlusion = Occlusion(zone.domain)
     for record in zone.records:
-        cut = content.find_barrier(record.name)
-        if cut is not None and not _belongs_to_referral(record, cut, servers):
-            yield Barrier(record, cut)
-
-
-def _belongs_to_referral(record: AuditedRecord, cut: str, servers: set[str]) -> bool:
-    is_glue = record.type in ADDRESS_TYPES and record.name in servers
-    return is_glue or (record.name == cut and record.type in ("NS", "DS"))
+        if record.type == "NS":
+            occlusion.add(*record.entry)
+    for child in children:
+        occlusion.add_child(child.domain, child.name_servers)
+    for record in zone.records if occlusion else ():
+        if barrier := occlusion.find_hiding(record.name, record.type):
+            yield Barrier(record, barrier.name)
 
 
 def explain_barrier(record: Record, barrier: Barrier, zone: StoredZone, directory: Directory) -> Finding:

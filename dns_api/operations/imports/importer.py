@@ -41,7 +41,7 @@ from dns_api.operations.change.builder import (
     build_zone_manifests,
     read_apex,
 )
-from dns_api.operations.change.occlusion import OcclusionIndex
+from dns_api.operations.change.occlusion import describe_barrier, index_zone_data
 from dns_api.operations.change.rejection import explain_cause
 from dns_api.operations.imports.lost_dots import find_lost_dots, find_meant_sets
 from dns_api.operations.input.routing import routing_of
@@ -157,7 +157,7 @@ class _Importer:
         self._target = target
         self._domain = zone_domain(source)
         self._data = ZoneData(source.origin, tuple(source.rrsets))
-        self._occlusions = OcclusionIndex(self._data)
+        self._occlusion = index_zone_data(self._data)
         self._skipped = list(source.skipped)
         self._warnings = list(source.warnings)
         self._assumptions = list(source.assumptions)
@@ -340,8 +340,9 @@ class _Importer:
         manifest = build_record_set(owner, kind, fields, target.zone_name, target.namespace, target.provider)
         if comment:
             manifest["metadata"]["annotations"] = {DESCRIPTION: comment}
-        if occlusion := self._occlusions.find_occlusion(rrset):
-            self._skip(owner, kind, SkipReason.OCCLUDED, occlusion)
+        name = owner_fqdn(owner, self._domain)
+        if barrier := self._occlusion.find_hiding(name, kind):
+            self._skip(owner, kind, SkipReason.OCCLUDED, describe_barrier(barrier, name))
         elif errors := validate_record_set(manifest, None, self._contract, self._domain):
             reason = _skip_reason(errors[0], owner, kind) if rrset.rdatas else SkipReason.ALIAS
             if routing_of(fields):

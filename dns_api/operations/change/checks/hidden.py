@@ -37,7 +37,7 @@ async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
         children = await _read_children(evidence, effect)
         if not children and await read_surroundings(evidence.reader, effect.changes):
             continue  # There is no delegation or DNAME above the changed names.
-        after = ZoneAfterChanges(await evidence.read_records(effect.zone), effect.changes)
+        after = ZoneAfterChanges(effect.zone.domain, await evidence.read_records(effect.zone), effect.changes)
         for record, occlusion in after.written_but_hidden(children):
             text = f"{record} is not served, because it is {occlusion}; add it to the zone that answers for it"
             yield Concern(text, Severity.HIDDEN, hidden=record.key)
