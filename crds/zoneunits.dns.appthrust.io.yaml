@@ -756,6 +756,45 @@ spec:
                             wildcard:
                               type: string
                               description: Proxied wildcard that covered the name when it was first published.
+                        held:
+                          type: object
+                          description: Change that is not applied to this entry until it is confirmed.
+                          required:
+                          - uid
+                          - generation
+                          properties:
+                            uid:
+                              type: string
+                              description: UID of the RecordSet.
+                            generation:
+                              type: integer
+                              description: Generation of the RecordSet that has the change.
+                              minimum: 0
+                            deletedAt:
+                              type: string
+                              description: Time of the RecordSet's deletion. Not set for an edit.
+                            action:
+                              type: string
+                              description: ID of the command or click that made the change.
+                            guard:
+                              type: object
+                              description: Limit that blocked the change. Not set for deletion protection.
+                              properties:
+                                maxPercent:
+                                  type: integer
+                                  description: Maximum percentage (1 to 100) of programmed record sets that may be deleted
+                                    or modified at once.
+                                  default: 30
+                                  minimum: 1
+                                  maximum: 100
+                                minRecords:
+                                  type: integer
+                                  description: Zones with fewer programmed record sets than this are not guarded.
+                                  default: 10
+                                  minimum: 0
+                            replaced:
+                              type: boolean
+                              description: Whether the change also created a RecordSet with other records at this name.
                     options:
                       type: object
                       description: Provider-specific options, in the Provider's storage version.

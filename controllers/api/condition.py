@@ -31,7 +31,17 @@ INVALID_SPEC: Final = "InvalidSpec"
 """The condition reason for an invalid object that was stored because the installation has no admission webhook."""
 
 GUARD_MESSAGE: Final = "Blocked by the change guard of the ZoneClass. See the Zone's status to confirm the change."
-"""The message of the Accepted condition of a RecordSet whose edit or deletion the change guard blocks."""
+"""The message of the Accepted condition of a RecordSet whose edit the change guard blocks."""
+PROTECTION_MESSAGE: Final = (
+    "The deletion protection of the ZoneClass keeps the records published. See the Zone's status to "
+    "confirm the deletion."
+)
+"""Likewise, for a RecordSet that is deleted along with its Zone, its namespace or the RecordSet CRD."""
+HELD_DELETION_MESSAGE: Final = (
+    "Too many record sets were deleted at once, so the records stay published. To keep them, create the RecordSets "
+    "again. To delete them, ask the Zone's owner to confirm that."
+)
+"""Likewise, for a RecordSet whose deletion is held. It is the last status of that RecordSet."""
 
 ORDINARY_CHANGE_S: Final = 90.0
 """How many seconds a change may be in progress before statuses, Events and `dns-api doctor` report the delay.
@@ -143,6 +153,17 @@ def is_progress(reason: str, cause: Cause | None) -> bool:
     if reason == Reason.PROVIDER_CHANGE_DEFERRED:
         return cause is Cause.QUEUED
     return reason in (Reason.RECONCILING, Reason.OWNER_STATE_NOT_RESOLVED, Reason.PROVIDER_CHANGE_PENDING)
+
+
+def awaits_confirmation(conditions: Iterable[Condition], generation: int | None) -> bool:
+    """Return whether a safeguard blocks this generation of a RecordSet until the Zone's owner confirms the change."""
+    accepted = find_condition(conditions, ConditionType.ACCEPTED)
+    return accepted is not None and accepted.observed_generation == generation and is_blocked(accepted)
+
+
+def is_blocked(accepted: Condition | ConditionResult) -> bool:
+    """Return whether a RecordSet's Accepted condition asks for a confirmation. Its reason is that of any other delay."""
+    return accepted.message in (GUARD_MESSAGE, PROTECTION_MESSAGE, HELD_DELETION_MESSAGE)
 
 
 def find_unmet(conditions: Iterable[Condition]) -> list[Condition]:

@@ -152,8 +152,9 @@ class ZoneClassSpec(Model):
         bool | None,
         Field(
             description=(
-                "Keeps records published when their RecordSets are deleted along with their Zone, their namespace or "
-                "the RecordSet CRD, until the deletion is confirmed as for changeGuard. The records of sources, such as "
+                "Keeps records published until their deletion is confirmed as for changeGuard. That applies if more "
+                "than 30% of a zone's hand-written RecordSets are deleted at once, and to RecordSets that are deleted "
+                "along with their Zone, their namespace or the RecordSet CRD. The records of sources, such as "
                 "Ingresses, go with their own namespace. Disabled if omitted."
             )
         ),

@@ -84,6 +84,7 @@ class RecordChange(Model):
         adopts: Whether the RecordSet asked to take over records that the provider already had. If it is not new, the
             provider had refused `old`.
         released: Whether the deleted RecordSet has left its records at the provider.
+        held: Whether a safeguard still holds this deletion. It is not stored, but set when the history is read.
         incidental: Whether nobody has edited the RecordSet, as when a fallback takes over or gives way.
         subject: The name and type of the RecordSet, if `old` and `new` are both absent.
     """
@@ -100,6 +101,7 @@ class RecordChange(Model):
     proxied: bool | None = None
     adopts: bool | None = None
     released: bool | None = None
+    held: bool | None = None
     incidental: bool | None = None
     subject: Content | None = None
     before: Declaration | None = None
@@ -500,8 +502,13 @@ def parse_history(obj: Mapping[str, Any] | None, zone: ObjectMeta) -> ZoneHistor
 
 
 def content_of(item: UnitRecordSet | None) -> Content | None:
-    if item is None or item.deletion_requested:
+    """Return what an item declares. A held deletion declares nothing, so the history has it as its author made it."""
+    if item is None or item.deletion_requested or item.is_held_deletion:
         return None
+    return published_content(item)
+
+
+def published_content(item: UnitRecordSet) -> Content:
     return item.model_dump(mode="json", by_alias=True, exclude_none=True, include=CONTENT_FIELDS)
 
 

@@ -39,7 +39,7 @@ from controllers.api.server_group import PRIVATE_GROUP, group_of_class, is_priva
 from controllers.api.traits import traits_of
 from controllers.api.ttl import TTL_ADJUSTMENT
 from controllers.api.zone import Secondary, Takeover
-from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_class import ChangeGuard, ZoneClass
 from controllers.api.zone_sources import HostnameFilter
 from lib.base.model import INTERNED, CompactModel, Model
 from lib.kube.objects import ObjectKey
@@ -195,6 +195,23 @@ class UnitZone(Model):
         return None
 
 
+class HeldChange(Model):
+    """A deletion or edit of a RecordSet that waits for a confirmation. Providers ignore it."""
+
+    uid: Annotated[str, Field(description="UID of the RecordSet.")]
+    generation: Annotated[int, Field(ge=0, description="Generation of the RecordSet that has the change.")]
+    deleted_at: Annotated[str | None, Field(description="Time of the RecordSet's deletion. Not set for an edit.")] = (
+        None
+    )
+    action: Annotated[str | None, Field(description="ID of the command or click that made the change.")] = None
+    guard: Annotated[
+        ChangeGuard | None, Field(description="Limit that blocked the change. Not set for deletion protection.")
+    ] = None
+    replaced: Annotated[
+        bool | None, Field(description="Whether the change also created a RecordSet with other records at this name.")
+    ] = None
+
+
 class Declared(Model):
     """Facts about a RecordSet that few ZoneUnit items need: its original TTL, why it is being deleted, and its proxy."""
 
@@ -230,6 +247,9 @@ class Declared(Model):
     proxy: Annotated[
         ProxyDecision | None,
         Field(description="Proxy setting that the records had before they were disabled, or have at the other place."),
+    ] = None
+    held: Annotated[
+        HeldChange | None, Field(description="Change that is not applied to this entry until it is confirmed.")
     ] = None
 
 
@@ -287,6 +307,15 @@ class UnitRecordSet(RecordBodies):
     @property
     def kept(self) -> bool:
         return self.declared is not None and bool(self.declared.kept)
+
+    @property
+    def held(self) -> HeldChange | None:
+        return self.declared.held if self.declared is not None and not self.deletion_requested else None
+
+    @property
+    def is_held_deletion(self) -> bool:
+        """Whether the RecordSet was deleted, and the records stay until someone confirms that or takes it back."""
+        return self.held is not None and self.held.deleted_at is not None
 
     @property
     def is_http(self) -> bool:

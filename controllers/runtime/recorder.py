@@ -175,11 +175,16 @@ class EventRecorder:
             self._wake.set()
 
     def routine_event(
-        self, regarding: ObjectReference, reason: str, message: str, related: ObjectReference | None = None
+        self,
+        regarding: ObjectReference,
+        reason: str,
+        message: str,
+        related: ObjectReference | None = None,
+        severity: EventType = EventType.NORMAL,
     ) -> None:
-        """Queue a Normal Event that only says that a change goes as expected. Few of these are recorded in bulk."""
-        if self._routine_limit.try_acquire((regarding.namespace, regarding.kind, reason)):
-            self.event(regarding, EventType.NORMAL, reason, message, related)
+        """Queue an Event that every object of a bulk change would get. Only a few of these are recorded."""
+        if self._routine_limit.try_acquire((regarding.namespace, regarding.kind, reason, severity)):
+            self.event(regarding, severity, reason, message, related)
 
     def step_event(self, record_set: ObjectReference, reason: str, message: str, zone: ObjectReference) -> None:
         """Queue a Normal Event about one step of a change, unless the RecordSet is generated and reports only outcomes."""

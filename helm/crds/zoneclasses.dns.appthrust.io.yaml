@@ -224,9 +224,10 @@ spec:
                     default: 10
               deletionProtection:
                 type: boolean
-                description: Keeps records published when their RecordSets are deleted along with their Zone, their namespace
-                  or the RecordSet CRD, until the deletion is confirmed as for changeGuard. The records of sources, such as
-                  Ingresses, go with their own namespace. Disabled if omitted.
+                description: Keeps records published until their deletion is confirmed as for changeGuard. That applies if
+                  more than 30% of a zone's hand-written RecordSets are deleted at once, and to RecordSets that are deleted
+                  along with their Zone, their namespace or the RecordSet CRD. The records of sources, such as Ingresses,
+                  go with their own namespace. Disabled if omitted.
             x-kubernetes-validations:
             - rule: has(self.provider) == has(oldSelf.provider)
               message: provider is immutable; to change it, create a new object and delete this one

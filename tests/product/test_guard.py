@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from controllers.api.group import CORE_FINALIZER, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from lib.kube.config import connect
 from lib.kube.errors import Invalid
 from tests.dns_api.cli.command import Cli
@@ -61,10 +61,8 @@ async def test_mass_deletion_is_blocked_until_confirmed(harness: Harness) -> Non
     await set_up(harness, *HOSTS)
     await delete_all(harness, HOSTS[:15])
     confirmation = await until_blocked(harness, "15 of 20 programmed record sets would be deleted and 0 changed")
-    blocked = await until_record_blocked(harness, HOSTS[0])
-    assert CORE_FINALIZER in blocked["metadata"]["finalizers"]
-    programmed = raw(blocked, "Programmed")
-    assert (programmed["status"], programmed["observedGeneration"]) == ("True", 1)
+    for each in HOSTS[:15]:
+        await harness.until_deleted(RECORD_SETS, each.name)
     harness.assert_answered(HOSTS)
 
     new = claim("new", "A", "192.0.2.200")
@@ -73,9 +71,8 @@ async def test_mass_deletion_is_blocked_until_confirmed(harness: Harness) -> Non
     assert await until_blocked(harness, "15 of 21") == confirmation, "creations must not change the hash"
 
     await annotate(harness, confirmation)
-    for each in HOSTS[:15]:
-        await harness.until_deleted(RECORD_SETS, each.name)
     await until_unblocked(harness)
+    await harness.until_exists(ZONE_UNITS, ZONE, lambda unit: len(unit["spec"]["recordSets"]) == 6)
     assert {harness.rcode(each.owner, "A") for each in HOSTS[:15]} == {"NXDOMAIN"}
     harness.assert_answered([*HOSTS[15:], new])
 
@@ -152,20 +149,19 @@ async def test_reverting_changes_unblocks_zone(harness: Harness) -> None:
 @pytest.mark.parametrize("how", ["guard switched off", "class gone"])
 @pytest.mark.slow
 @pytest.mark.cluster
-async def test_blocked_changes_proceed_when_guard_is_removed(harness: Harness, how: str) -> None:
+async def test_blocked_changes_stay_blocked_when_guard_is_removed(harness: Harness, how: str) -> None:
     await set_up(harness, *HOSTS)
     await delete_all(harness, HOSTS[:12])
     await harness.apply(MOVED[12].manifest())
-    await until_blocked(harness, "12 of 20 programmed record sets would be deleted and 1 changed")
+    confirmation = await until_blocked(harness, "12 of 20 programmed record sets would be deleted and 1 changed")
     if how == "class gone":
         await harness.delete(ZONE_CLASSES, ZONE_CLASS)
-    else:
-        await harness.apply(guarded())
-    for each in HOSTS[:12]:
-        await harness.until_deleted(RECORD_SETS, each.name)
-    if how == "class gone":
-        harness.assert_answered(HOSTS[12:])
-        await harness.apply(guarded(**GUARD))
+        await harness.until_deleted(ZONE_CLASSES, ZONE_CLASS)
+    await harness.apply(guarded())
+    await harness.publish(claim("new", "A", "192.0.2.200"))
+    assert await until_blocked(harness, "12 of 21 programmed record sets would be deleted and 1 changed at once.")
+    harness.assert_answered(HOSTS)
+    await annotate(harness, confirmation)
     await harness.until_programmed(RECORD_SETS, MOVED[12].name)
     await until_unblocked(harness)
     harness.assert_answered([MOVED[12], *HOSTS[13:]])
@@ -173,11 +169,14 @@ async def test_blocked_changes_proceed_when_guard_is_removed(harness: Harness, h
 
 @pytest.mark.slow
 @pytest.mark.cluster
-async def test_zone_deletion_releases_blocked_deletions(harness: Harness) -> None:
+async def test_zone_deletion_waits_for_the_confirmation_of_held_deletions(harness: Harness) -> None:
     await set_up(harness, *HOSTS)
     await delete_all(harness, HOSTS)
-    await until_blocked(harness, "20 of 20")
+    confirmation = await until_blocked(harness, "20 of 20")
     await harness.delete(ZONES, ZONE)
+    await harness.until_exists(ZONES, ZONE, lambda obj: obj["status"]["observedGeneration"] == 2)
+    harness.assert_answered(HOSTS)
+    await annotate(harness, confirmation)
     await harness.until_deleted(ZONES, ZONE)
     assert await harness.remaining_objects() == {"ZoneClass": [ZONE_CLASS]}
     assert harness.rcode("@", "SOA") == "REFUSED"

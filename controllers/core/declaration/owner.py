@@ -536,6 +536,10 @@ def _with_tenant(rejection: ConditionResult, item: UnitRecordSet) -> ConditionRe
 
 
 def _conflict_result(existing: OwnedRecord, message: str) -> ConditionResult:
+    if existing.item.is_held_deletion:
+        return condition_false(
+            Reason.RECORD_SET_CONFLICT, f"{existing} until the Zone's owner confirms its deletion{message}."
+        )
     if not existing.claim_exists:
         return condition_unknown(
             Reason.OWNER_STATE_NOT_RESOLVED,

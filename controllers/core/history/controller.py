@@ -114,7 +114,7 @@ class HistoryRecorder:
         if self._informers.zones.get(zone) is None:
             return
         item = self._zones[zone].items.get(change.key)
-        is_published = item is not None and not item.deletion_requested
+        is_published = item is not None and not item.deletion_requested and not item.is_held_deletion
         if observation := self._observer.describe_unpublished(change, is_published=is_published):
             self._add(zone, [observation])
             if observation.action:  # No checksum tells a reader to wait for this change, so it must be stored soon.

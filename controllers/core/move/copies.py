@@ -150,6 +150,8 @@ def _copy(claim: RecordSet, original: UnitRecordSet, place: ZoneInputs) -> Claim
     item = build_item(claim, converted.payloads, original.tenant)
     if original.may_adopt:
         item = item.model_copy(update={"may_adopt": True})
+    if original.held is not None:
+        item = with_declared(item, held=original.held)
     return with_minimum_ttl(item, minimum_ttl_s(place.zone_class))
 
 

@@ -10,7 +10,7 @@ from controllers.api.condition import ConditionResult
 from controllers.api.group import GROUP
 from controllers.api.move import Move
 from controllers.api.server_group import PRIVATE_GROUP, group_of_class
-from controllers.api.zone import BlockCause, Zone, ZoneStatus
+from controllers.api.zone import Zone, ZoneStatus
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import ZoneUnit, find_missing_part
@@ -100,7 +100,6 @@ def find_content_obstacles(
 ) -> Iterator[str]:
     """Yield all that can be known against a move before it starts, if `find_zone_obstacle` has found nothing."""
     yield from find_record_obstacles(active, copies)
-    yield from find_unguarded_change(current, destination)
     yield from find_lost_name_servers(current, destination, active, zones)
     if destination.units or not is_same_servers(current, destination):
         yield from find_occupants(destination, lookups.units_at(current.units[0].spec.zone.domain_name))
@@ -117,17 +116,6 @@ def find_record_obstacles(active: MergedZoneUnit, copies: Copies) -> Iterator[st
         item = active.items[key]
         if isinstance(copy, ConditionResult) and copy is not AWAITING_CONVERSION:
             yield f"{item.title} ({item.type} at {item.name}) cannot move: {copy.message}"
-
-
-def find_unguarded_change(current: ZoneInputs, destination: ZoneInputs) -> Iterator[str]:
-    """Yield the blocked change that the switch could let through without a confirmation."""
-    blocked = current.zone.status.blocked_change if current.zone is not None else None
-    is_guarded = blocked is not None and blocked.cause is BlockCause.CHANGE_GUARD
-    if is_guarded and current.change_guard != destination.change_guard:
-        yield (
-            "The change guard blocks a change that the destination may let through. "
-            "Confirm or undo that change, or give both ZoneClasses the same changeGuard."
-        )
 
 
 def find_unconverted(active: MergedZoneUnit, copies: Copies) -> str | None:

@@ -35,7 +35,14 @@ from controllers.api.record_withdrawal import (
 )
 from controllers.api.zone import BlockedChange, Zone
 from controllers.api.zone_class import ZoneClass, ZoneClassStatus
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus, select_active
+from controllers.api.zone_unit import (
+    UnitRecordSet,
+    ZoneUnit,
+    ZoneUnitSpec,
+    ZoneUnitStatus,
+    select_active,
+    with_declared,
+)
 from controllers.core.declaration.hostname import guess_endpoint_namespaces
 from controllers.core.move.preview import preview_move
 from controllers.core.providercontract.compiler import ClaimKind
@@ -579,18 +586,22 @@ def _plan_zone(before: ZoneInputs, after: ZoneInputs, requested: _RequestedClaim
         withdrawals=withdrawals,
         parts=new.parts,
     )
-    if selected or (new.change_set, new.frozen_hold) != (old.change_set, old.frozen_hold):
-        return _with_guard_result(diff, new)
-    return diff
+    if new.frozen_hold is not None and (selected or new.frozen_hold != old.frozen_hold):
+        diff = replace(diff, frozen=new.frozen_hold.blocked_change)
+    return _with_guard_result(diff, old, new, requested.record_sets)
 
 
-def _with_guard_result(diff: ZoneDiff, composition: Composition) -> ZoneDiff:
-    change_set, frozen = composition.change_set, composition.frozen_hold
-    if frozen is not None and frozen.blocked_change is not None:
-        diff = replace(diff, frozen=frozen.blocked_change)
-    if change_set is not None and change_set.blocked_result is not None:
-        return replace(diff, guard_result=change_set.blocked_result, confirmation=confirmation_hash(change_set.blocked))
-    return diff
+def _with_guard_result(
+    diff: ZoneDiff, old: Composition, new: Composition, requested: Collection[ObjectKey]
+) -> ZoneDiff:
+    """Add the Zone's report if the change itself is blocked. An earlier change that is still held does not block it."""
+    if new.change_set is None:
+        return diff
+    earlier = old.change_set.blocked if old.change_set is not None else frozenset()
+    if all(change in earlier and change.key not in requested for change in new.change_set.blocked):
+        return diff
+    confirmation = confirmation_hash(new.change_set.blocked)
+    return replace(diff, guard_result=new.change_set.blocked_result, confirmation=confirmation)
 
 
 def _zone_withdrawals(inputs: ZoneInputs, composition: Composition) -> ZoneWithdrawals:
@@ -678,6 +689,8 @@ def _compare(old: UnitRecordSet | None, new: UnitRecordSet | None) -> tuple[Plan
     if old is new:
         return PlanAction.NONE, ()
     before, after = _displayed_fields(old), _displayed_fields(new)
+    if old is not None and new is not None and old.is_held_deletion and not new.is_held_deletion:
+        old = old if new.deletion_requested else None  # Otherwise, a new RecordSet takes the records back.
     if new is None or (new.deletion_requested and (old is None or not old.deletion_requested)):
         return PlanAction.DELETE, tuple(diff_fields(_without_defaults(before), {}))
     if old is None:
@@ -689,6 +702,8 @@ def _compare(old: UnitRecordSet | None, new: UnitRecordSet | None) -> tuple[Plan
 def _displayed_fields(item: UnitRecordSet | None) -> dict[str, Any]:
     if item is None:
         return {}
+    if item.held is not None:
+        item = with_declared(item, held=None, released=None)
     return {name: value for name, value in item.dump().items() if name not in _HIDDEN_FIELDS}
 
 

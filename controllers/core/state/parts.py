@@ -53,6 +53,8 @@ class MergedZoneUnit:
     """The number of items and results in `units`. An entry that is in two parts is counted twice."""
     keys_at: Mapping[str, tuple[ObjectKey, ...]] = field(default_factory=dict)
     """The keys of the items at each DNS name."""
+    held: Mapping[ObjectKey, UnitRecordSet] = field(default_factory=dict)
+    """The items that have a change which waits for a confirmation."""
 
     @classmethod
     def empty(cls) -> MergedZoneUnit:
@@ -96,6 +98,7 @@ class MergedZoneUnit:
             units=tuple(units),
             listed=self.listed - _count_listed(removed) + _count_listed(added),
             keys_at=_exchange_names(self.keys_at, old_items, new_items),
+            held=_exchange(self.held, _held_in(old_items), _held_in(new_items)),
         )
 
     def _differs_at(self, key: ObjectKey, other: MergedZoneUnit) -> bool:
@@ -200,6 +203,10 @@ def _results_of(units: Iterable[ZoneUnit]) -> dict[ObjectKey, UnitRecordSetStatu
 
 def _delegations_in(items: Mapping[ObjectKey, UnitRecordSet]) -> dict[ObjectKey, UnitRecordSet]:
     return {key: item for key, item in items.items() if item.type is RecordType.NS}
+
+
+def _held_in(items: Mapping[ObjectKey, UnitRecordSet]) -> dict[ObjectKey, UnitRecordSet]:
+    return {key: item for key, item in items.items() if item.declared is not None and item.held is not None}
 
 
 def _count_listed(units: Iterable[ZoneUnit]) -> int:

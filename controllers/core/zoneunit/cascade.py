@@ -47,8 +47,9 @@ async def read_cascades(client: Client, inputs: ZoneInputs, composition: Composi
 def _namespaces_with_new_deletions(inputs: ZoneInputs, composition: Composition) -> set[str]:
     items = composition.current.items
     terminating = {claim.key for claim in inputs.record_sets if claim.deleting and claim.key in items}
-    applied = terminating - composition.find_held()
-    return {key.namespace for key in applied if not items[key].deletion_requested}
+    # A hold with a note lets the RecordSet go, so it is as final as a deletion.
+    applied = terminating - {hold.subject for hold in composition.holds if hold.note is None}
+    return {key.namespace for key in applied if not items[key].deletion_requested and not items[key].is_held_deletion}
 
 
 async def _is_terminating(client: Client, ref: ResourceRef, name: str) -> bool:

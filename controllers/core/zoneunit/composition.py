@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from controllers.api.condition import ACCEPTED, ConditionResult, ConditionStatus
+from controllers.api.condition import ACCEPTED, ConditionResult, ConditionStatus, is_blocked
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import BlockCause, BlockedChange
 from controllers.api.zone_unit import ZoneUnitSpec
 from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.withdrawal.inventory import EMPTY_INVENTORY, WithdrawalInventory
 from controllers.core.zoneunit.draft import Draft
-from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD, BLOCKED_BY_PROTECTION, GuardedChangeSet
+from controllers.core.zoneunit.guard import GuardedChangeSet
 from controllers.core.zoneunit.hold import ZONE, Hold
 from controllers.core.zoneunit.rules.replacement import AWAITING_DISPLACED
 from lib.kube.objects import ObjectKey
@@ -52,7 +52,8 @@ class Composition:
 
     @classmethod
     def from_draft(cls, draft: Draft) -> Composition:
-        terminating = (key for key, claim in draft.claims.items() if claim.deleting)
+        terminating = [key for key, claim in draft.claims.items() if claim.deleting]
+        with_item = draft.keys_with_item.difference(key for key in terminating if draft.can_let_go(key))
         return cls(
             current=draft.current,
             zone_result=draft.zone_result,
@@ -60,7 +61,7 @@ class Composition:
             parts=draft.parts,
             delete_units=draft.delete_units,
             zone_needs_finalizer=draft.zone_needs_finalizer,
-            needs_finalizer=draft.keys_with_item.union(key for key in terminating if key in draft.record_holds),
+            needs_finalizer=with_item.union(key for key in terminating if key in draft.record_holds),
             holds=(*draft.zone_holds, *draft.record_holds.values()),
             change_set=draft.change_set,
             inventory=draft.inventory,
@@ -113,8 +114,11 @@ def first_rejection(composition: Composition, changed: Sequence[RecordSet]) -> t
     """Return the Accepted status and message of the first `changed` RecordSet that a composition blocks or rejects."""
     for claim in changed:
         result = composition.record_results.get(claim.key, ACCEPTED)
-        if result in (BLOCKED_BY_GUARD, BLOCKED_BY_PROTECTION):
-            message = "The change guard of the ZoneClass would block this change. Change fewer record sets at a time."
+        if is_blocked(result):
+            message = (
+                "The change guard or the deletion protection of the ZoneClass would block this change. "
+                "Change fewer record sets at a time."
+            )
             return ConditionStatus.FALSE, message
         if not result.accepted and result is not AWAITING_DISPLACED:
             return result.status, f"{claim.spec.name} {claim.spec.type}: {result.message}"

@@ -24,6 +24,7 @@ from controllers.api.condition import (
     Reason,
     changed_conditions,
     find_condition,
+    is_blocked,
     is_condition_true,
     status_cache_key,
     summarize_condition,
@@ -73,6 +74,7 @@ from controllers.core.state.withdrawal_informers import claim_key_of
 from controllers.core.withdrawal.inventory import limit_warning
 from controllers.core.withdrawal.projection import changed_withdrawals
 from controllers.core.zoneunit.acceptance import with_pending_claims
+from controllers.core.zoneunit.batches import BatchWindow
 from controllers.core.zoneunit.bursts import Bursts
 from controllers.core.zoneunit.cache import CompositionCache, is_healthy
 from controllers.core.zoneunit.cascade import read_cascades
@@ -81,7 +83,7 @@ from controllers.core.zoneunit.composition import Composition, first_rejection
 from controllers.core.zoneunit.conversion import conversion_requests
 from controllers.core.zoneunit.deletion import can_undelete
 from controllers.core.zoneunit.floods import LONE_CHANGES, Floods
-from controllers.core.zoneunit.guard import BatchWindow, GuardedChangeSet
+from controllers.core.zoneunit.guard import GuardedChangeSet
 from controllers.core.zoneunit.hold import POLL_S
 from controllers.core.zoneunit.pacing import SHARE_OBJECTS, StatusShares, find_backlog, postpone_excess
 from controllers.core.zoneunit.projection import (
@@ -458,13 +460,13 @@ class CoreReconciler:
         """
         composition = compose(inputs, cache)
         change_set = composition.change_set or GuardedChangeSet()
-        allowed = change_set.without(composition.find_held()).allowed
-        remaining_s = self._batch_window.remaining_s(inputs.key, allowed)
+        arriving = change_set.find_arriving(composition.find_held())
+        remaining_s = self._batch_window.remaining_s(inputs.key, arriving, change_set.unannounced)
         if remaining_s:
             batching = replace(inputs.guard, open_batches=remaining_s)
             composition = compose(replace(inputs, guard=batching), cache)
-        is_blocked = change_set.report is not None or composition.frozen_hold is not None
-        self._blocked_zones.update(inputs.key, is_blocked)
+        needs_confirmation = change_set.report is not None or composition.frozen_hold is not None
+        self._blocked_zones.update(inputs.key, needs_confirmation)
         return _Plan(inputs, composition, backlog)
 
     def _gather(self, key: ObjectKey, cache: CompositionCache) -> ZoneInputs:
@@ -637,7 +639,9 @@ class CoreReconciler:
         is_dynamic = DYNAMIC_LABEL in claim.meta.labels
         for condition in _conditions_for_events(claim.status, status):
             message = summarize_condition(condition)
-            if ref is not RECORD_SETS or not _is_routine(condition, claim.status.conditions):
+            if ref is RECORD_SETS and is_blocked(condition):
+                self._recorder.routine_event(regarding, condition.reason, message, related, EventType.WARNING)
+            elif ref is not RECORD_SETS or not _is_routine(condition, claim.status.conditions):
                 self._recorder.event(regarding, _event_type(condition), condition.reason, message, related)
             elif not is_unattended and not is_dynamic:
                 self._recorder.routine_event(regarding, condition.reason, message, related)

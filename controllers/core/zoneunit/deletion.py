@@ -42,7 +42,7 @@ def delete_items(draft: Draft) -> None:
     if draft.state is ZoneState.KEEPING_RECORDS:
         return
     for key in draft.keys_with_item - draft.record_holds.keys():
-        if not is_active(draft.claims[key]):
+        if not is_active(draft.claims[key]) and not draft.items[key].is_held_deletion:
             draft.request_deletion(key)
     if draft.state is ZoneState.TERMINATING:
         _empty_terminating_zone(draft)
@@ -55,7 +55,8 @@ def _empty_terminating_zone(draft: Draft) -> None:
         # The ZoneUnits are about to be deleted with the remaining items in them. Request the deletion of each item, so
         # that deletion protection counts these records and can hold the Zone.
         for key in draft.items:
-            draft.request_deletion(key)
+            if not draft.items[key].is_held_deletion:
+                draft.request_deletion(key)
 
 
 def _find_with_stored_item(draft: Draft) -> list[RecordSet]:

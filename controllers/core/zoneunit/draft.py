@@ -11,7 +11,14 @@ from controllers.api.derived import is_for_source
 from controllers.api.endpoint_group import LEAVING_ANNOTATION, RELEASED
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, with_deletion_request, with_disabled, with_released
+from controllers.api.zone_unit import (
+    UnitRecordSet,
+    ZoneUnitSpec,
+    with_declared,
+    with_deletion_request,
+    with_disabled,
+    with_released,
+)
 from controllers.core.declaration.refused import RefusedItems
 from controllers.core.providercontract.conversion import Converted
 from controllers.core.state.inputs import ZoneInputs
@@ -130,6 +137,10 @@ class Draft:
         """The keys of the RecordSets in `claims` that have an item in the draft."""
         return frozenset(key for key in self.claims if key in self.items)
 
+    def can_let_go(self, key: ObjectKey) -> bool:
+        """Return whether a terminating RecordSet is no longer needed, because its item has a held deletion."""
+        return key not in self.record_holds and key in self.items and self.items[key].is_held_deletion
+
     def request_deletion(self, key: ObjectKey) -> None:
         """Ask the provider to delete an item's records."""
         claim = self.claims.get(key)
@@ -168,7 +179,11 @@ class Draft:
             return
         self.record_holds[key] = hold
         if key in self.items:
-            self.items[key] = self.stored.items[key]
+            stored = self.stored.items[key]
+            if hold.note is not None and hold.note != stored.held:
+                # Whether a source has given up the name cannot be read later, when the RecordSet is gone.
+                stored = with_declared(stored, held=hold.note, released=self.items[key].released or None)
+            self.items[key] = stored
         if hold.condition is None:
             self.results.pop(key, None)
         else:

@@ -1,13 +1,11 @@
-"""The change guard and deletion protection, which block changes to a zone's records until a user confirms them.
+"""The changes that the change guard and deletion protection count, and the change guard's limit.
 
-The change guard blocks mass deletion or modification. Suppose that a zone has 100 programmed record sets and a limit of
-30 percent, and a bad sync deletes 40 RecordSets of `blog`. The deletions arrive one at a time, so they are collected
-for a short time and counted together. All 40 are blocked, and the Zone's status shows a hash that confirms them.
+Suppose that a zone has 100 programmed record sets and a limit of 30 percent, and a bad sync deletes 40 RecordSets of
+`blog`. The deletions arrive one at a time, so `batches` collects them for a short time, and they are counted together.
+All 40 are blocked, and the Zone's status shows a hash that confirms them.
 
-Deletion protection blocks the deletions that follow from deleting a Zone, a namespace or the RecordSet CRD. But if the
-namespace of an Ingress is deleted and the Zone is in another namespace, the records of that Ingress are deleted.
-
-Both count, batch and confirm per namespace. While the deletions of `blog` are blocked, `shop` can still edit `www`.
+Changes are counted, batched and confirmed per namespace. While the deletions of `blog` are blocked, `shop` can still
+edit `www`. `rules.change_guard` applies this module and `protection` to a zone.
 """
 
 from __future__ import annotations
@@ -15,13 +13,16 @@ from __future__ import annotations
 import hashlib
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field
 from enum import StrEnum
 from itertools import islice
 from typing import Final
 
+from controllers.api.action import DELETION, read_stamp
 from controllers.api.condition import (
     GUARD_MESSAGE,
+    HELD_DELETION_MESSAGE,
+    PROTECTION_MESSAGE,
     ConditionResult,
     ConditionType,
     Reason,
@@ -29,26 +30,21 @@ from controllers.api.condition import (
     condition_unknown,
     is_condition_true,
 )
-from controllers.api.derived import gives_way, has_source_beside_it, is_for_source
+from controllers.api.derived import gives_way, is_for_source
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
 from controllers.api.source_history import selected_by
-from controllers.api.zone import BlockCause, BlockedChange
-from controllers.api.zone_class import ChangeGuard
+from controllers.api.zone import BlockedChange
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
 from controllers.core.state.inputs import ZoneInputs
 from controllers.core.state.parts import MergedZoneUnit
-from lib.base import system
 from lib.base.field import Field
 from lib.base.model import encode_canonical
 from lib.base.overlay import keys_to_compare
-from lib.base.text import format_list
 from lib.kube.objects import ObjectKey
-from lib.zonemodel.hostname import is_challenge
-from lib.zonemodel.records import RecordBodies, RecordType
+from lib.zonemodel.records import RecordBodies
 
 HASH_CHARS: Final = 16
-MAX_LISTED_NAMESPACES: Final = 10
 
 # The item fields that affect DNS data.
 _CONTENT_FIELDS: Final = tuple(
@@ -59,14 +55,9 @@ _CONTENT_FIELDS: Final = tuple(
 )
 
 BLOCKED_BY_GUARD: Final = condition_unknown(Reason.RECONCILING, GUARD_MESSAGE)
-BLOCKED_BY_PROTECTION: Final = condition_unknown(
-    Reason.RECONCILING,
-    "The deletion protection of the ZoneClass keeps the records published. See the Zone's status to "
-    "confirm the deletion.",
-)
-AWAITING_BATCH: Final = condition_unknown(
-    Reason.RECONCILING, "The change guard of the ZoneClass is waiting briefly for related changes."
-)
+BLOCKED_BY_PROTECTION: Final = condition_unknown(Reason.RECONCILING, PROTECTION_MESSAGE)
+HELD_DELETION: Final = condition_unknown(Reason.RECONCILING, HELD_DELETION_MESSAGE)
+AWAITING_BATCH: Final = condition_unknown(Reason.RECONCILING, "Waiting briefly for related changes.")
 
 
 class GuardedAction(StrEnum):
@@ -78,13 +69,20 @@ class GuardedAction(StrEnum):
 
 @dataclass(frozen=True, slots=True, order=True)
 class GuardedChange:
-    """A deletion or update of one record set. The RecordSet's UID and generation identify the exact change."""
+    """A deletion or update of one record set. The RecordSet's UID and generation identify the exact change.
+
+    Attributes:
+        deleted_at: The RecordSet's deletionTimestamp. It is empty if the RecordSet stays, as a disabled one does.
+        command: The ID of the command or click that made the change. It is empty for other clients, such as kubectl.
+    """
 
     key: ObjectKey
     action: GuardedAction
     uid: str
     generation: int
     tenant_namespace: str = ""
+    deleted_at: str = field(default="", compare=False)
+    command: str = field(default="", compare=False)
 
     @property
     def tenant(self) -> str:
@@ -99,27 +97,31 @@ class GuardedChangeSet:
     """The unconfirmed changes to a zone, sorted by what the change guard and deletion protection do with them.
 
     Attributes:
-        allowed: The changes within the guard's limit. They are applied after a short wait for related changes.
+        allowed: The changes within the limits. They are applied after a short wait for related changes.
         excessive: The changes that the guard blocks.
-        protected: The deletions that deletion protection blocks.
+        massive: The deletions that deletion protection blocks, because they are too many.
+        protected: The deletions that it blocks, because they follow from deleting a Zone, a namespace or the CRD.
+        new: The allowed, excessive and massive changes that the ZoneUnits do not list as held yet.
+        unannounced: The new deletions that count toward a mass deletion.
         report: The Zone's `status.blockedChange`, if any change is blocked.
     """
 
     allowed: Changes = frozenset()
     excessive: Changes = frozenset()
+    massive: Changes = frozenset()
     protected: Changes = frozenset()
+    new: Changes = frozenset()
+    unannounced: Changes = frozenset()
     report: BlockedChange | None = None
 
     @property
     def blocked_result(self) -> ConditionResult | None:
         """The Zone's Programmed condition, if any change is blocked."""
-        if self.report is None:
-            return None
-        return condition_false(Reason.PROVIDER_CHANGE_PENDING, self.report.with_instructions())
+        return awaiting_confirmation(self.report) if self.report is not None else None
 
     @property
     def blocked(self) -> Changes:
-        return self.excessive | self.protected
+        return self.excessive | self.massive | self.protected
 
     def confirmed_by(self, annotation: str) -> Changes:
         """Return the blocked changes that the Zone's confirmation annotation confirms.
@@ -128,15 +130,19 @@ class GuardedChangeSet:
         changes of one namespace.
         """
         hashes = {each.strip() for each in annotation.split(",")}
-        groups = (self.blocked, *_by_namespace(self.blocked).values())
+        groups = (self.blocked, *by_namespace(self.blocked).values())
         return frozenset(change for group in groups if confirmation_hash(group) in hashes for change in group)
 
-    def without(self, keys: Collection[ObjectKey]) -> GuardedChangeSet:
-        """Return the change set without the allowed changes to these RecordSets."""
-        return replace(self, allowed=frozenset(change for change in self.allowed if change.key not in keys))
+    def find_arriving(self, held: Collection[ObjectKey]) -> Changes:
+        """Return the changes that keep a batch open. An allowed change that another rule has `held` does not."""
+        return self.new - {change for change in self.allowed if change.key in held}
 
 
-def _by_namespace(changes: Iterable[GuardedChange]) -> dict[str, Changes]:
+def awaiting_confirmation(report: BlockedChange) -> ConditionResult:
+    return condition_false(Reason.PROVIDER_CHANGE_PENDING, report.with_instructions())
+
+
+def by_namespace(changes: Iterable[GuardedChange]) -> dict[str, Changes]:
     groups: dict[str, set[GuardedChange]] = {}
     for change in changes:
         groups.setdefault(change.tenant, set()).add(change)
@@ -159,77 +165,33 @@ def find_changes(
         if new is old or old.deletion_requested or (new is not None and new.deletion_requested and new.kept):
             continue
         if new is None or new.deletion_requested:
-            action = GuardedAction.DELETE
-        elif _content_differs(old, new):
-            action = GuardedAction.CHANGE
-        else:
-            continue
-        claim = claims.get(key)
-        uid, generation = (claim.meta.uid, claim.meta.generation) if claim else ("", old.observed_generation)
-        changes.append(GuardedChange(key, action, uid, generation, old.tenant_namespace or ""))
+            changes.append(_describe(GuardedAction.DELETE, old, claims.get(key)))
+        elif content_differs(old, new):
+            changes.append(_describe(GuardedAction.CHANGE, old, claims.get(key)))
     return frozenset(changes)
 
 
-def evaluate_changes(inputs: ZoneInputs, current: MergedZoneUnit, changes: Changes) -> GuardedChangeSet | None:
-    """Apply deletion protection and the guard to unconfirmed changes. Return None if neither concerns any of them."""
-    protected = _protected_changes(inputs, changes)
-    guard = inputs.change_guard
-    counted = _counted_changes(inputs, current, changes - protected)
-    if not counted and not protected:
-        return None
-    excessive = _find_excessive(guard, current, counted) if guard is not None else frozenset()
-    change_set = GuardedChangeSet(counted - excessive, excessive, protected)
-    if not change_set.blocked:
-        return change_set
-    report = BlockedChange(
-        cause=BlockCause.DELETION_PROTECTION if protected else BlockCause.CHANGE_GUARD,
-        confirmation=confirmation_hash(change_set.blocked),
-        message=_describe_blocked(inputs, current, change_set),
-    )
-    return replace(change_set, report=report)
+def _describe(action: GuardedAction, item: UnitRecordSet, claim: RecordSet | None) -> GuardedChange:
+    tenant = item.tenant_namespace or ""
+    if claim is None:
+        return GuardedChange(item.key, action, "", item.observed_generation, tenant)
+    meta, stamp = claim.meta, read_stamp(claim.meta.annotations)
+    write = DELETION if claim.deleting else str(meta.generation)
+    command = stamp.action if stamp is not None and stamp.write == write else ""
+    return GuardedChange(item.key, action, meta.uid, meta.generation, tenant, meta.deletion_timestamp or "", command)
 
 
-def _protected_changes(inputs: ZoneInputs, changes: Changes) -> Changes:
-    """Return the deletions that deletion protection blocks."""
-    if not inputs.has_deletion_protection:
-        return frozenset()
-    exempt = {claim.key for claim in inputs.record_sets if _goes_with_its_application(inputs, claim)}
-    deletions = (change for change in changes if change.action is GuardedAction.DELETE and change.key not in exempt)
-    return frozenset(change for change in deletions if _deleted_container(inputs, change.key))
+def content_differs(old: UnitRecordSet, new: UnitRecordSet) -> bool:
+    return any(getattr(old, name) != getattr(new, name) for name in _CONTENT_FIELDS)
 
 
-def _goes_with_its_application(inputs: ZoneInputs, claim: RecordSet) -> bool:
-    """Return whether deletion protection exempts a RecordSet because its application's namespace is being deleted.
-
-    When namespace `shop` is deleted, the records that were generated for its Ingresses, and its ACME challenges, should
-    go too. Other RecordSets of `shop` stay protected.
-    """
-    namespace = claim.meta.namespace
-    # Nothing is exempt in the Zone's own namespace. Deleting that namespace deletes the Zone, and deletion protection
-    # keeps all records of a deleted Zone.
-    is_application_deleted = namespace in inputs.namespaces.terminating and namespace != inputs.key.namespace
-    # An ACME client that is deleted during a challenge cannot remove its TXT record, and that record is not worth
-    # protecting.
-    is_acme_token = claim.spec.type == RecordType.TXT and is_challenge(claim.spec.name)
-    return is_application_deleted and (is_acme_token or has_source_beside_it(namespace, claim.meta.labels))
-
-
-def _deleted_container(inputs: ZoneInputs, key: ObjectKey) -> str:
-    """Return the namespace, CRD or Zone that is being deleted along with a RecordSet, for a message, or else ""."""
-    if key.namespace in inputs.namespaces.terminating:
-        return f"namespace {key.namespace}"
-    if inputs.guard.is_crd_terminating:
-        return "the RecordSet CRD"
-    return "the Zone" if inputs.zone is not None and inputs.zone.deleting else ""
-
-
-def _counted_changes(inputs: ZoneInputs, current: MergedZoneUnit, changes: Changes) -> Changes:
+def select_guarded(inputs: ZoneInputs, current: MergedZoneUnit, changes: Changes) -> Changes:
     """Return the changes that count toward the change guard's limit.
 
     Only changes to programmed records count, and none do in a zone with fewer than `minRecords` of those.
     """
     guard = inputs.change_guard
-    if guard is None or not _has_at_least(_programmed_keys(current), guard.min_records):
+    if guard is None or count_up_to(guard.min_records, programmed_items(current)) < guard.min_records:
         return frozenset()
     live = (change for change in changes if change.key.namespace not in inputs.namespaces.terminating)
     # Do not count derived records that only fill a gap, such as automatic PTR records. A PTR record changes because an
@@ -277,15 +239,16 @@ def _targets_of(records: RecordSetSpec | UnitRecordSet) -> bytes:
     return encode_canonical([records.name, bodies, options])
 
 
-def _find_excessive(guard: ChangeGuard, current: MergedZoneUnit, changes: Changes) -> Changes:
-    """Return the changes of the namespaces that exceed the limit."""
+def find_excessive(changes: Changes, counted: Callable[[], Iterator[UnitRecordSet]], max_percent: int) -> Changes:
+    """Return the changes of the namespaces that change more than `max_percent` of the zone's `counted` items."""
     # Shortcut: if the zone is so large that all changes together are within the limit, no namespace exceeds it. This
-    # check stops counting as soon as it has seen enough programmed record sets.
-    if _has_at_least(_programmed_keys(current), -(-len(changes) * 100 // guard.max_percent)):
+    # check stops counting as soon as it has seen enough items.
+    enough = -(-len(changes) * 100 // max_percent)
+    if count_up_to(enough, counted()) == enough:
         return frozenset()
-    programmed = Counter(current.items[key].tenant for key in _programmed_keys(current))
-    limit = programmed.total() * guard.max_percent // 100
-    groups = _by_namespace(changes)
+    totals = Counter(item.tenant for item in counted())
+    limit = totals.total() * max_percent // 100
+    groups = by_namespace(changes)
     blocked = {namespace for namespace, group in groups.items() if len(group) > limit}
     # A bad sync can also empty many small namespaces, each of which stays below the zone's limit. So add up the changes
     # of the namespaces that change more than the allowed percentage of their own records, and block them all if the sum
@@ -294,42 +257,15 @@ def _find_excessive(guard: ChangeGuard, current: MergedZoneUnit, changes: Change
     shares = {
         namespace: len(group)
         for namespace, group in groups.items()
-        if namespace not in blocked and len(group) * 100 > programmed[namespace] * guard.max_percent
+        if namespace not in blocked and len(group) * 100 > totals[namespace] * max_percent
     }
     if sum(shares.values()) - max(shares.values(), default=0) > limit:
         blocked.update(shares)
     return frozenset(change for change in changes if change.tenant in blocked)
 
 
-def _describe_blocked(inputs: ZoneInputs, current: MergedZoneUnit, change_set: GuardedChangeSet) -> str:
-    sentences = []
-    if protected := change_set.protected:
-        containers = sorted({_deleted_container(inputs, change.key) for change in protected})
-        sentences.append(
-            f"Blocked by deletion protection: deleting {format_list(containers, MAX_LISTED_NAMESPACES)} would delete "
-            f"{len(protected)} record sets. They stay published."
-        )
-    if (excessive := change_set.excessive) and (guard := inputs.change_guard) is not None:
-        deleted = sum(change.action is GuardedAction.DELETE for change in excessive)
-        programmed = sum(1 for _ in _programmed_keys(current))
-        sentences.append(
-            f"Blocked by the change guard: {deleted} of {programmed} programmed record sets would be deleted and "
-            f"{len(excessive) - deleted} changed at once, which is more than {guard.max_percent} percent."
-        )
-    groups = _by_namespace(change_set.blocked)
-    if len(groups) == 1:
-        sentences.append(f"The RecordSets are in namespace {next(iter(groups))}.")
-    else:
-        each = [f"{name} ({len(group)}, hash {confirmation_hash(group)})" for name, group in groups.items()]
-        sentences.append(
-            f"The RecordSets are in namespaces {format_list(each, MAX_LISTED_NAMESPACES)}. "
-            "Each hash confirms one namespace."
-        )
-    return " ".join(sentences)
-
-
-def _programmed_keys(current: MergedZoneUnit) -> Iterator[ObjectKey]:
-    return (key for key, item in current.items.items() if not item.deletion_requested and _is_programmed(current, key))
+def programmed_items(current: MergedZoneUnit) -> Iterator[UnitRecordSet]:
+    return (item for key, item in current.items.items() if not item.deletion_requested and _is_programmed(current, key))
 
 
 def _is_programmed(current: MergedZoneUnit, key: ObjectKey) -> bool:
@@ -337,58 +273,5 @@ def _is_programmed(current: MergedZoneUnit, key: ObjectKey) -> bool:
     return result is not None and is_condition_true(result.conditions, ConditionType.PROGRAMMED)
 
 
-def _has_at_least(keys: Iterable[ObjectKey], count: int) -> bool:
-    return sum(1 for _ in islice(keys, count)) >= count
-
-
-def _content_differs(old: UnitRecordSet, new: UnitRecordSet) -> bool:
-    return any(getattr(old, name) != getattr(new, name) for name in _CONTENT_FIELDS)
-
-
-QUIET_PERIOD_S: Final = 0.5
-MAX_SHARED_WAIT_S: Final = 1.0
-MAX_WINDOW_S: Final = 10.0
-
-
-@dataclass(frozen=True, slots=True)
-class _OpenWindow:
-    changes: Changes
-    opened_at: float
-    changed_at: float
-
-
-class BatchWindow:
-    """A short delay of guarded changes, so that changes which arrive one at a time are counted together.
-
-    Each namespace has its own batch in a zone. The batches close when the zone has had no new change for
-    QUIET_PERIOD_S, so that a sync of several namespaces is counted together. Changes by `blog` keep the batch of `shop`
-    open for at most MAX_SHARED_WAIT_S after the last change by `shop`. No batch is open for longer than MAX_WINDOW_S.
-    """
-
-    def __init__(self, clock: Callable[[], float] = system.monotonic) -> None:
-        self._clock = clock
-        self._windows: dict[ObjectKey, dict[str, _OpenWindow]] = {}
-
-    def remaining_s(self, zone: ObjectKey, changes: Changes) -> dict[str, float]:
-        """Record a zone's waiting changes, and return the seconds until each namespace's changes may be applied.
-
-        A namespace is left out of the result if its changes may be applied now.
-        """
-        previous = self._windows.pop(zone, {})
-        if not changes:
-            return {}
-        now = self._clock()
-        windows = self._windows[zone] = {}
-        for namespace, group in _by_namespace(changes).items():
-            window = previous.get(namespace, _OpenWindow(group, now, now))
-            # Restart the wait only if the namespace has a new change. A large batch is written over several reconciles,
-            # so its set of changes shrinks, and that must not delay the remaining changes again.
-            has_new_changes = not group <= window.changes
-            windows[namespace] = _OpenWindow(group, window.opened_at, now if has_new_changes else window.changed_at)
-        quiet_at = max(window.changed_at for window in windows.values()) + QUIET_PERIOD_S
-        remaining = {}
-        for namespace, window in windows.items():
-            closes_at = min(quiet_at, window.changed_at + MAX_SHARED_WAIT_S, window.opened_at + MAX_WINDOW_S)
-            if closes_at > now:
-                remaining[namespace] = closes_at - now
-        return remaining
+def count_up_to(limit: int, items: Iterable[UnitRecordSet]) -> int:
+    return sum(1 for _ in islice(items, limit))

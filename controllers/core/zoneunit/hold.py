@@ -7,6 +7,7 @@ from typing import Final
 
 from controllers.api.condition import ConditionResult
 from controllers.api.zone import BlockedChange, Removal
+from controllers.api.zone_unit import HeldChange
 from lib.kube.objects import ObjectKey
 
 POLL_S: Final = 5.0
@@ -20,7 +21,7 @@ class Hold:
     """A rule's request to delay a change.
 
     A held RecordSet keeps its stored item and its finalizer. A held Zone keeps its ZoneUnits and its finalizer, but the
-    Zone's RecordSets can still change. Holds are not stored: each composition runs the rules again.
+    Zone's RecordSets can still change. Each composition runs the rules again, and only `note` is stored.
 
     Attributes:
         subject: The key of the held RecordSet, or ZONE if the Zone is held.
@@ -30,6 +31,7 @@ class Hold:
         blocked_change: The change that a user can confirm on the Zone to end the hold.
         removal: What another controller must remove to end the hold, such as the Zone's delegation. The core controller
             asks for that in the Zone's status.
+        note: What the RecordSet's item says from now on about the change that waits for a confirmation.
     """
 
     subject: ObjectKey | None
@@ -37,3 +39,4 @@ class Hold:
     recheck_s: float = 0.0
     blocked_change: BlockedChange | None = None
     removal: Removal | None = None
+    note: HeldChange | None = None

@@ -28,6 +28,7 @@ from controllers.core.state.grant import GrantUsage
 from controllers.core.state.parts import WITHDRAWAL_BYTES, assign_parts
 from controllers.core.state.relatives import Holders, claimed_names
 from controllers.core.zoneunit.draft import Draft
+from controllers.core.zoneunit.held import is_recreated, may_take_back
 from controllers.core.zoneunit.hold import POLL_S, Hold
 from controllers.core.zoneunit.rules.fallback import AWAITING_SOURCE, Fallbacks
 from controllers.core.zoneunit.rules.replacement import (
@@ -107,6 +108,10 @@ class ItemComposer:
             return
         if key in draft.record_holds:
             return
+        if item.is_held_deletion and not is_recreated(item, claim):
+            if is_active(claim):
+                draft.results[key] = _awaiting_previous(item)
+            return
         if not is_active(claim):
             draft.request_deletion(key)
             draft.results[key] = ACCEPTED
@@ -116,9 +121,8 @@ class ItemComposer:
         is_other_record = (claim.spec.name, claim.spec.type) != (item.name, item.type)
         if is_other_record or may_be_replaced(draft, item) or self.draft.refused_items.is_giving_way(claim, item):
             draft.request_deletion(key)
-            message = f"Waiting for the previous {item.type} record set at {item.name} to be deleted."
-            waiting = condition_unknown(Reason.RECONCILING, message)
-            draft.results[key] = EVICTED if is_claim_evicted(claim, self.zone, draft.inputs.include.zone) else waiting
+            is_evicted = is_claim_evicted(claim, self.zone, draft.inputs.include.zone)
+            draft.results[key] = EVICTED if is_evicted else _awaiting_previous(item)
             return
         self._evaluate_with_item(claim, item)
 
@@ -262,12 +266,14 @@ class ItemComposer:
             derived = [key for key in conflicting if gives_way(self.draft.find_claim(key))]
             blocking = [*conflicting, *hostnames.find_conflicting(evaluated), *occlusion.find_conflicting(evaluated)]
             refused = refused_items.select_outranked(claim, evaluated, blocking)
-            displaced = [*derived, *refused]
+            taken_back = [key for key in conflicting if may_take_back(draft.items.get(key), claim, evaluated)]
+            displaced = [*derived, *refused, *taken_back]
             for key in refused:
                 hostnames.remove(draft.items[key])
                 occlusion.remove(draft.items[key])
             hiding = () if self._inherits_above_child(claim, evaluated) else (occlusion,)
-            result = owners.admit(evaluated, *hiding, hostnames, usage, capacity, displaced=displaced)
+            quota = () if taken_back else (usage,)  # The quota has counted the item that this one replaces.
+            result = owners.admit(evaluated, *hiding, hostnames, *quota, capacity, displaced=displaced)
             if result.reason is Reason.RECORD_SET_CONFLICT and is_type_change(draft, claim, {*blocking} - {*displaced}):
                 result = AWAITING_OLD_TYPE
             draft.results[claim.key] = fallbacks.explain(claim, result, blocking)
@@ -373,6 +379,11 @@ class ItemComposer:
         reserved_bytes = len(self.draft.inputs.withdrawals.claims) * WITHDRAWAL_BYTES
         from_sources = any(map(is_for_source, additions))
         return assign_parts(items, self.draft.stored, unchanged, reserved_bytes, from_sources=from_sources)
+
+
+def _awaiting_previous(item: UnitRecordSet) -> ConditionResult:
+    message = f"Waiting for the previous {item.type} record set at {item.name} to be deleted."
+    return condition_unknown(Reason.RECONCILING, message)
 
 
 def _build_part(

@@ -22,6 +22,7 @@ from controllers.api.condition import (
     ConditionStatus,
     ConditionType,
     Reason,
+    awaits_confirmation,
     build_condition,
     changed_conditions,
     condition_false,
@@ -29,6 +30,7 @@ from controllers.api.condition import (
     find_condition,
     find_provider_conflict,
     find_unmet,
+    is_blocked,
     is_condition_true,
     is_progress,
     merge_conditions,
@@ -123,7 +125,7 @@ def project_record_set(
     # because the stored condition is no longer true.
     removes_condition = len(before) < len(claim.status.conditions)
     is_provisional = _is_provisional(desired) or _is_on_its_way(claim, accepted_condition, programmed)
-    return ProjectedStatus(status, provisional=is_provisional and not removes_condition)
+    return ProjectedStatus(status, provisional=is_provisional and not removes_condition and not is_blocked(acceptance))
 
 
 def _record_set_conditions(
@@ -196,6 +198,8 @@ def adds_only_progress(claim: RecordSet, status: RecordSetStatus) -> bool:
         # condition, so it must be replaced as soon as it no longer applies.
         return False
     if any(each.is_failure(status.cause) for each in changed_conditions(claim.status.conditions, status.conditions)):
+        return False
+    if awaits_confirmation(status.conditions, claim.meta.generation):
         return False
     if status.provider is not None and (status.provider.data or {}).get("pending"):
         # The status lists records that a person must enter at an external provider, so it must be written.

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from controllers.api.action import ACTION_ANNOTATION
+from controllers.api.deletion_protection import CONFIRM_DELETION
 from controllers.api.endpoint_group import ENDPOINT_GROUP, MANAGED_BY_LABEL
 from controllers.api.group import (
     CHANGED_BY_ANNOTATION,
@@ -140,7 +141,9 @@ _UPDATE_KEYS: Final = (GROUP, "updatekeys")
 
 RULES: Final[Mapping[tuple[str, str], Rule]] = {
     # Without the annotation deleted-by, which would choose the name under which the history shows the owner's deletion.
-    _RECORD_SETS: Rule(_EDIT, _refers_to, metadata=_NOTES | {PTR_ANNOTATION, ACTION_ANNOTATION, KEEP_RECORDS}),
+    _RECORD_SETS: Rule(
+        _EDIT, _refers_to, metadata=_NOTES | {PTR_ANNOTATION, ACTION_ANNOTATION, KEEP_RECORDS, CONFIRM_DELETION}
+    ),
     (ENDPOINT_GROUP, "endpointrecordsets"): Rule(_EDIT, metadata=_NOTES | {PTR_ANNOTATION}),
     # A new Zone could have any domain, so it would not be the zone that the scope was meant for.
     _ZONES: Rule(_ADMIN, _is_zone, frozenset({"create", "delete", "deletecollection"}), _NOTES | _CONFIRMATIONS),

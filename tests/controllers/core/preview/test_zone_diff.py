@@ -387,14 +387,15 @@ def test_zone_that_is_already_being_deleted_is_not_planned_for_deletion_again() 
     assert only(make_plan(here, here, named_zones=[ZONE])).action is PlanAction.NONE
 
 
-def test_change_that_is_already_blocked_is_shown_only_for_a_selected_zone() -> None:
+def test_change_that_is_already_blocked_is_shown_only_for_its_own_record_sets() -> None:
     guarded: dict[str, Any] = {"zone_classes": [zone_class(changeGuard={"minRecords": 0})]}
     stored = units(compose(inputs(record_set("www"))))
     blocked = record_set("www", metadata=deleting())
     here = world(blocked, zone_units=stored, **guarded)
     added = world(blocked, record_set("new", "new"), zone_units=stored, **guarded)
     assert only(make_plan(here, added)).guard_result is None
-    assert only(make_plan(here, added, named_zones=[ZONE])).guard_result is not None
+    assert only(make_plan(here, added, named_zones=[ZONE])).guard_result is None
+    assert only(make_plan(here, added, [blocked.key])).guard_result is not None
 
 
 def test_guard_result_is_reported_when_the_change_causes_it() -> None:

@@ -14,12 +14,13 @@ from hypothesis import strategies as st
 from controllers.api.condition import ConditionResult, ConditionStatus, ConditionType, Reason, find_condition
 from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, UNDELETE
 from controllers.api.record_set import RecordSet
-from controllers.api.zone_unit import UnitRecordSet
+from controllers.api.zone_unit import UnitRecordSet, with_declared
 from controllers.core.state.inputs import (
     GuardInputs,
     Namespaces,
     ZoneInputs,
 )
+from controllers.core.zoneunit.batches import MAX_SHARED_WAIT_S, MAX_WINDOW_S, QUIET_PERIOD_S, BatchWindow
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
@@ -27,16 +28,14 @@ from controllers.core.zoneunit.guard import (
     AWAITING_BATCH,
     BLOCKED_BY_GUARD,
     BLOCKED_BY_PROTECTION,
-    MAX_SHARED_WAIT_S,
-    MAX_WINDOW_S,
-    QUIET_PERIOD_S,
-    BatchWindow,
+    HELD_DELETION,
     GuardedAction,
     GuardedChange,
-    GuardedChangeSet,
     confirmation_hash,
-    evaluate_changes,
     find_changes,
+    find_excessive,
+    programmed_items,
+    select_guarded,
 )
 from controllers.core.zoneunit.projection import project_record_set, project_zone
 from lib.kube.objects import ObjectKey
@@ -72,6 +71,11 @@ def edited(claim: RecordSet, generation: int = 2, **spec: Any) -> RecordSet:
 def items(composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
     assert composition.parts is not None
     return {item.key: item for spec in composition.parts.values() for item in spec.record_sets}
+
+
+def records(composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
+    """Return the items as a provider reads them, without the notes about held changes."""
+    return {key: with_declared(item, held=None) for key, item in items(composition).items()}
 
 
 def blocked_result_of(composition: Composition) -> ConditionResult | None:
@@ -114,7 +118,7 @@ def test_changes_over_the_threshold_are_blocked(
     composed = compose(given)
     assert composed.find_held() == (frozenset(each.key for each in existing[:count]) if is_blocked else frozenset())
     before = {item.key: item for unit in given.units for item in unit.spec.record_sets}
-    assert (items(composed) == before) is is_blocked
+    assert (records(composed) == before) is is_blocked
     assert composed.needs_finalizer == before.keys(), "every claim keeps its finalizer"
     assert (blocked_result_of(composed) is not None) is is_blocked
 
@@ -139,7 +143,7 @@ def test_mass_change_threshold_counts_all_parts(count: int, is_blocked: bool) ->
     composed = compose(inputs(*after, units=stored, zone_class=GUARDED))
     assert len(composed.find_held()) == (count if is_blocked else 0)
     before = {item.key: item for unit in stored for item in unit.spec.record_sets}
-    assert (items(composed) == before) is is_blocked
+    assert (records(composed) == before) is is_blocked
 
 
 def test_message_contains_counts_and_confirmation_annotation() -> None:
@@ -152,7 +156,8 @@ def test_message_contains_counts_and_confirmation_annotation() -> None:
     assert "5 of 20 programmed record sets would be deleted and 2 changed" in guard_condition.message
     assert "30 percent" in guard_condition.message
     assert guard_condition.message.endswith(f"{CONFIRM_CHANGE}: {hash_of(composed)}")
-    assert {composed.record_results[each.key] for each in existing[:7]} == {BLOCKED_BY_GUARD}
+    assert {composed.record_results[each.key] for each in existing[:5]} == {HELD_DELETION}
+    assert {composed.record_results[each.key] for each in existing[5:7]} == {BLOCKED_BY_GUARD}
 
 
 def test_creations_proceed_while_other_changes_are_blocked() -> None:
@@ -332,20 +337,11 @@ def test_guard_applies_to_deletions_in_an_unaccepted_zone(selected_class: Any, i
     assert len(composed.find_held()) == is_blocked
     assert composed.needs_finalizer == {each.key for each in given.record_sets}
     if is_blocked:
-        assert composed.parts is None
+        assert all(item.is_held_deletion for item in items(composed).values())
         agreed = compose(replace(given, zone=confirmed(hash_of(composed))))
         assert all(item.deletion_requested for item in items(agreed).values())
     else:
         assert all(item.deletion_requested for item in items(composed).values())
-
-
-@pytest.mark.parametrize("change", [deleted, edited])
-def test_blocked_changes_are_applied_when_the_guard_is_removed(change: Any) -> None:
-    _, given = zone_with_changes(20, 20, change)
-    assert len(compose(given).find_held()) == 20
-    free = compose(replace(given, zone_class=zone_class()))
-    assert free == compose(replace(given, zone_class=zone_class(), guard=GuardInputs({"team": 0.5})))
-    assert all(item.deletion_requested or item.a == edited(claims(1)[0]).spec.a for item in items(free).values())
 
 
 def test_small_change_is_deferred_while_the_batch_window_is_open() -> None:
@@ -383,7 +379,7 @@ def test_change_set_is_applied_or_blocked_atomically(
     composed, cache = compose(scene), CompositionCache()
     assert composed == compose(scene, cache) == compose(scene, cache)
     before = {item.key: item for unit in stored for item in unit.spec.record_sets}
-    desired = items(composed)
+    desired = records(composed)
     assert desired.keys() == {claim.key for claim in after}
     requested = {claim.key for claim, change in named if callable(change)}
     altered = {key for key, item in before.items() if desired[key] != item}
@@ -409,7 +405,8 @@ def test_single_change_reads_only_a_few_results() -> None:
     watched = replace(composed.current, results=counting)
     changes = find_changes(watched, items(composed), {each.key: each for each in given.record_sets})
     assert len(changes) == 1
-    assert evaluate_changes(given, watched, changes) == GuardedChangeSet(allowed=changes)
+    assert select_guarded(given, watched, changes) == changes
+    assert not find_excessive(changes, lambda: programmed_items(watched), 30)
     assert counting.requested < 20
 
 
@@ -437,7 +434,7 @@ def test_blocked_record_set_reports_the_guard_and_its_programmed_generation(chan
     programmed = find_condition(status.conditions, ConditionType.PROGRAMMED)
     assert accepted is not None
     assert (accepted.status, accepted.reason, accepted.observed_generation) == ("Unknown", "Reconciling", 2)
-    assert "change guard" in accepted.message
+    assert accepted.message == (HELD_DELETION if change is deleted else BLOCKED_BY_GUARD).message
     assert programmed is not None
     assert (programmed.status, programmed.reason, programmed.observed_generation) == ("True", "Programmed", 1)
 
@@ -588,7 +585,7 @@ def test_protection_blocks_cascading_deletion_until_confirmed(
 
 
 def test_protection_does_not_block_ordinary_changes() -> None:
-    _, given = zone_with_changes(20, 20, zone_class=PROTECTED)
+    _, given = zone_with_changes(6, 20, zone_class=PROTECTED)
     assert not compose(given).find_held()
     _, given = zone_with_changes(20, 20, edited, zone_class=PROTECTED)
     assert not compose(replace(given, guard=GuardInputs(is_crd_terminating=True))).find_held()
