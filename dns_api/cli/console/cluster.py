@@ -236,6 +236,9 @@ class Cluster(Reader):
         others = [each for each in listed if id(each) not in kept]
         earlier = {each.key: each for each in previous if id(each.manifest) not in kept}
         fresh = await list_records(self.client, zones, self.namespace, others)
+        if any(each.is_held_deletion for each in fresh):
+            existing = {each.key for each in kept.values()}
+            fresh = [each for each in fresh if each.key not in existing]
         records = _merge(
             list(kept.values()), [earlier[each.key] if earlier.get(each.key) == each else each for each in fresh]
         )

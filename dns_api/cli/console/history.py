@@ -9,14 +9,15 @@ from typing import Final
 from dns_api.cli.console.changes import FIELD_MANAGER
 from dns_api.cli.console.cluster import zone_path
 from dns_api.cli.console.pages import paginate, table_path
-from dns_api.cli.console.review import Dialog, review_change
+from dns_api.cli.console.review import Dialog, report, review_change
 from dns_api.cli.console.rows import with_readable_text
 from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.cli.console.wording import person
+from dns_api.operations.change.result import done
 from dns_api.operations.history.entries import Entry, compare_change, select_entries
 from dns_api.operations.history.reading import read_visible_history
 from dns_api.operations.history.rollback import RollBack, propose_rollback
-from dns_api.operations.history.undo import propose_undo, propose_undo_of_action
+from dns_api.operations.history.undo import propose_undo, propose_undo_of_action, propose_undo_of_blocked
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.installation import is_embedded_api
 from dns_api.operations.read.store import relative_name
@@ -70,10 +71,14 @@ def _name_author(entry: Entry, *, knows_users: bool) -> tuple[str, str]:
 
 
 async def undo(request: Request) -> Page | Redirect:
-    """Undo an entry of the history, or the `action` that a success message is about."""
+    """Undo an entry of the history, the `action` that a success message is about, or the `blocked` change."""
     zone = await request.cluster.zone(request.path)
     if action := request.field("action"):
         proposal = await propose_undo_of_action(request.cluster, zone.key, action)
+    elif request.field("blocked"):
+        proposal = await propose_undo_of_blocked(request.cluster, zone.key)
+        if not proposal.steps:
+            return report(done([], notes=["No change is waiting for approval."]), zone_path(zone))
     else:
         name = relative_name(request.field("name"), zone) if request.field("name") else None
         proposal = await propose_undo(request.cluster, zone.key, _read_revision(request, "revision"), name)

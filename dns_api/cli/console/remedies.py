@@ -18,7 +18,7 @@ _ADVICE: Final = re.compile(r"(?P<lead>,? with |: | and |\b[Rr]un |\b[Ss]ee )?`(
 _ELSEWHERE: Final = (" on your own machine", " in one of them")
 """What follows a command that must run on another machine than the console's."""
 _ZONE_KEY: Final = re.compile(r"[a-z0-9-]+/[a-z0-9][a-z0-9.-]*")
-_FLAGS_WITHOUT_VALUE: Final = frozenset({"--enable", "--remove", "--add", "--delegate", "-A", "--yes"})
+_FLAGS_WITHOUT_VALUE: Final = frozenset({"--enable", "--remove", "--add", "--delegate", "-A", "--yes", "--blocked"})
 _PLACEHOLDER: Final = re.compile(r"ADDRESS|VALUE|NAME|<\w+>")
 _MAX_LABEL_CHARS: Final = 40
 _ZONE_PAGES: Final = {
@@ -121,6 +121,8 @@ def find_remedy(text: str) -> Remedy | None:
         case ["zone", "grant", key, namespace, name] if _ZONE_KEY.fullmatch(key) and "--remove" not in first.flags:
             form = {"namespace": namespace, "name": _PLACEHOLDER.sub("", name), "type": first.flags.get("--type", "")}
             return Remedy("Grant the name", f"/zones/{key}/grants?{urlencode(form | {'extent': 'name'})}", "share_zone")
+        case ["zone", "undo", key] if _ZONE_KEY.fullmatch(key) and first.flags.keys() == {"--blocked"}:
+            return Remedy("Take the change back", f"/zones/{key}/undo?blocked=1", "edit_records")
         case [group, verb, key] if (group, verb) in _ZONE_PAGES and _ZONE_KEY.fullmatch(key) and not first.flags:
             label, page, needs = _ZONE_PAGES[group, verb]
             return Remedy(label, f"/zones/{key}{page}", needs)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -12,18 +12,30 @@ from typing import Annotated, Final
 
 import typer
 
+from controllers.api.group import MOVE_TO, RECORD_SETS, ZONES
+from dns_api.cli.change import require_confirmation
 from dns_api.cli.connection import CommandFailure, ConnectionFlags, SelectorOption, fail, print_error
 from dns_api.cli.flags import OutputFormat, OutputFormatOption, parse_duration
 from dns_api.cli.objects.apply import as_leftover, print_document_error, with_record_rows
 from dns_api.cli.objects.arguments import parse_resource_args
 from dns_api.cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
 from dns_api.cli.result import STRUCTURED, finish, reserve_stdout, writes
+from dns_api.operations.change.blocks import BlockObserver
 from dns_api.operations.change.manifests import Write
+from dns_api.operations.change.mass_deletion import (
+    confirm_deletions,
+    describe_mass_deletions,
+    read_record_sets,
+    read_zones_of,
+)
 from dns_api.operations.change.result import Deed, Result, Verb, done, reject_part
-from dns_api.operations.output.errors import CommandError, NotInEffectError, format_api_error
+from dns_api.operations.change.writes import check_deletions
+from dns_api.operations.output.errors import CommandError, NotInEffectError, UnconfirmedError, format_api_error
 from dns_api.operations.output.notices import warn
 from dns_api.operations.read.conditions import DeletionGoal
 from dns_api.operations.read.discovery import ResourceMapper, complete_resource_type
+from dns_api.operations.read.reader import CachingReader, Reader
+from dns_api.operations.read.store import StoredRecordSet
 from lib.base import system
 from lib.base.ratelimit import map_concurrently
 from lib.base.text import pluralize
@@ -73,7 +85,16 @@ class DeleteRequest:
     wait: Annotated[bool, typer.Option("--wait/--no-wait", help="Wait for deletion to complete.")] = True
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait, such as 30s or 5m.")] = "5m"
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Check the deletion without making it.")] = False
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask before deleting much of a zone.")] = False
     output: OutputFormatOption = OutputFormat.TABLE
+
+
+class _MassDeletionError(Exception):
+    """Nothing is deleted yet, because the user must first confirm the deletion of the RecordSets with these UIDs."""
+
+    def __init__(self, sentences: Sequence[str], uids: Collection[str]) -> None:
+        super().__init__(" ".join(sentences))
+        self.uids = uids
 
 
 @writes
@@ -81,9 +102,10 @@ def delete_command(request: DeleteRequest, flags: ConnectionFlags) -> None:
     """Delete objects and wait for deletion to complete.
 
     A Zone is removed after its RecordSets, and a RecordSet after its records are no longer served. Progress
-    messages show what is blocking each object.
+    messages show what is blocking each object. The command asks before a mass deletion in a zone with deletion
+    protection.
 
-    Exit codes: 0 success; 1 an object was not found or not deleted before the timeout; 2 usage error.
+    Exit codes: 0 success; 1 an object was not found, or its deletion is held or has timed out; 2 usage error.
     """
     if bool(request.args) is bool(request.filenames):
         raise typer.BadParameter("specify either TYPE and names, or manifests with -f")
@@ -105,7 +127,12 @@ def delete_command(request: DeleteRequest, flags: ConnectionFlags) -> None:
     try:
         with reserve_stdout(request.output):
             unread = list(map(as_leftover, load_errors))
-            result = flags.write(partial(_delete, request, documents, timeout_s, unread=unread))
+            delete = partial(_delete, request, documents, timeout_s, unread=unread)
+            try:
+                result = flags.write(delete)
+            except _MassDeletionError as question:
+                require_confirmation(f"{question} Continue?")
+                result = flags.write(partial(delete, confirmed=question.uids))
     except KeyboardInterrupt:
         typer.echo("interrupted; deletions that were already requested will continue", err=True)
         raise
@@ -120,14 +147,21 @@ async def _delete(
     namespace: str,
     *,
     unread: Sequence[CommandError],
+    confirmed: Collection[str] | None = None,
 ) -> Result:
     kinds = await ResourceMapper.discover(client)
     deadline = system.monotonic() + timeout_s
     stages = await _plan_stages(client, kinds, request, documents, namespace)
     targets = [each for stage in stages for each in stage]
-    await _warn_about_effects(client, namespace, targets)
-    deletions = await _read_record_sets(client, namespace, targets) if request.output in STRUCTURED else []
-    accepted, errors, timeout = list[ObjectRef](), list(unread), None
+    reader = CachingReader(client, namespace)
+    if confirmed is None:
+        await _warn_about_effects(reader, targets)
+    record_sets = await read_record_sets(reader, {each.key for each in targets if each.kind.ref == RECORD_SETS})
+    await _confirm_mass_deletion(reader, request, record_sets, confirmed)
+    zones, blocks = await read_zones_of(reader, record_sets), BlockObserver()
+    deletions = [Write(RECORD_SETS, dict(each.manifest), None) for each in record_sets if request.output in STRUCTURED]
+    accepted, errors = list[ObjectRef](), list(unread)
+    unfinished: NotInEffectError | None = None
     for number, stage in enumerate(stages, start=1):
         stage_result = await _delete_stage(client, request, stage)
         accepted += stage_result.accepted(stage)
@@ -136,27 +170,37 @@ async def _delete(
             stage_result.print_accepted(stage, is_dry_run=request.dry_run)
             continue
         left_s = max(0.0, deadline - system.monotonic())
-        remaining = await wait_until(
+        waiting = wait_until(
             client,
             stage_result.accepted(stage),
-            DeletionGoal(),
+            DeletionGoal(blocks.observe),
             left_s,
             stage_result.terminating,
             gone=stage_result.gone,
         )
+        remaining = await blocks.cut_short(waiting)
+        skipped = [each for later in stages[number:] for each in later]
+        try:
+            if any(each.kind.ref == RECORD_SETS for each in stage):
+                await blocks.require_none(client, zones, record_sets)
+        except UnconfirmedError as error:
+            unfinished = error
+            print_error(str(error))
+            break
         if remaining:
             print_unmet(remaining, "is still terminating")
-            skipped = [each for later in stages[number:] for each in later]
             rest = f"; deletion of {len(skipped):,} more was not requested" if skipped else ""
-            timeout = NotInEffectError(
+            unfinished = NotInEffectError(
                 f"timed out after {timeout_s:g}s with {len(remaining):,} still terminating{rest}"
             )
-            print_error(str(timeout))
+            print_error(str(unfinished))
             break
     deeds = [Deed(Verb.DELETE, str(each)) for each in accepted]
-    result = done(deeds, is_dry_run=request.dry_run, follows_later=not request.wait or timeout is not None)
-    if timeout:
-        result = replace(result, error=timeout, leftovers=[CommandError(f"{each} is not deleted") for each in skipped])
+    result = done(deeds, is_dry_run=request.dry_run, follows_later=not request.wait or unfinished is not None)
+    if unfinished:
+        result = replace(
+            result, error=unfinished, leftovers=[CommandError(f"{each} is not deleted") for each in skipped]
+        )
     if deletions:
         deleted = {(each.kind.ref, each.key) for each in accepted}
         deletions = [each for each in deletions if (each.ref, ObjectKey.parse(each.manifest)) in deleted]
@@ -166,27 +210,26 @@ async def _delete(
     return result
 
 
-async def _read_record_sets(client: Client, namespace: str, targets: Sequence[ObjectRef]) -> list[Write]:
-    from controllers.api.group import RECORD_SETS
-    from dns_api.operations.change.writes import read_deletions
-    from dns_api.operations.read.reader import Reader
-
-    return await read_deletions(
-        Reader(client, namespace), {each.key for each in targets if each.kind.ref == RECORD_SETS}
-    )
-
-
-async def _warn_about_effects(client: Client, namespace: str, targets: Sequence[ObjectRef]) -> None:
-    from controllers.api.group import RECORD_SETS, ZONES
-
+async def _warn_about_effects(reader: Reader, targets: Sequence[ObjectRef]) -> None:
     record_sets, zones = ({each.key for each in targets if each.kind.ref == ref} for ref in (RECORD_SETS, ZONES))
-    if not record_sets and not zones:
-        return
-    from dns_api.operations.change.writes import check_deletions
-    from dns_api.operations.read.reader import CachingReader
+    if record_sets or zones:
+        for concern in await check_deletions(reader, record_sets, zones):
+            warn(concern.text)
 
-    for concern in await check_deletions(CachingReader(client, namespace), record_sets, zones):
-        warn(concern.text)
+
+async def _confirm_mass_deletion(
+    reader: Reader, request: DeleteRequest, record_sets: Sequence[StoredRecordSet], confirmed: Collection[str] | None
+) -> None:
+    """Mark the RecordSets whose deletion the user has confirmed. Raises _MassDeletionError if the user must be asked."""
+    if request.dry_run:
+        for sentence in await describe_mass_deletions(reader, record_sets):
+            warn(sentence)
+    elif request.yes:
+        await confirm_deletions(reader.client, record_sets)
+    elif confirmed is not None:
+        await confirm_deletions(reader.client, [each for each in record_sets if each.meta.uid in confirmed])
+    elif sentences := await describe_mass_deletions(reader, record_sets):
+        raise _MassDeletionError(sentences, {each.meta.uid for each in record_sets})
 
 
 async def _plan_stages(
@@ -213,8 +256,6 @@ async def _plan_stages(
 
 async def _hands_over_domain(client: Client, stage: Sequence[ObjectRef]) -> bool:
     """Return whether a Zone in `stage` has a replacement: in another namespace, or with its domain in the same one."""
-    from controllers.api.group import MOVE_TO, ZONES  # Slow to import, and needed only with -f.
-
     zones = [each.key for each in stage if each.kind.ref == ZONES]
     for namespace in {key.namespace for key in zones}:
         with suppress(Forbidden):

@@ -29,7 +29,7 @@ def confirm_command(
 ) -> None:
     """Show a blocked change, or the names that an edit of the source settings has frozen, and confirm it.
 
-    To discard the change instead, use `zone rollback` or `zone undelete`, or correct spec.sources.
+    To discard the change instead, use `zone undo --blocked` or `zone undelete`, or correct spec.sources.
     """
 
     async def propose(reader: Reader) -> Proposal:

@@ -18,7 +18,7 @@ from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.history.entries import Entry, compare_change, select_entries
 from dns_api.operations.history.reading import History, read_history, read_visible_history
 from dns_api.operations.history.rollback import propose_rollback
-from dns_api.operations.history.undo import propose_latest_undo, propose_undo
+from dns_api.operations.history.undo import propose_latest_undo, propose_undo, propose_undo_of_blocked
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader
@@ -88,15 +88,22 @@ def undo_command(
         int | None, typer.Option(min=1, metavar="N", help="Entry of `zone history`. Default: the latest manual action.")
     ] = None,
     name: Annotated[str | None, typer.Option(help="Take back only the changes to this name.")] = None,
+    blocked: Annotated[
+        bool, typer.Option("--blocked", help="Take back all edits and deletions that wait for a confirmation.")
+    ] = False,
 ) -> None:
     """Take back one action and keep later edits, after showing a plan.
 
     The plan warns if a later action has changed the same records. Records that an import has adopted are released,
     and stay at the provider. The change guard applies.
     """
+    if blocked and (revision or name):
+        raise typer.BadParameter("cannot be combined with --revision or --name", param_hint="--blocked")
 
     async def propose(reader: Reader) -> Proposal:
         found = await _find_zone(reader, zone, flags)
+        if blocked:
+            return await propose_undo_of_blocked(reader, found.key)
         owner = relative_name(name, found) if name else None
         if revision is None:
             return await propose_latest_undo(reader, found.key, owner)

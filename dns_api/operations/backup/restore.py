@@ -220,8 +220,10 @@ async def _find_obstacles(client: Client, scope: Scope) -> AsyncIterator[tuple[R
 
 def _describe_differences(scope: Scope) -> Iterator[str]:
     """Yield a warning wherever a zone will not answer as it did at the time of the backup."""
+    units = scope.backup[ZONE_UNITS].values()
+    still_held = {zone_of_unit(unit) for unit in units for item in items_of(unit) if "held" in item.get("declared", {})}
     for key, zone in sorted(scope.backup[ZONES].items()):
-        if zone.get("status", {}).get("blockedChange") and not has_frozen_names(zone):
+        if zone.get("status", {}).get("blockedChange") and not has_frozen_names(zone) and key not in still_held:
             yield f"Zone {key} had a change that needed confirmation; the change guard does not hold it back again"
     existing = set(map(zone_of_unit, scope.live[ZONE_UNITS].values()))
     for unit in scope.backup[ZONE_UNITS].values():

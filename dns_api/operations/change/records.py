@@ -7,6 +7,7 @@ that the provider can swap the two records without a gap.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -15,6 +16,7 @@ from typing import Final
 
 from controllers.api.action import DELETION
 from controllers.api.condition import Reason
+from controllers.api.deletion_protection import CONFIRM_DELETION
 from controllers.api.grant_advice import format_grant_command, reports_missing_grant
 from controllers.api.group import (
     DELETED_BY_ANNOTATION,
@@ -32,7 +34,7 @@ from dns_api.operations.change.rejection import explain_rejection
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import CommandError, StalePlanError
 from dns_api.operations.output.progress import ProgressCallback, ignore_progress
-from dns_api.operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
+from dns_api.operations.read.conditions import ConditionGoal, DeletionGoal, Observe, WaitState, pending_reasons
 from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.objects import parse_conditions, parse_meta
 from dns_api.operations.read.store import ObjectStatus, Record, StoredRecordSet, summarize_status
@@ -189,7 +191,7 @@ async def _delete(client: Client, record: Record, manager: str | None, *, dry_ru
         record = replace(record, manifest=await client.patch_merge(RECORD_SETS, patch, **key))
         version = record.meta.resource_version
     if manager and not dry_run:
-        # The annotations only serve the zone's history. If they cannot be set, delete anyway.
+        # If the annotations cannot be set, delete anyway. The history then lacks the author, and a mass deletion is held.
         with suppress(Forbidden, Invalid, NotFound):
             version = parse_meta(await announce_deletion(client, record, manager)).resource_version
     with suppress(NotFound):
@@ -197,14 +199,17 @@ async def _delete(client: Client, record: Record, manager: str | None, *, dry_ru
 
 
 async def announce_deletion(client: Client, record: Record, manager: str) -> Manifest:
-    """Note who is about to delete a RecordSet, and in which action. Kubernetes records neither."""
+    """Note who is about to delete a RecordSet, and in which action. Kubernetes records neither.
+
+    The user has seen this deletion in a plan, so deletion protection is told not to ask again.
+    """
 
     async def annotate(annotations: dict[str, str]) -> Manifest:
         patch = {"metadata": {"resourceVersion": record.meta.resource_version, "annotations": annotations}}
         return await client.patch_merge(RECORD_SETS, patch, **record.key._asdict())
 
     action = current_action()
-    stamp = action.annotation(manager, DELETION)
+    stamp = action.annotation(manager, DELETION) | {CONFIRM_DELETION: record.meta.uid}
     if action.may_name_remover:
         with suppress(Forbidden):
             return await annotate(stamp | {DELETED_BY_ANNOTATION: manager})
@@ -339,15 +344,35 @@ def is_served(obj: Manifest | None) -> WaitState:
 
 
 async def wait_for_changes(
-    client: Client, changes: Sequence[Change], timeout_s: float, on_progress: ProgressCallback = ignore_progress
+    client: Client,
+    changes: Sequence[Change],
+    timeout_s: float,
+    on_progress: ProgressCallback = ignore_progress,
+    observe: Observe = lambda _: None,
 ) -> list[str]:
     """Wait until the result of `apply_changes` is served. Returns a message for each RecordSet that is not."""
     deleted = [each.record.manifest for each in changes if not each.new]
+    if len(deleted) == len(changes):
+        return await wait_until_deleted(client, deleted, timeout_s, on_progress, observe)
+    # Watch the deleted RecordSets from the start, because one whose deletion is held says so only briefly before it goes.
+    deletions = asyncio.create_task(wait_until_deleted(client, deleted, timeout_s, ignore_progress, observe))
+    try:
+        return await _wait_until_served(client, changes, timeout_s, on_progress, observe) or await deletions
+    finally:
+        deletions.cancel()
+        await asyncio.gather(deletions, return_exceptions=True)
+
+
+async def _wait_until_served(
+    client: Client, changes: Sequence[Change], timeout_s: float, on_progress: ProgressCallback, observe: Observe
+) -> list[str]:
     vacated = {name for each in changes if each.removes_records for name in _name_and_hostnames(each.record.manifest)}
 
     unresolved: list[Manifest] = []
 
     def check(obj: Manifest | None) -> WaitState:
+        if obj:
+            observe(obj)
         if obj and _is_unresolved_alias(obj):
             unresolved.append(obj)
             return WaitState(True)
@@ -365,16 +390,19 @@ async def wait_for_changes(
     )
     # Give the aliases whose target did not resolve a short extra wait, because the target may have been created by the
     # same changes. If not, the target probably does not exist, and the full timeout would not help.
-    unserved += await wait_for(client, RECORD_SETS, unresolved, is_served, min(timeout_s, ALIAS_GRACE_S))
-    return unserved or await wait_until_deleted(client, deleted, timeout_s, on_progress)
+    return unserved + await wait_for(client, RECORD_SETS, unresolved, is_served, min(timeout_s, ALIAS_GRACE_S))
 
 
 async def wait_until_deleted(
-    client: Client, record_sets: Sequence[Manifest], timeout_s: float, on_progress: ProgressCallback
+    client: Client,
+    record_sets: Sequence[Manifest],
+    timeout_s: float,
+    on_progress: ProgressCallback,
+    observe: Observe = lambda _: None,
 ) -> list[str]:
     """Wait until deleted RecordSets are gone. Returns a message for each that is not."""
     on_count = partial(on_progress, "record sets removed")
-    return await wait_for(client, RECORD_SETS, record_sets, DeletionGoal().evaluate, timeout_s, on_count)
+    return await wait_for(client, RECORD_SETS, record_sets, DeletionGoal(observe).evaluate, timeout_s, on_count)
 
 
 def _is_unresolved_alias(obj: Manifest) -> bool:

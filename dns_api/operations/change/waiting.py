@@ -7,8 +7,10 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from typing import Final
 
+from controllers.api.deletion_protection import blocks_record_sets
 from controllers.api.group import ZONES
 from controllers.api.zone import BlockCause
+from dns_api.operations.change.blocks import BlockObserver, unconfirmed_error
 from dns_api.operations.change.bulk import MAX_CONCURRENT_WRITES
 from dns_api.operations.change.proposal import Wait
 from dns_api.operations.change.records import Change, discard_rejected, wait_for_changes
@@ -98,30 +100,34 @@ async def wait_unless_blocked(
 ) -> None:
     """Wait until the `written` changes are served.
 
-    Raises CommandError on a timeout or rejection, or as soon as the change guard blocks the changes. With `discard`,
+    Raises CommandError on a timeout or rejection, or as soon as a safeguard blocks the changes. With `discard`,
     new RecordSets that the core controller has rejected are deleted again.
     """
-    if problems := await unless_blocked(
-        client, zone, wait_for_changes(client, written, timeout_s, on_progress), timeout_s
-    ):
+    blocks = BlockObserver()
+    served = wait_for_changes(client, written, timeout_s, on_progress, blocks.observe)
+    problems = await unless_blocked(client, zone, blocks.cut_short(served), timeout_s, of_record_sets=False)
+    await blocks.require_none(client, [zone], [each.record for each in written if not each.new])
+    if problems:
         discarded = await discard_rejected(client, written) if discard else []
         if discarded and len(written) > len(discarded):
             raise CommandError("\n  ".join(["the change is saved, except for these records:", *problems]))
         raise wait_error(problems, discarded=bool(discarded))
 
 
-async def unless_blocked[T](client: Client, zone: StoredZone, waiting: Awaitable[T], timeout_s: float) -> T:
+async def unless_blocked[T](
+    client: Client, zone: StoredZone, waiting: Awaitable[T], timeout_s: float, *, of_record_sets: bool = True
+) -> T:
     """Return the result of `waiting`, but stop early if the Zone reports a change that a user must confirm.
 
-    Raises NotInEffectError in that case, with the command that confirms the change.
+    Raises NotInEffectError in that case, with the command that confirms the change. A caller that knows its RecordSets
+    asks those instead, and turns `of_record_sets` off. The Zone may also be reporting someone else's change.
     """
     served = asyncio.ensure_future(waiting)
-    blocked = asyncio.create_task(_find_block(client, zone, timeout_s))
+    blocked = asyncio.create_task(_find_block(client, zone, timeout_s, of_record_sets=of_record_sets))
     try:
         await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)
         if not served.done() and (message := blocked.result()):
-            command = f"dns-api zone confirm {zone.key}"
-            raise UnconfirmedError(f"the change is saved but needs confirmation; run `{command}`\n  {message}")
+            raise unconfirmed_error(zone.key, message)
         return await served
     finally:
         served.cancel()
@@ -129,16 +135,20 @@ async def unless_blocked[T](client: Client, zone: StoredZone, waiting: Awaitable
         await asyncio.gather(served, blocked, return_exceptions=True)
 
 
-async def _find_block(client: Client, zone: StoredZone, timeout_s: float) -> str:
+async def _find_block(client: Client, zone: StoredZone, timeout_s: float, *, of_record_sets: bool) -> str:
     """Wait until a Zone's status reports a new blocked change, and return the message about that change.
 
     Return an empty string if nothing is blocked at the end of the wait, or if the user cannot watch the Zone.
     """
 
-    def is_blocked(obj: Manifest | None) -> WaitState:
+    def describe(obj: Manifest | None) -> str:
         if obj is None or not blocks_record_changes(obj):
-            return WaitState(False)
-        return WaitState(guard_message(obj) != guard_message(zone.manifest))
+            return ""
+        is_ignored = not of_record_sets and blocks_record_sets(StoredZone.parse(obj).status.blocked_change)
+        return "" if is_ignored else guard_message(obj)
+
+    def is_blocked(obj: Manifest | None) -> WaitState:
+        return WaitState(describe(obj) not in ("", guard_message(zone.manifest)))
 
     if not zone.is_readable:
         return ""
@@ -151,7 +161,7 @@ async def _find_block(client: Client, zone: StoredZone, timeout_s: float) -> str
             seen = current.status.blocked_change
             await asyncio.sleep(_SETTLE_S)
             current = await fetch_zone(client, zone.key)
-        return guard_message(current.manifest) if blocks_record_changes(current.manifest) else ""
+        return describe(current.manifest)
     return ""
 
 

@@ -10,6 +10,7 @@ from typing import Any, Final
 import yaml
 
 from controllers.api.condition import Cause, ConditionType, Reason
+from controllers.api.deletion_protection import blocks_record_sets
 from dns_api.operations.read.conditions import find_unmentioned_block
 from dns_api.operations.read.objects import StoredZone, parse_conditions
 from dns_api.operations.read.published import secondary_status
@@ -75,7 +76,10 @@ def explain_status(obj: StoredZone | Record, zone: StoredZone) -> tuple[str, str
     """Return why a Zone or RecordSet is not live, and the fix, as clauses."""
     review = f"review it with `dns-api zone confirm {zone.key}`"
     has_failed = bool(find_unmentioned_block(obj.manifest))
-    if blocks_record_changes(zone.manifest) and not has_failed:
+    is_affected = (
+        not isinstance(obj, Record) or obj.awaits_confirmation or not blocks_record_sets(zone.status.blocked_change)
+    )
+    if blocks_record_changes(zone.manifest) and is_affected and not has_failed:
         return "a change to the zone needs confirmation", review
     if has_frozen_names(obj.manifest) and not has_failed and (blocked := zone.status.blocked_change):
         fix = f"if the records must stay, change spec.sources as described; if you intend the deletion, {review}"

@@ -237,7 +237,7 @@ ProviderChangeDeferred:
   action: If the condition persists, check the status of the Zone, or of the RecordSet named in the message.
 ProviderChangePending:
   meaning: A change is in progress or is waiting for the prerequisite named in the message.
-  action: If the change guard blocked it, review and approve it in the console or with `dns-api zone confirm`.
+  action: If a safeguard blocked it, approve it with `dns-api zone confirm`, or take it back with `dns-api zone undo --blocked`.
     For a hosted zone, check for a lagging name server in `dns-api get hostedzone NAME -o yaml`.
 ProviderConflict:
   meaning: The provider already has a zone or record with this name that the object does not own.
@@ -272,8 +272,8 @@ ReconcileError:
   meaning: Reconciliation failed and will be retried.
   action: Search the manager logs for the object's namespace and name.
 Reconciling:
-  meaning: The controller has not reported a result yet, or the change guard is blocking the change.
-  action: If the message names the change guard, see the Zone's status. Otherwise, if this lasts for minutes, run `dns-api doctor`.
+  meaning: The controller has not reported a result yet, or the change guard or deletion protection is blocking the change.
+  action: If the message asks for a confirmation, see the Zone's status. Otherwise, if this lasts for minutes, run `dns-api doctor`.
 RecordSetConflict:
   meaning: Another RecordSet owns this name and type, or has a type such as CNAME that cannot coexist with it. This reason also covers hostnames and name servers that belong to another namespace, and records that would hide, or be hidden by, other records or a child Zone.
   action: Delete one of the conflicting objects. Until then, the existing records are kept. With the status Unknown, a generated record is only changing its type, and you need not act.

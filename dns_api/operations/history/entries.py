@@ -70,6 +70,8 @@ class Entry:
             counts = Counter(map(verb_of, self.changes))
             parts = [f"{verb} {pluralize(count, 'record set')}" for verb, count in sorted(counts.items())]
         text = ", ".join(parts)
+        if held := sum(bool(each.held) for each in self.changes):
+            text += " (held until confirmed)" if held == len(self.changes) else f" ({held:,} held until confirmed)"
         return text[0].upper() + text[1:]
 
     def dump(self) -> dict[str, Any]:

@@ -43,7 +43,7 @@ class Planner:
         self._holders: defaultdict[str, dict[str, ObjectKey]] = defaultdict(dict)
         for key, item in history.items.items():
             gives_way = key in records and records[key].is_overridable  # A restored RecordSet overrides it.
-            if not item.deletion_requested and not gives_way:
+            if not item.deletion_requested and not item.is_held_deletion and not gives_way:
                 self._holders[item.name][item.type] = key
         self._changes: list[Change] = []
         self._targets: dict[ObjectKey, Target] = {}
@@ -112,11 +112,7 @@ class Planner:
         if self._targets[key].is_waiting and not disabled:
             self._create(key, target)
         elif holder == key:
-            self.skip(
-                None,
-                target,
-                "a deletion cannot be cancelled; confirm it if it is blocked, and try again when it is complete",
-            )
+            self.skip(None, target, "its RecordSet is still being deleted; try again when it is gone")
         elif holder:
             self.skip(None, target, f"RecordSet {holder} now holds this name")
         elif disabled:

@@ -114,9 +114,21 @@ async def read_history(client: Client, zone: ObjectKey) -> History:
             archive = await client.get(ZONE_HISTORIES, namespace=zone.namespace, name=archive_name(zone.name))
             spec = spec.with_archive(parse_history(archive, meta))
     try:
-        return History(spec.decode(), spec.revision, items, is_current, spec.dropped or {})
+        return History(_mark_held(spec.decode(), items), spec.revision, items, is_current, spec.dropped or {})
     except ValueError as error:
         raise CommandError(f"ZoneHistory {zone} is corrupt; it starts again with the next change") from error
+
+
+def _mark_held(revisions: list[Revision], items: Mapping[ObjectKey, UnitRecordSet]) -> list[Revision]:
+    """Set `held` in the latest change of each RecordSet whose deletion waits for a confirmation."""
+    held = {key for key, item in items.items() if item.is_held_deletion}
+    marked = []
+    for revision in reversed(revisions):
+        latest = {each.key for each in revision.changes if each.is_published and each.key in held} if held else set()
+        held -= latest
+        changes = (each.model_copy(update={"held": True}) if each.key in latest else each for each in revision.changes)
+        marked.append(revision.model_copy(update={"changes": tuple(changes)}) if latest else revision)
+    return marked[::-1]
 
 
 async def read_visible_history(client: Client, zone: ObjectKey) -> History:

@@ -12,6 +12,7 @@ from controllers.api.group import NAMESPACES, RECORD_SETS
 from controllers.api.zone_history import (
     Content,
     content_of,
+    published_content,
 )
 from dns_api.operations.change.predict.record_edits import predict_changes
 from dns_api.operations.change.proposal import Effect, Proposal, Wait, WriteContext
@@ -23,6 +24,7 @@ from dns_api.operations.history.release import ReleaseRecords, find_adoptions
 from dns_api.operations.history.targets import Target, rewind
 from dns_api.operations.output.errors import CommandError, StalePlanError
 from dns_api.operations.read.glue import read_glue
+from dns_api.operations.read.held import list_held_deletions
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import Record, find_owner, forget_revoked_keys
@@ -78,12 +80,14 @@ async def read_current_history(client: Client, key: ObjectKey) -> History:
 
 
 async def propose_rollback(reader: Reader, key: ObjectKey, to: int | None) -> Proposal:
-    """Propose a return to the records after revision `to`. None takes back only the edits that are not published."""
+    """Propose a return to the records after revision `to`. None takes back only the changes that are blocked."""
     client = reader.client
     history = await read_current_history(client, key)
     zone = await reader.read_zone(key)
     revision = history.latest if to is None else _require_reachable(history, zone, to)
     targets = rewind([change for each in history.revisions if each.number > revision for change in each.changes])
+    if to is None:
+        targets = _find_held_deletions(history)
     present = await Present.read(client, zone, {each.namespace for each in (*targets, *history.items)})
     for name, published in find_unpublished_edits(history, present.records).items():
         if name not in targets or targets[name].keeps_content:
@@ -96,7 +100,9 @@ async def propose_rollback(reader: Reader, key: ObjectKey, to: int | None) -> Pr
     step = RollBack([Effect(zone, planned.changes)], FIELD_MANAGER, True, planned.released, revision, tuple(trimmed))
     return Proposal(
         [step, *planned.releases, *planned.waits],
-        title=f"Rollback of {zone.domain} to revision {revision}",
+        title=f"Undo of the blocked change of {zone.domain}"
+        if to is None
+        else f"Rollback of {zone.domain} to revision {revision}",
         notes=planned.notes,
         skipped=planned.skipped,
         warnings=[
@@ -184,7 +190,11 @@ async def plan_restoration(
     unchanged = [own[name] for name in adopted if name in own and name not in written]
     release = ReleaseRecords(zone, unchanged, restored, FIELD_MANAGER)
     untouched = (present.records.get(name) for name in targets if name not in written and name not in adopted)
-    waits = AwaitRecords.if_unfinished(zone, (each for each in untouched if each and _is_from_earlier_run(each, zone)))
+    earlier = [each for each in untouched if each and _is_from_earlier_run(each, zone)]
+    # A record that should be absent is still served if its deletion is held.
+    absent = {name for name, each in targets.items() if each.content is None and not each.keeps_content}
+    held = (Record(each, zone.domain) for each in await list_held_deletions(reader, [zone]))
+    waits = AwaitRecords.if_unfinished(zone, [*earlier, *(each for each in held if each.key in absent)])
     return Restoration(accepted, [] if release.is_empty else [release], skipped, waits)
 
 
@@ -217,8 +227,14 @@ def find_unpublished_edits(history: History, records: Mapping[ObjectKey, Record]
     return {
         key: content_of(item)
         for key, item in history.items.items()
-        if key in records and records[key].meta.generation != item.observed_generation
+        if key in records and records[key].meta.generation != item.observed_generation and not item.is_held_deletion
     }
+
+
+def _find_held_deletions(history: History) -> dict[ObjectKey, Target]:
+    """Return the state before each held deletion. The history adds the comment and labels, if it still has them."""
+    published = {key: Target(published_content(item)) for key, item in history.items.items() if item.is_held_deletion}
+    return published | rewind([change for each in history.revisions for change in each.changes if change.held])
 
 
 async def _find_rejections(reader: Reader, changes: Sequence[Change]) -> dict[ObjectKey, str]:

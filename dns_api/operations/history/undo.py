@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.action import read_stamp
+from controllers.api.deletion_protection import blocks_record_sets
 from controllers.api.zone_history import RecordChange
 from dns_api.operations.change.proposal import Effect, Proposal, Wait, WriteContext
 from dns_api.operations.change.records import Change
@@ -57,8 +58,9 @@ class Undo(Restore):
 
 
 async def propose_latest_undo(reader: Reader, key: ObjectKey, name: OwnerName | None = None) -> Proposal:
-    """Propose to take back the edits that wait for a confirmation, or else the latest manual action."""
-    if name is None and blocks_record_changes((await reader.read_zone(key)).manifest):
+    """Propose to take back the latest manual action, or the whole blocked change if that action belongs to it."""
+    is_blocked = name is None and blocks_record_changes((await reader.read_zone(key)).manifest)
+    if is_blocked and not _has_action_since_block(await read_current_history(reader.client, key)):
         return await propose_rollback(reader, key, None)
 
     def select(history: History) -> Sequence[Entry]:
@@ -78,6 +80,22 @@ async def propose_latest_undo(reader: Reader, key: ObjectKey, name: OwnerName | 
         if not all(step.is_empty for step in rest.steps):
             return rest
     return await _propose(reader, key, select, name, is_latest=True)
+
+
+def _has_action_since_block(history: History) -> bool:
+    """Return whether the latest manual action is later than the held deletions. A blocked edit has no entry."""
+    if any(each.held is not None and not each.is_held_deletion for each in history.items.values()):
+        return False
+    held = [entry.number for entry in history.entries if any(each.held for each in entry.steps)]
+    return bool(held) and any(entry.is_manual and entry.number > max(held) for entry in history.entries)
+
+
+async def propose_undo_of_blocked(reader: Reader, key: ObjectKey) -> Proposal:
+    """Propose to take back all edits and deletions that wait for a confirmation."""
+    zone = await reader.read_zone(key)
+    if not blocks_record_sets(zone.status.blocked_change):
+        return Proposal(notes=[f"no change to the records of {zone.domain} is blocked"])
+    return await propose_rollback(reader, key, None)
 
 
 def _prefix(revision: int) -> str:
@@ -176,12 +194,11 @@ async def _read_settled(
         zone = await Reader(reader.client, reader.namespace).read_zone(key)
         present = await Present.read(reader.client, zone, {each.namespace for each in keys})
         written = {name: each for name, each in present.records.items() if _action_of(each, key) in actions}
-        unrecorded = [each for each in written.values() if _is_unrecorded(each, history)]
-        is_blocked = blocks_record_changes(zone.manifest)
-        is_busy = not is_blocked and (unrecorded or any(map(_awaits_provider, written.values())))
-        if is_busy and (delay_s := next(delays_s, None)):
+        unblocked = [each for each in written.values() if not each.awaits_confirmation]
+        unrecorded = [each for each in unblocked if _is_unrecorded(each, history)]
+        if (unrecorded or any(map(_awaits_provider, unblocked))) and (delay_s := next(delays_s, None)):
             await asyncio.sleep(delay_s)
-        elif unrecorded and not is_blocked:
+        elif unrecorded:
             raise CommandError(f"the change to {unrecorded[0]} is still under way", "try again when it is served")
         else:
             edits = find_unpublished_edits(history, written)
@@ -204,7 +221,7 @@ def _is_unrecorded(record: Record, history: History) -> bool:
     """Return whether the manager has yet to decide about a RecordSet's latest write."""
     item = history.items.get(record.key)
     if record.meta.deleting:
-        return item is not None and not item.deletion_requested
+        return item is not None and not item.deletion_requested and not item.is_held_deletion
     if item is not None and item.observed_generation == record.meta.generation:
         return False
     return not (record.is_rejected or record.status in (ObjectStatus.DISABLED, ObjectStatus.FALLBACK))

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
+from controllers.api.deletion_protection import blocks_record_sets
 from controllers.api.group import ZONES
 from controllers.api.server_group import is_private
 from controllers.api.zone_class import ZoneClass
@@ -19,6 +20,7 @@ from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, Wri
 from dns_api.operations.change.record_deeds import describe_changes
 from dns_api.operations.change.records import Change, apply_changes, check_changes, find_overridden_copies, is_served
 from dns_api.operations.change.result import Deed
+from dns_api.operations.change.steps import AwaitRecords
 from dns_api.operations.change.waiting import wait_error, wait_unless_blocked
 from dns_api.operations.diagnose.comparison import Comparison
 from dns_api.operations.diagnose.verify import VerifyRequest, relies_on_delegation, verify_zone
@@ -35,11 +37,12 @@ from dns_api.operations.imports.header import (
 )
 from dns_api.operations.imports.importer import ZoneImport, import_zone
 from dns_api.operations.imports.proxy import merge_proxy_settings
-from dns_api.operations.imports.pruning import PrunedShare
+from dns_api.operations.imports.pruning import PrunedShare, find_held_extra
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.notices import inform, warn
 from dns_api.operations.output.progress import ProgressCallback
 from dns_api.operations.read.apex import is_hosted
+from dns_api.operations.read.conditions import WaitState
 from dns_api.operations.read.connection import RFC2136
 from dns_api.operations.read.glue import Glue, glue_of, read_zone_class
 from dns_api.operations.read.objects import StoredZone
@@ -149,7 +152,7 @@ class ImportRecords(Step):
             await wait_unless_blocked(client, zone, written, timeout_s, on_progress=on_progress)
             if not zone.is_readable:
                 return
-            if problems := await wait_for(client, ZONES, [zone.manifest], is_served, timeout_s):
+            if problems := await wait_for(client, ZONES, [zone.manifest], _is_zone_served, timeout_s):
                 raise wait_error(problems)
 
         return wait
@@ -253,6 +256,8 @@ async def propose_import(
             expected_domains=options.domains,
         ),
     ]
+    if options.prune:
+        steps += AwaitRecords.if_unfinished(zone, find_held_extra(result, records, request.namespace))
     title = f"Import into Zone {short_name(zone.key)}"
     if destination.creation:
         steps.insert(0, destination.creation)
@@ -465,3 +470,9 @@ async def verify_import(
     # The provider's API has confirmed the records. A machine behind an HTTP proxy often cannot resolve outside names.
     warn("the records are live, but their answers were not compared, because the name servers' addresses are unknown")
     return None
+
+
+def _is_zone_served(zone: Manifest | None) -> WaitState:
+    """The imported records are served by now, so a blocked change of RecordSets is someone else's."""
+    is_held = zone is not None and blocks_record_sets(StoredZone.parse(zone).status.blocked_change)
+    return WaitState(True) if is_held else is_served(zone)

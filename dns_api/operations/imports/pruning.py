@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from math import ceil
 from typing import Final
 
-from controllers.api.zone_class import ChangeGuard
+from controllers.api.deletion_protection import is_mass_deletion
 from controllers.providers.shared.source_zone import UNKNOWN_NAME, SkippedRecordSet, SkipReason
 from dns_api.operations.imports.importer import ZoneImport
 from dns_api.operations.output.errors import CommandError
@@ -47,11 +47,10 @@ class PrunedShare:
         return ceil(100 * self.deleted / self.total) if self.deleted else 0
 
     def exceeds(self, max_percent: int | None) -> bool:
-        """Compare with the user's limit. Without one, allow what a default change guard does, but never everything."""
+        """Compare with the user's limit. Without one, allow what deletion protection does, but never everything."""
         if max_percent is not None:
             return self.percent > max_percent
-        guard = ChangeGuard()
-        return 0 < self.deleted == self.total or (self.total >= guard.min_records and self.percent > guard.max_percent)
+        return 0 < self.deleted == self.total or is_mass_deletion(self.deleted, self.total)
 
 
 def find_pruning_obstacle(source: ZoneImport) -> str:
@@ -74,6 +73,13 @@ def find_extra(source: ZoneImport, editor: ZoneEditor) -> list[Record]:
     left_out = [(each.name, each.type) for each in source.skipped]
     left_out += ((relative_to(Fqdn(name), source.domain) or name, kind) for name, kind in source.left_alone)
     return without_counterparts(extra, left_out)
+
+
+def find_held_extra(source: ZoneImport, records: Iterable[Record], namespace: str) -> list[Record]:
+    """Return the namespace's records that the source lacks, and that are still served because their deletion is held."""
+    held = [each for each in records if each.is_held_deletion and each.key.namespace == namespace]
+    wanted = {(each["spec"]["name"], each["spec"]["type"]) for each in source.record_sets} if held else set()
+    return [each for each in held if (each.name, each.type) not in wanted]
 
 
 def without_counterparts(records: Sequence[Record], left_out: Iterable[tuple[str, str]]) -> list[Record]:

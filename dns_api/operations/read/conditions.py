@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -20,6 +20,10 @@ _SOURCE_KINDS: Final = frozenset(
     | {"IngressRoute", "IngressRouteTCP", "IngressRouteUDP", "VirtualService", "Node"}
 )
 """Sources that never get a Programmed condition. A Gateway has one from its own controller."""
+
+
+Observe = Callable[[ReadOnlyManifest], None]
+"""Receives each version of an object that a wait sees."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,12 +69,14 @@ class ConditionGoal:
 class DeletionGoal:
     """A goal that is reached when the object no longer exists."""
 
+    observe: Observe = lambda _: None
     label: Final = "deleted"
 
     def evaluate(self, obj: ReadOnlyManifest | None) -> WaitState:
         """Check an object against the goal. Pass None if the object does not exist."""
         if obj is None:
             return WaitState(True)
+        self.observe(obj)
         if not obj["metadata"].get("deletionTimestamp"):
             return WaitState(False, "deletion has not been requested")
         return WaitState(

@@ -304,7 +304,8 @@ def _partial_record_sets(unit: Manifest) -> Iterator[Manifest]:
     refs = {"zoneRef": unit["spec"]["zone"]["ref"], "provider": unit["spec"]["provider"]}
     for item in unit["spec"].get("recordSets", ()):
         key = ObjectKey(item["recordSetNamespace"], item["recordSetName"])
-        if key.namespace != unit["metadata"]["namespace"] and not item.get("deletionRequested"):
+        is_deleted = item.get("deletionRequested") or "deletedAt" in item.get("declared", {}).get("held", {})
+        if key.namespace != unit["metadata"]["namespace"] and not is_deleted:
             status = statuses.get(key, {})
             # The conditions refer to the ZoneUnit's generation.
             conditions = [

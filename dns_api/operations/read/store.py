@@ -11,7 +11,7 @@ from functools import cached_property
 from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 
-from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, Reason
+from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, Reason, is_blocked
 from controllers.api.derived import CHILD_DS, DELEGATION, INCLUDED, Derivation, find_derivation, has_endpoint_label
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABEL, source_endpoint
 from controllers.api.group import DESCRIPTION, FALLBACK_ANNOTATION, HOSTED_ZONES, ZONE_UNITS, ZONES
@@ -38,6 +38,7 @@ from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.output.notices import warn
 from dns_api.operations.output.ordering import name_order
 from dns_api.operations.read.conditions import find_unmentioned_block, is_current, is_waiting_fallback
+from dns_api.operations.read.held import is_held_deletion, list_held_deletions
 from dns_api.operations.read.manifests import in_list_order, zone_ref_key
 from dns_api.operations.read.objects import (
     SharedZone,
@@ -62,6 +63,7 @@ if TYPE_CHECKING:
     from controllers.api.record_set import RecordSet
 
 DISABLED_MARK: Final = " (disabled)"
+DELETION_HELD: Final = "DeletionHeld"
 
 
 class ObjectStatus(StrEnum):
@@ -162,7 +164,18 @@ class StoredRecordSet:
     @property
     def status_text(self) -> str:
         """The status as users see it."""
-        return self.reason or self.status.value
+        return DELETION_HELD if self.is_held_deletion else self.reason or self.status.value
+
+    @property
+    def is_held_deletion(self) -> bool:
+        """Whether the RecordSet is gone, while its records stay until someone confirms or takes back the deletion."""
+        return is_held_deletion(self.manifest)
+
+    @property
+    def awaits_confirmation(self) -> bool:
+        """Whether a safeguard blocks the latest edit or the deletion."""
+        accepted = self.conditions.find_current(ConditionType.ACCEPTED)
+        return accepted is not None and is_blocked(accepted)
 
     @property
     def is_rejected(self) -> bool:
@@ -497,9 +510,15 @@ async def forget_revoked_keys(client: Client, records: Sequence[Record]) -> Sequ
 async def list_records(
     client: Client, zones: Sequence[StoredZone], namespace: str, listed: Sequence[Manifest] | None = None
 ) -> list[Record]:
-    """Return the records of `zones` that the user can read, in DNS order. `namespace` is the user's own."""
+    """Return the records of `zones` that the user can read, in DNS order. `namespace` is the user's own.
+
+    The records of a held deletion are still served, so they are included, as terminating ones.
+    """
     domains = {zone.key: zone.domain for zone in zones}
     members = await Reader(client, namespace).list_record_sets(list(domains)) if listed is None else listed
+    if held := await list_held_deletions(Reader(client, namespace), zones):
+        existing = set(map(ObjectKey.parse, members))
+        members = [*members, *(each for each in held if ObjectKey.parse(each) not in existing)]
     endpoints = await _list_source_endpoints(Reader(client, namespace), members)
     sources = {ObjectKey.parse(each): describe_source(each) for each in endpoints}
     live = set(chain.from_iterable(map(_record_sets_of_live_hostnames, endpoints)))

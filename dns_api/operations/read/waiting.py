@@ -50,18 +50,19 @@ async def wait_for(
             await follow(scope, keys)
 
     async def follow(scope: WatchScope, keys: set[ObjectKey]) -> None:
-        # An object that the first list lacks is already gone. After that, only what has changed is checked again.
-        changed: dict[ObjectKey, Manifest | None] = dict.fromkeys(keys)
+        absent = set(keys)  # An object that the first list lacks is already gone.
         async with aclosing(list_and_watch(client, scope)) as batches:
             async for batch in batches:
-                changed.update(batch)
-                for key in keys.intersection(changed):
-                    obj = changed[key]
+                absent.difference_update(key for key, _ in batch)
+                # Check every version in order. The last status of a deleted object may be all that explains its fate.
+                for key, obj in [*batch, *((key, None) for key in absent)]:
+                    if key not in keys:
+                        continue
                     states[key] = check(obj if obj and obj["metadata"]["uid"] == uids[key] else None)
                     if states[key].reached or states[key].terminal:
                         keys.remove(key)
                         pending.remove(key)
-                changed.clear()
+                absent.clear()
                 on_count(len(uids) - len(pending), len(uids))
                 if not keys:
                     return

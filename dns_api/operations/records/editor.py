@@ -13,6 +13,7 @@ from itertools import count
 from typing import Any, Final
 
 from controllers.api.action import ACTION_ANNOTATION
+from controllers.api.deletion_protection import CONFIRM_DELETION
 from controllers.api.derived import competes_with
 from controllers.api.group import (
     CHANGED_BY_ANNOTATION,
@@ -46,6 +47,7 @@ from lib.zonemodel.zonefile.codec import single_line
 
 _UNCOPIED_ANNOTATIONS: Final = (
     ACTION_ANNOTATION,
+    CONFIRM_DELETION,
     KEEP_RECORDS,
     FALLBACK_ANNOTATION,
     CHANGED_BY_ANNOTATION,

@@ -7,9 +7,8 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
-from controllers.api.condition import GUARD_MESSAGE, ConditionType
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
-from controllers.api.group import CONFIRM_CHANGE, ZONES
+from controllers.api.group import CONFIRM_CHANGE, ZONE_UNITS, ZONES
 from dns_api.operations.change.diff import Row, Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Fate, Proposal, Step, Wait, WriteContext
 from dns_api.operations.change.records import Change, wait_for_changes
@@ -21,6 +20,7 @@ from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import is_partial
 from dns_api.operations.read.store import ObjectStatus, Record, has_frozen_names, list_units
 from dns_api.operations.read.waiting import wait_for
+from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, Invalid, NotFound
 from lib.kube.objects import Manifest
@@ -61,7 +61,22 @@ class Approve(Step):
     async def _wait(self, client: Client, timeout_s: float) -> list[str]:
         is_released = partial(_is_released, guard_hash(self.zone))
         problems = await wait_for(client, ZONES, [self.zone.manifest], is_released, timeout_s)
-        return problems or await wait_for_changes(client, self.writes, timeout_s)
+        problems = problems or await wait_for_changes(client, self.writes, timeout_s)
+        return problems or await self._wait_for_held(client, timeout_s)
+
+    async def _wait_for_held(self, client: Client, timeout_s: float) -> list[str]:
+        """Wait until the provider has deleted the records of held deletions, which have no RecordSet to watch."""
+        keys = {each.record.key for each in self.writes if each.record.is_held_deletion}
+        if not keys:
+            return []
+
+        def check(unit: Manifest | None) -> WaitState:
+            items = unit["spec"].get("recordSets", ()) if unit else ()
+            deleting = (each for each in items if each.get("deletionRequested") or "held" in each.get("declared", {}))
+            left = sum((each["recordSetNamespace"], each["recordSetName"]) in keys for each in deleting)
+            return WaitState(not left, f"the provider has not deleted {pluralize(left, 'record set')} yet")
+
+        return await wait_for(client, ZONE_UNITS, await list_units(client, self.zone.key), check, timeout_s)
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,14 +170,13 @@ async def _build_approval(client: Client, zone: StoredZone, records: Sequence[Re
                 published[item["recordSetNamespace"], item["recordSetName"]] = item
     blocked, writes = [], []
     for each in records:
-        item, accepted = published.get(each.key), each.conditions.find(ConditionType.ACCEPTED)
+        item = published.get(each.key)
         is_outdated = item and item["observedGeneration"] != each.meta.generation
-        is_blocked = accepted is not None and accepted.message == GUARD_MESSAGE
         declared = format_content(each.type, each.manifest["spec"])
         if each.status is ObjectStatus.DELETING:
             blocked.append(Row(each.fqdn, each.type, declared, []))
             writes.append(Change(each, None))
-        elif is_outdated or is_blocked:
+        elif is_outdated or each.awaits_confirmation:
             blocked.append(Row(each.fqdn, each.type, format_content(each.type, item), declared))
             writes.append(Change(each, each))
     return Approve(zone, blocked, [each for each in writes if not is_partial(each.record.manifest)])

@@ -95,7 +95,7 @@ class Deletion(Step):
         return [each for each in self.records if each.is_for_source]
 
     def _is_left_to_others(self, record: Record) -> bool:
-        if record.is_overridable or record.is_for_child_zone or record.is_for_source:
+        if record.is_overridable or record.is_for_child_zone or record.is_for_source or record.is_held_deletion:
             return True
         # Another team's RecordSet, which the user cannot delete, does not hold up a Zone that keeps its records.
         return self.keeps_records and is_partial(record.manifest)

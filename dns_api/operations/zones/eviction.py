@@ -9,7 +9,7 @@ from typing import Final
 
 from controllers.api.group import ZONE_UNITS, ZONES
 from controllers.api.zone import Eviction
-from controllers.api.zone_history import content_of
+from controllers.api.zone_history import published_content
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from dns_api.operations.change.diff import Section, compare_changes
 from dns_api.operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
@@ -65,8 +65,9 @@ class SetEviction(Step):
 
     def _deletions(self) -> Iterator[Change]:
         for item in self.items:
-            if content := content_of(item):
-                manifest = {"metadata": item.key._asdict(), "spec": content | {"zoneRef": self.zone.key._asdict()}}
+            if not item.deletion_requested:
+                spec = published_content(item) | {"zoneRef": self.zone.key._asdict()}
+                manifest = {"metadata": item.key._asdict(), "spec": spec}
                 yield Change(Record(manifest, self.zone.domain), None)
 
     @property

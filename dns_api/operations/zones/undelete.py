@@ -11,6 +11,7 @@ from typing import Final
 from controllers.api.action import ACTION_ANNOTATION
 from controllers.api.condition import ConditionType, Reason
 from controllers.api.delegation import DELEGATION_EXPIRES_ANNOTATION, DELEGATION_TTL_ANNOTATION
+from controllers.api.deletion_protection import CONFIRM_DELETION
 from controllers.api.group import (
     CONFIRM_CHANGE,
     CORE_FINALIZER,
@@ -46,6 +47,7 @@ _DELETION_ANNOTATIONS: Final = frozenset(
     {
         ACTION_ANNOTATION,
         CONFIRM_CHANGE,
+        CONFIRM_DELETION,
         DELEGATION_EXPIRES_ANNOTATION,
         DELEGATION_TTL_ANNOTATION,
         DELETED_BY_ANNOTATION,
@@ -177,7 +179,7 @@ async def propose_cancellation(client: Client, zone: StoredZone, namespace: str)
     """Propose to cancel the deletion of a Zone. `namespace` is the user's own. Raises CommandError or KubeError."""
     if not zone.deleting:
         raise CommandError(f"Zone {zone.key} is not being deleted")
-    records = await list_records(client, [zone], namespace)
+    records = [each for each in await list_records(client, [zone], namespace) if not each.is_held_deletion]
     removed = await find_removed_records(client, zone)
     deleted = (each for each in records if each.meta.deleting)
     terminating = [each for each in deleted if CORE_FINALIZER in each.meta.finalizers or each.key in removed.manifests]

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from controllers.api.deletion_protection import CONFIRM_DELETION
 from controllers.api.group import RECORD_SETS
 from dns_api.operations.change.predict.result import Prediction, summarize_plan
 from dns_api.operations.change.records import Change, find_overridden_copies
@@ -115,7 +116,10 @@ def as_stored(stored: Sequence[Manifest], changes: Sequence[Change]) -> list[Man
     """
     new = [each.new for each in changes if each.new]
     deleted = [each.record.manifest for each in changes if not each.new] + find_overridden_copies(stored, new)
-    mark = {"deletionTimestamp": format_now()}
-    return [with_creation(each.manifest) for each in new] + [
-        each | {"metadata": each["metadata"] | mark} for each in deleted
-    ]
+    return [with_creation(each.manifest) for each in new] + [_as_deleted(each) for each in deleted]
+
+
+def _as_deleted(obj: Manifest) -> Manifest:
+    metadata = obj["metadata"]
+    annotations = (metadata.get("annotations") or {}) | {CONFIRM_DELETION: metadata.get("uid", "")}
+    return obj | {"metadata": metadata | {"deletionTimestamp": format_now(), "annotations": annotations}}

@@ -1,0 +1,396 @@
+"""A mass deletion is held for every writer, and can be taken back without a gap in the answers."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from contextlib import ExitStack, contextmanager
+from itertools import count
+
+import pytest
+
+from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONE_UNITS
+from tests.effort import effort
+from tests.simulator import faults
+from tests.simulator.cluster import INTERNAL_GROUP, Features, run_cluster
+from tests.simulator.monitors import count_warnings
+from tests.simulator.site import (
+    HOSTED,
+    OTHER_TEAM,
+    PLATFORM,
+    SHOP,
+    Change,
+    View,
+    create_namespaces,
+    only,
+    wait_until_programmed,
+)
+
+pytestmark = pytest.mark.slow
+
+PROVIDERS = [HOSTED, "route53", "cloudflare", "rfc2136", "webhook"]
+PROTECTED, GUARDED = {"deletionProtection": True}, {"changeGuard": {}}
+EVERYONE = [{"namespaces": {"from": "All"}, "records": [{"name": {"pattern": ".*"}, "types": ["A", "CNAME", "TXT"]}]}]
+SETTLE_S = 60
+_numbers = count()
+
+
+@pytest.fixture
+def provider():
+    return HOSTED
+
+
+@pytest.fixture
+def cluster(provider):
+    with run_cluster(Features({provider} - {HOSTED})) as cluster:
+        create_namespaces(cluster)
+        yield cluster
+
+
+class Zone:
+    """A zone with `size` hand-written A records of `author`."""
+
+    def __init__(self, cluster, provider=HOSTED, safeguard=PROTECTED, size=12, author=PLATFORM):
+        name = f"held{next(_numbers)}"
+        self.cluster, self.view = cluster, View(cluster, name, f"{name}.test", provider)
+        self.key = f"{PLATFORM}/{name}"
+        self.changes = [Change(author, f"h{number}", f"198.18.0.{number + 1}") for number in range(size)]
+        self.manifests = [self.view.record_set(each) for each in self.changes]
+        if provider != HOSTED:
+            cluster.backends[provider].prepare_zone(self.view.domain)
+        self.set_class(safeguard)
+        cluster.apply(self.view.zone(allowedRecordSets=EVERYONE), *self.manifests)
+        for each in self.manifests:
+            wait_until_programmed(cluster, each)
+        cluster.world.sleep(5)
+
+    def set_class(self, safeguard):
+        zone_class = self.view.zone_class()
+        self.cluster.apply(zone_class | {"spec": zone_class["spec"] | safeguard})
+
+    @property
+    def blocked(self):
+        return self.cluster.get(self.view.zone())["status"].get("blockedChange")
+
+    @property
+    def served(self):
+        return [each.label for each in self.changes if self.view.answers(each.label) == only(each.value)]
+
+    def settle(self):
+        self.cluster.world.sleep(SETTLE_S)
+
+    def prune(self, size=None):
+        """Delete RecordSets as a GitOps tool does, and wait until they are gone."""
+        pruned = self.manifests[:size]
+        self.cluster.delete(*pruned)
+        self.cluster.world.poll_until(lambda: not any(map(self.cluster.get, pruned)), "the RecordSets to go")
+
+    def run(self, line, code=0, stdin=None):
+        result = self.cluster.run_patiently(*shlex.split(line), "-n", PLATFORM, stdin=stdin)
+        assert result.code == code, result
+        return result.stdout + result.stderr
+
+    def follow(self, verb):
+        """Run a command from the Zone's message."""
+        return self.run(re.search(rf"`dns-api (zone {verb} [^`]+)`", self.blocked["message"])[1] + " --yes")
+
+    @contextmanager
+    def always_served(self):
+        gaps = []
+
+        def check(*_):
+            gaps.extend(each.label for each in self.changes if self.view.answers(each.label) - only(each.value))
+
+        with ExitStack() as stack:
+            if self.view.provider == HOSTED:
+                self.cluster.zone_listeners.append(check)
+                stack.callback(self.cluster.zone_listeners.remove, check)
+            else:
+                stack.enter_context(faults.after_provider_write(self.cluster, self.view.provider, check))
+            yield
+            self.settle()
+        check()
+        assert not gaps
+
+    def assert_restored(self):
+        assert self.blocked is None
+        live = [each for each in self.cluster.list(RECORD_SETS) if each["spec"]["zoneRef"]["name"] == self.view.name]
+        assert sorted(each["spec"]["name"] for each in live) == sorted(each.label for each in self.changes)
+        for each in (*live, self.view.zone()):
+            wait_until_programmed(self.cluster, each)
+
+
+def renamed(manifest, **spec):
+    metadata = manifest["metadata"] | {"name": f"new-{manifest['metadata']['name']}"}
+    return manifest | {"metadata": metadata, "spec": manifest["spec"] | spec}
+
+
+@pytest.mark.parametrize("provider", PROVIDERS)
+@pytest.mark.parametrize("author", [PLATFORM, SHOP])
+@pytest.mark.parametrize("way_back", ["apply", "undo"])
+def test_prune_is_held_and_taken_back(cluster, provider, author, way_back):
+    zone = Zone(cluster, provider, author=author)
+    with zone.always_served():
+        zone.prune()
+        assert "12 of 12 hand-written record sets" in zone.blocked["message"]
+        zone.settle()
+        if way_back == "apply":
+            cluster.apply(*zone.manifests)
+        else:
+            assert "the change is live" in zone.follow("undo")
+    zone.assert_restored()
+
+
+@pytest.mark.parametrize("provider", PROVIDERS[:4])
+@pytest.mark.parametrize("safeguard", [PROTECTED, GUARDED], ids=["protection", "guard"])
+@pytest.mark.parametrize("first", ["prune", "create"])
+def test_renamed_objects_need_no_confirmation(cluster, provider, safeguard, first):
+    zone = Zone(cluster, provider, safeguard)
+    with zone.always_served():
+        if first == "prune":
+            zone.prune()
+        cluster.apply(*map(renamed, zone.manifests))
+        cluster.delete(*zone.manifests)
+    zone.assert_restored()
+
+
+@pytest.mark.parametrize("provider", PROVIDERS)
+def test_confirmation_deletes_the_records(cluster, provider):
+    zone = Zone(cluster, provider)
+    zone.prune(8)
+    assert zone.run(f"record list --zone {zone.key}").count("DeletionHeld") == 8
+    assert "Deleted 8 record sets (held until confirmed)" in zone.run(f"zone history {zone.key}")
+    assert zone.follow("confirm").count(" A ") == 8
+    assert len(zone.served) == 4
+    assert "held" not in zone.run(f"zone history {zone.key}").replace(zone.view.name, "")
+    zone.run(f"zone undo {zone.key} --yes")
+    assert len(zone.served) == 12
+
+
+@pytest.mark.parametrize("safeguard", [PROTECTED, GUARDED], ids=["protection", "guard"])
+@pytest.mark.parametrize("act", ["turn off", "raise", "delete class", "delete zone", "restart", "take back most"])
+def test_only_a_confirmation_releases_a_held_deletion(cluster, safeguard, act):
+    zone = Zone(cluster, safeguard=safeguard)
+    zone.prune()
+    with zone.always_served():
+        match act:
+            case "turn off":
+                zone.set_class({})
+            case "raise":
+                zone.set_class({"changeGuard": {"maxPercent": 100}})
+            case "delete class":
+                cluster.delete(zone.view.zone_class())
+            case "delete zone":
+                cluster.delete(zone.view.zone())
+            case "restart":
+                cluster.processes[cluster.leader].kill()
+            case "take back most":
+                cluster.apply(*zone.manifests[1:])
+    assert zone.blocked
+    if act != "delete class":
+        cluster.patch(zone.view.zone(), {"metadata": {"annotations": {CONFIRM_CHANGE: zone.blocked["confirmation"]}}})
+        zone.settle()
+        assert len(zone.served) == (11 if act == "take back most" else 0)
+
+
+@pytest.mark.parametrize("spec", [{"disabled": True}, {"a": {"addresses": ["198.18.9.9"]}}], ids=["disable", "edit"])
+def test_turning_the_guard_off_releases_no_edit(cluster, spec):
+    zone = Zone(cluster, safeguard=GUARDED)
+    with zone.always_served():
+        cluster.apply(*(each | {"spec": each["spec"] | spec} for each in zone.manifests))
+        cluster.world.sleep(5)
+        zone.run(f"zone set {zone.key} --change-guard off --yes")
+        zone.settle()
+        assert "the change is live" in zone.follow("undo")
+    zone.assert_restored()
+
+
+def test_guard_holds_a_mass_replacement(cluster):
+    zone = Zone(cluster, safeguard=GUARDED)
+    with zone.always_served():
+        cluster.apply(*(renamed(each, a={"addresses": ["198.18.9.9"]}) for each in zone.manifests))
+        zone.prune()
+    zone.follow("confirm")
+    zone.view.wait_for("h0", "198.18.9.9")
+
+
+@pytest.mark.parametrize("safeguard", [PROTECTED, GUARDED], ids=["protection", "guard"])
+def test_held_deletion_delays_no_other_change(cluster, safeguard, tmp_path):
+    zone = Zone(cluster, safeguard=safeguard, size=20)
+    zone.prune(15)
+    confirmation, domain = zone.blocked["confirmation"], zone.view.domain
+    (tmp_path / "zone").write_text("imported 60 A 198.18.7.3\n")
+    for line in (
+        f"record delete h19.{domain} A",
+        f"record set h18.{domain} A 198.18.7.1",
+        f"record add new.{domain} A 198.18.7.2",
+        f"zone import {tmp_path}/zone --origin {domain} --apply --yes",
+        f"zone undo {zone.key} --yes",
+    ):
+        output = zone.run(line)
+        assert "block" not in output
+        assert "confirm" not in output
+    assert zone.view.answers("imported") == only()
+    cluster.world.sleep(10)
+    cluster.delete(zone.manifests[17])
+    zone.view.wait_for("h17")
+    assert zone.blocked["confirmation"] == confirmation
+    zone.run(f"record add h0.{domain} A {zone.changes[0].value}")
+    cluster.world.sleep(5)
+    assert "14 of" in zone.blocked["message"]
+
+
+def test_import_is_no_success_while_the_records_that_it_prunes_are_held(cluster, tmp_path):
+    zone = Zone(cluster)
+    domain = zone.view.domain
+    header = f"$ORIGIN {domain}.\n$TTL 60\n@ SOA ns hostmaster 1 7200 900 1209600 60\n@ NS {zone.view.name_server}\n"
+    lines = [f"{each.label} A {each.value}\n" for each in zone.changes]
+    line = f"zone import {tmp_path}/zone --apply --prune"
+    zone.prune(6)
+    (tmp_path / "zone").write_text(header + "".join(lines[3:]))
+    assert "needs confirmation" in zone.run(line, code=1)
+    (tmp_path / "zone").write_text(header + "".join(lines))
+    with zone.always_served():
+        zone.run(line)
+    zone.assert_restored()
+
+
+def test_end_of_a_prune_joins_the_held_deletion(cluster):
+    zone = Zone(cluster, size=20)
+    with zone.always_served():
+        zone.prune(18)
+        cluster.delete(zone.manifests[18])
+    assert "19 of 20" in zone.blocked["message"]
+
+
+def test_long_prune_is_one_batch(cluster):
+    zone = Zone(cluster, size=100)
+    with zone.always_served():
+        for each in zone.manifests[:35]:
+            cluster.delete(each)
+            cluster.world.sleep(0.4)
+    assert "35 of 100" in zone.blocked["message"]
+
+
+def test_no_other_namespace_gets_a_held_name(cluster):
+    zone = Zone(cluster, author=SHOP)
+    rival = zone.view.record_set(Change(OTHER_TEAM, "h0", "198.18.6.6"))
+    with zone.always_served():
+        cluster.apply(rival)
+        zone.prune()
+        zone.settle()
+        assert "until the Zone's owner confirms" in json.dumps(cluster.get(rival)["status"])
+        cluster.apply(*map(renamed, zone.manifests))
+    assert zone.blocked is None
+    warned = [message for name, _, message in count_warnings(cluster) if name.startswith(f"{zone.view.name}-h")]
+    assert any("create the RecordSets again" in each for each in warned)
+
+
+def test_view_keeps_its_copies_and_overrides(cluster):
+    zone = Zone(cluster)
+    lan = View(cluster, f"{zone.view.name}-lan", zone.view.domain, group=INTERNAL_GROUP)
+    zone_class = lan.zone_class()
+    overrides = [lan.record_set(Change(PLATFORM, f"h{number}", "10.0.0.7")) for number in range(3)]
+    cluster.apply(zone_class | {"spec": zone_class["spec"] | PROTECTED}, lan.zone(include={"name": zone.view.name}))
+    cluster.apply(*overrides)
+    zone.settle()
+    cluster.delete(*overrides)
+    zone.settle()
+    assert lan.answers("h0") == only("10.0.0.7")
+    zone.prune()
+    zone.settle()
+    assert (lan.answers("h0"), lan.answers("h5")) == (only("10.0.0.7"), only(zone.changes[5].value))
+    zone.follow("confirm")
+    lan.wait_for("h5")
+
+
+@pytest.mark.parametrize("provider", ["route53"])
+def test_held_deletion_survives_a_move(cluster):
+    zone = Zone(cluster)
+    zone.prune(8)
+    cloud = View(cluster, f"{zone.view.name}-cloud", zone.view.domain, "route53")
+    cluster.apply(cloud.zone_class())
+    confirmation = zone.blocked["confirmation"]
+    zone.run(f"zone move {zone.key} --zone-class {cloud.name} --yes")
+    zone.run(f"zone move {zone.key} --finish --yes")
+    zone.settle()
+    assert zone.blocked["confirmation"] == confirmation
+    assert cloud.answers("h0") == only(zone.changes[0].value)
+
+
+@pytest.mark.parametrize("backup", ["before", "during"])
+def test_restore_keeps_the_records(cluster, backup, tmp_path):
+    zone = Zone(cluster)
+    with zone.always_served():
+        if backup == "during":
+            zone.prune()
+        assert cluster.cli.run("backup", f"{tmp_path}/backup.json").code == 0
+        zone.prune()
+        assert cluster.cli.run("restore", f"{tmp_path}/backup.json", "--zone", zone.key).code == 0
+    assert bool(zone.blocked) is (backup == "during")
+
+
+def test_zone_delete_shows_the_held_records_and_asks(cluster):
+    zone = Zone(cluster)
+    zone.prune()
+    assert zone.run(f"zone delete {zone.key}", code=1).count(" A ") == 12
+    assert len(zone.served) == 12
+    zone.run(f"zone delete {zone.key} --yes")
+    assert not zone.served
+
+
+@pytest.mark.parametrize("provider", ["cloudflare"])
+def test_undelete_and_undo_take_back_the_deletion_of_all_manifests(cluster):
+    zone = Zone(cluster, "cloudflare", size=3)
+    with zone.always_served():
+        cluster.delete(*zone.manifests, zone.view.zone())
+        zone.settle()
+        zone.run(f"zone undelete {zone.key} --yes")
+        zone.settle()
+        zone.run(f"zone undo {zone.key} --blocked --yes")
+    zone.assert_restored()
+
+
+@pytest.mark.parametrize("provider", ["cloudflare"])
+def test_delete_asks_and_is_not_asked_again(cluster, tmp_path):
+    zone = Zone(cluster, "cloudflare")
+    (tmp_path / "zone.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": zone.manifests}))
+    line = f"delete -f {tmp_path}/zone.json"
+    assert "12 of the 12 hand-written record sets" in zone.run(line, code=1)
+    assert all(map(cluster.get, zone.manifests))
+    assert "12 of the 12" in zone.run(f"{line} --dry-run")
+    zone.run(line, stdin="y\n")
+    assert (zone.served, zone.blocked) == ([], None)
+
+
+@pytest.mark.parametrize(("safeguard", "code"), [(PROTECTED, 0), (PROTECTED | GUARDED, 1)], ids=["protection", "guard"])
+def test_yes_waives_deletion_protection_but_not_the_guard(cluster, safeguard, code):
+    zone = Zone(cluster, safeguard=safeguard)
+    output = zone.run(f"delete recordset {' '.join(each['metadata']['name'] for each in zone.manifests)} --yes", code)
+    assert len(zone.served) == (12 if code else 0)
+    assert ("12 of 12 programmed" in output) is bool(code)
+
+
+@pytest.mark.parametrize("provider", ["route53", "cloudflare"])
+@pytest.mark.parametrize("author", [PLATFORM, SHOP])
+def test_no_record_is_missing_if_the_manager_is_killed_at_any_write(cluster, provider, author):
+    zone = Zone(cluster, provider, size=3, author=author)
+    writes = []
+
+    def prune_and_apply_again():
+        zone.prune()
+        cluster.world.poll_until(lambda: zone.blocked, "the report")
+        cluster.apply(*zone.manifests)
+        cluster.world.poll_until(lambda: not zone.blocked, "the end of the report")
+        zone.assert_restored()
+
+    cluster.listeners.append(writes.append)
+    prune_and_apply_again()
+    cluster.listeners.remove(writes.append)
+    assert any(each.record.key.plural == ZONE_UNITS.plural for each in writes)
+    with zone.always_served():
+        for number in range(1, len(writes) + 1, effort(3, full=1)):
+            with faults.kill_at_write(cluster, cluster.leader, number):
+                prune_and_apply_again()
+            cluster.wait_until_healthy()
