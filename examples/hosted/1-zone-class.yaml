@@ -11,7 +11,7 @@ spec:
     name: hosted.dns.appthrust.io
     version: v1alpha1
   controllerName: hosted.dns.appthrust.io/controller
-  deletionProtection: true  # Deleting a namespace or a Zone removes no records until you confirm.
+  deletionProtection: true  # Deleting a namespace, a Zone or many RecordSets removes no records until you confirm.
   parameters:
     # The apex NS records of each zone. A server whose name is inside the zone needs addresses.
     nameServers:

@@ -22,4 +22,5 @@ spec:
     name: zonefile.example.com
     version: v1alpha1
   controllerName: zonefile.example.com/controller
+  deletionProtection: true
   parameters: {}
