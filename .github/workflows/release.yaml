@@ -14,7 +14,7 @@ jobs:
     outputs:
       registry: ${{ steps.registry.outputs.name }}
     steps:
-      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - if: github.ref_type == 'tag'
@@ -42,14 +42,14 @@ jobs:
       REGISTRY: ${{ needs.prepare.outputs.registry }}
       SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}
     steps:
-      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - run: tools/release setup
       - run: tools/release build
       - if: runner.arch == 'X64' # These files are the same for every architecture.
         run: tools/release package "$REGISTRY"
-      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: release-${{ runner.arch }}
           path: build/release
@@ -68,11 +68,11 @@ jobs:
     env:
       REGISTRY: ${{ needs.prepare.outputs.registry }}
     steps:
-      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - run: tools/release setup
-      - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
+      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
         with:
           pattern: release-{X64,ARM64}
           path: build/release
@@ -83,25 +83,25 @@ jobs:
       - id: push
         run: tools/release push "$REGISTRY" >>"$GITHUB_OUTPUT"
       - name: Attest the server image
-        uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        uses: actions/attest-build-provenance@4d101475d8b20a2381f78447822ac1eab6504dd8 # v4.2.2
         with:
           subject-name: ${{ env.REGISTRY }}/dns-api-server
           subject-digest: ${{ steps.push.outputs.server }}
           push-to-registry: true
       - name: Attest the manager image
-        uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        uses: actions/attest-build-provenance@4d101475d8b20a2381f78447822ac1eab6504dd8 # v4.2.2
         with:
           subject-name: ${{ env.REGISTRY }}/dns-api-manager
           subject-digest: ${{ steps.push.outputs.manager }}
           push-to-registry: true
       - name: Attest the standalone image
-        uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        uses: actions/attest-build-provenance@4d101475d8b20a2381f78447822ac1eab6504dd8 # v4.2.2
         with:
           subject-name: ${{ env.REGISTRY }}/dns-api-standalone
           subject-digest: ${{ steps.push.outputs.standalone }}
           push-to-registry: true
       - name: Attest the wheels, the source distribution, the chart and the SBOM
-        uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        uses: actions/attest-build-provenance@4d101475d8b20a2381f78447822ac1eab6504dd8 # v4.2.2
         with:
           subject-path: build/release/assets/*
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes build/release/assets/*

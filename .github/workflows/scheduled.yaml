@@ -27,11 +27,11 @@ jobs:
       DNS_API_REQUIRE_ALL: "1" # As in .ci/run, a missing program fails its tests.
       TARGETS: ${{ matrix.targets }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           fetch-depth: 0 # The upgrade tests unpack earlier releases.
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
         if: contains(matrix.targets, 'interop')
         with:
           go-version: stable
