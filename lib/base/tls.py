@@ -84,3 +84,24 @@ def file_stamp(path: Path) -> tuple[int, int, int] | None:
     except OSError:
         return None
     return stat.st_ino, stat.st_mtime_ns, stat.st_size
+
+
+class WatchedAuthority:
+    """A CA bundle that can be replaced while a client runs. Create this before the file is first read."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._stamp = file_stamp(path)
+
+    def read_if_changed(self) -> bytes | None:
+        """Return the PEM certificates if the file has changed. A missing or half-written file counts as unchanged."""
+        stamp = file_stamp(self._path)
+        if stamp == self._stamp:
+            return None
+        try:
+            pem = read_pem(self._path)
+            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=pem.decode())
+        except OSError, ValueError:  # OSError includes ssl.SSLError.
+            return None
+        self._stamp = stamp
+        return pem

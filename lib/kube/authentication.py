@@ -8,14 +8,14 @@ import json
 import math
 import ssl
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
 from lib.base import system
 from lib.base.files import MAX_SETTINGS_BYTES, read_text
-from lib.base.tls import MAX_KEY_PAIR_BYTES, client_context, file_stamp, load_key_pair, read_pem
+from lib.base.tls import MAX_KEY_PAIR_BYTES, WatchedAuthority, client_context, file_stamp, load_key_pair, read_pem
 from lib.kube.context import ResolvedContext, header_value
 from lib.kube.errors import ConfigError
 from lib.kube.exec_plugin import run_plugin
@@ -39,6 +39,7 @@ class Authenticator:
     """The TLS settings and credentials behind a ClientConfig. Creating and using it can raise ConfigError.
 
     `read_user` returns the current user entry. Credentials are loaded at first use, at expiry and after a 401.
+    The file in `certificate-authority` is read again when it changes.
     """
 
     def __init__(self, context: ResolvedContext, read_user: Callable[[], dict[str, Any]], origin: str) -> None:
@@ -50,6 +51,10 @@ class Authenticator:
         self._certificate_source: object = None
         self._expires_at = -math.inf
         self._loading: asyncio.Task[bool] | None = None
+        self._key_pair: Mapping[str, str] = {}
+        self._has_new_ca = False
+        ca_file = context.cluster.get("certificate-authority")
+        self._authority = WatchedAuthority(Path(ca_file)) if ca_file else None
         try:
             self._ca = context.read_ca()
             self.ssl_context = self._build_ssl_context() if context.server.startswith("https:") else None
@@ -64,6 +69,11 @@ class Authenticator:
         return self._header
 
     def certificate_context(self) -> ssl.SSLContext | None:
+        if self._authority is not None and (pem := self._authority.read_if_changed()) is not None:
+            self._ca, self._has_new_ca = pem, True
+        if self._has_new_ca:
+            with suppress(ConfigError):  # The key pair may be replaced at the same time. The next request tries again.
+                self._replace_context(self._key_pair)
         return self._certificate_context
 
     async def renew(self) -> bool:
@@ -91,12 +101,17 @@ class Authenticator:
         stamps = [file_stamp(Path(user[name])) for name in ("client-certificate", "client-key") if name in user]
         if (key_pair, stamps) == self._certificate_source:
             return
-        context = None
-        if self.ssl_context is not None and _CERTIFICATE_FIELDS.intersection(user):
-            context = self._build_ssl_context()
-            _load_key_pair(context, key_pair)
-        self._certificate_context = context
+        if key_pair or self._certificate_context is not None:
+            self._replace_context(key_pair)
         self._certificate_source = key_pair, stamps
+
+    def _replace_context(self, key_pair: Mapping[str, str]) -> None:
+        if self.ssl_context is not None:
+            context = self._build_ssl_context()
+            if _CERTIFICATE_FIELDS.intersection(key_pair):
+                _load_key_pair(context, key_pair)
+            self._certificate_context = context
+        self._key_pair, self._has_new_ca = key_pair, False
 
     def _build_ssl_context(self) -> ssl.SSLContext:
         pem = None if self._ca is None else self._ca.decode("ascii", errors="ignore")

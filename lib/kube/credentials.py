@@ -1,18 +1,20 @@
-"""Service account tokens, loaded with `kubernetes.aio`.
+"""The token and the CA of a service account, loaded with `kubernetes.aio`.
 
 The library is slow to import, so this module is imported only when it is needed.
 """
 
 from __future__ import annotations
 
+import ssl
 from collections.abc import Awaitable, Callable, Mapping
+from pathlib import Path
 from typing import Any
 
 from kubernetes.aio.client import Configuration
 from kubernetes.aio.client.rest import RESTClientObject
 from kubernetes.aio.config import ConfigException, incluster_config
 
-from lib.base.tls import set_verify_flags
+from lib.base.tls import WatchedAuthority, client_context, set_verify_flags
 from lib.kube.errors import ConfigError
 from lib.kube.transport import ClientConfig
 
@@ -32,7 +34,8 @@ async def load_in_cluster(environ: Mapping[str, str]) -> ClientConfig:
             raise ConfigError(f"cannot load the pod's service account: {error}") from error
         return configuration
 
-    credentials = _Credentials(await load(), load)
+    authority = WatchedAuthority(Path(_in_cluster.SERVICE_CERT_FILENAME))
+    credentials = _Credentials(await load(), load, authority)
     try:
         return _build_client_config(credentials)
     except OSError as error:  # includes ssl.SSLError
@@ -46,9 +49,16 @@ class _Credentials:
     which can move backwards.
     """
 
-    def __init__(self, configuration: Any, reload: Callable[[], Awaitable[Any]]) -> None:
+    def __init__(self, configuration: Any, reload: Callable[[], Awaitable[Any]], authority: WatchedAuthority) -> None:
         self.configuration = configuration
         self._reload = reload
+        self._authority = authority
+        self._rotated_context: ssl.SSLContext | None = None
+
+    def certificate_context(self) -> ssl.SSLContext | None:
+        if (pem := self._authority.read_if_changed()) is not None:
+            self._rotated_context = client_context(cadata=pem.decode())
+        return self._rotated_context
 
     async def authorization(self) -> str | None:
         try:
@@ -70,5 +80,6 @@ def _build_client_config(credentials: _Credentials) -> ClientConfig:
         url=configuration.host,
         ssl_context=set_verify_flags(RESTClientObject(configuration).ssl_context),
         authorization=credentials.authorization,
+        certificate_context=credentials.certificate_context,
         renew=credentials.renew,
     )

@@ -29,7 +29,7 @@ class ClientConfig:
 
     `authorization` returns the Authorization header for each request. `renew` is called after a 401 and returns
     whether the credentials changed. `headers` impersonate a user in every request, and can repeat a name.
-    `certificate_context` returns a replacement for `ssl_context` that has the current client certificate, if any.
+    `certificate_context` returns a replacement for `ssl_context` if there is a client certificate, or the CA has changed.
     `proxy` is a URL, which can contain credentials.
     """
 

@@ -32,6 +32,7 @@ class RecordingApi:
     """`folder` has `ca.crt`, and a key pair in each of `alice` and `bob`."""
 
     folder: Path
+    tls: ssl.SSLContext
     port: int = 0
     proxy_port: int = 0
     tls_proxy_port: int = 0
@@ -119,7 +120,7 @@ def recording_api(folder: Path) -> Iterator[RecordingApi]:
     tls.load_cert_chain(pair.certificate, pair.key)
     tls.load_verify_locations(folder / "ca.crt")
     tls.verify_mode = ssl.CERT_OPTIONAL
-    api = RecordingApi(folder)
+    api = RecordingApi(folder, tls)
     with ExitStack() as stack:
         api.port = stack.enter_context(_listen(api, tls))
         api.proxy_port = stack.enter_context(_listen(api, None))

@@ -15,13 +15,14 @@ import pytest
 
 from lib.base import system
 from lib.kube.config import KubeconfigFiles, connect
-from lib.kube.errors import ConfigError, Unauthorized
+from lib.kube.errors import ConfigError, KubeError, Unauthorized
 from lib.kube.exec_plugin import PluginResult
 from lib.kube.objects import ResourceRef
 from tests.lib.kube.fake_api import FakeApi, error_response
 from tests.lib.kube.kubeconfigs import data, kubeconfig
 from tests.lib.kube.recording_api import RecordingApi, recording_api
 from tests.lib.kube.things import THINGS
+from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.polling import wait_until
 
 VERSION = "client.authentication.k8s.io/v1beta1"
@@ -162,3 +163,34 @@ async def test_service_account_and_local_server_ignore_proxy_variables(
     monkeypatch.setenv("HTTPS_PROXY", "http://127.0.0.1:1")
     async with connect(None if is_pod else KubeconfigFiles((file,), "local", discovered=True)) as client:
         assert (await client.list(ZONES)).items == []
+
+
+@pytest.mark.real_process
+@pytest.mark.parametrize("identity", ["pod", "token", "certificate"])
+async def test_rotated_ca_is_trusted_without_a_restart(
+    server: RecordingApi, monkeypatch: pytest.MonkeyPatch, identity: str
+) -> None:
+    ca_file = server.folder / "ca.crt"
+    (server.folder / "token").write_text("secret")
+    monkeypatch.setattr("kubernetes.aio.config.incluster_config.SERVICE_TOKEN_FILENAME", f"{server.folder}/token")
+    monkeypatch.setattr("kubernetes.aio.config.incluster_config.SERVICE_CERT_FILENAME", str(ca_file))
+    environ = {"KUBERNETES_SERVICE_HOST": "127.0.0.1", "KUBERNETES_SERVICE_PORT": str(server.port)}
+    user = {"token": "a"} if identity == "token" else {"client-certificate": "bob/tls.crt", "client-key": "bob/tls.key"}
+    cluster = {"certificate-authority": str(ca_file)}
+    file = kubeconfig(server.folder / "config", f"https://127.0.0.1:{server.port}", user, **cluster)
+    old_pem, authority, pair = ca_file.read_bytes(), CertificateAuthority(), KeyPairFiles(server.folder)
+
+    async with connect(None if identity == "pod" else file, environ=environ) as client:
+        for unusable in (b"", old_pem[:100]):
+            ca_file.write_bytes(unusable)
+            await client.list(ZONES)
+        authority.write(pair, 9, "127.0.0.1")
+        server.tls.load_cert_chain(pair.certificate, pair.key)
+        ca_file.write_bytes(old_pem)
+        with pytest.raises(KubeError, match="certificate"):
+            await client.list(ZONES)
+        ca_file.write_bytes(authority.pem)
+        await client.list(ZONES)
+
+    assert len(server.requests) == 3
+    assert len(set(server.requests)) == 1, "the client keeps its credentials"
