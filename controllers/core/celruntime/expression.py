@@ -103,7 +103,8 @@ class DescriptorBuilder:
         self._names[id(shape)] = name
         message = self._file.message_type.add(name=name)
         for number, (field_name, field_shape) in enumerate(shape.fields.items(), start=1):
-            field = message.field.add(name=field_name, number=number)
+            # By default, `jwks_uri` and `jwksUri` would have one JSON name, which protobuf refuses.
+            field = message.field.add(name=field_name, json_name=field_name, number=number)
             self._describe(field, field_shape, message, f"{name}_{field_name}")
         return name
 

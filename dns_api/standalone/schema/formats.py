@@ -49,12 +49,20 @@ def _format_re2_error(error: Exception) -> str:
     return reason.decode() if isinstance(reason, bytes) else str(reason)
 
 
-FORMATS_BY_TYPE: Final = {"string": ("date-time", "ipv4", "ipv6"), "integer": ("int32", "int64")}
+FORMATS_BY_TYPE: Final = {
+    "string": ("byte", "date-time", "ipv4", "ipv6"),
+    "integer": ("int32", "int64"),
+    "number": ("double",),
+}
 
 
 def matches_format(name: str, text: str) -> bool:
-    """Check a string format. Integer formats and the base64 fields of built-in kinds are checked elsewhere."""
+    """Check a string format. The formats of numbers are checked elsewhere."""
     return name not in _CHECKS or _CHECKS[name](text)
+
+
+def _is_base64(text: str) -> bool:
+    return _BASE64.fullmatch(text) is not None
 
 
 def _is_ipv4(text: str) -> bool:
@@ -100,4 +108,5 @@ def _is_date_time(text: str) -> bool:
 # These run for every condition. They take linear time, and `re` is several times faster than RE2 on short text.
 _DATE_PATTERN: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 _TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](.[0-9]+)?(z|[+-][0-9]{2}:[0-9]{2})")
-_CHECKS: Final = {"date-time": _is_date_time, "ipv4": _is_ipv4, "ipv6": _is_ipv6}
+_BASE64: Final = re.compile(r"(?:[A-Za-z0-9+/]{4})*+(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?")
+_CHECKS: Final = {"byte": _is_base64, "date-time": _is_date_time, "ipv4": _is_ipv4, "ipv6": _is_ipv6}

@@ -13,7 +13,6 @@ from dns_api.standalone.schema.errors import FieldError, forbidden, invalid, req
 from dns_api.standalone.schema.go_format import quote
 from lib.kube.names import (
     is_qualified_finalizer,
-    validate_dns1035_label,
     validate_dns1123_label,
     validate_dns1123_subdomain,
     validate_label_value,
@@ -24,7 +23,7 @@ Metadata = Mapping[str, Any]
 
 MAX_ANNOTATIONS_BYTES = 256 * 1024
 _IMMUTABLE = ("name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds")
-_NAME_VALIDATORS = {("", "namespaces"): validate_dns1123_label, ("", "services"): validate_dns1035_label}
+_NAME_VALIDATORS = {("", "namespaces"): validate_dns1123_label, ("", "services"): validate_dns1123_label}
 
 
 def validate_object_meta(group: str, plural: str, obj: JsonObject, live: JsonObject | None) -> list[FieldError]:

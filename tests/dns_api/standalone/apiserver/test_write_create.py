@@ -336,6 +336,13 @@ async def test_invalid_builtin_objects_are_rejected(
     assert [cause["field"] for cause in reply.body["details"]["causes"]] == [field]
 
 
+async def test_service_name_can_start_with_a_digit(rest: RestClient, namespace: str) -> None:
+    is_current = int((await rest.get("/version")).ok()["minor"]) >= 36  # The pinned kube-apiserver can be older.
+    for name, code in (("3scale", 201 if is_current else 422), ("3.scale", 422)):
+        body = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": {"ports": [{"port": 80}]}}
+        assert (await rest.post(f"/api/v1/namespaces/{namespace}/services", body)).code == code
+
+
 async def test_service_defaults_depend_on_type(rest: RestClient, namespace: str) -> None:
     spec = {"type": "LoadBalancer", "sessionAffinity": "ClientIP", "ports": [{"port": 80}]}
     body = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "one"}, "spec": spec}

@@ -293,3 +293,27 @@ async def test_unsupported_crd_features_are_rejected(rest: RestClient) -> None:
     }
     causes = (await rest.post(CRDS, crd)).body["details"]["causes"]
     assert {cause["field"].rpartition(".")[2] for cause in causes} == {"strategy", "scale", "jsonPath"}
+
+
+async def test_crd_with_the_formats_and_field_names_of_istio_is_served(rest: RestClient, unserved: Widgets) -> None:
+    properties = {
+        "body": {"type": "string", "format": "byte"},
+        "share": {"type": "number", "format": "double"},
+        "jwksUri": {"type": "string"},
+        "jwks_uri": {"type": "string"},
+    }
+    rules = [{"rule": "!has(self.jwksUri) || !has(self.jwks_uri)", "message": "set only one"}]
+    definition = unserved.crd
+    for version in definition["spec"]["versions"]:
+        spec = {"type": "object", "properties": properties, "x-kubernetes-validations": rules}
+        version["schema"] = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
+    (await rest.post(CRDS, definition)).ok()
+    await rest.wait_until(unserved.path, lambda reply: reply.code == 200)
+
+    async def create(name: str, **spec: object) -> int:
+        return (await rest.post(unserved.path, unserved.make(name) | {"spec": spec})).code
+
+    assert await create("a", body="YQ==", share=0.5, jwks_uri="a") == 201
+    assert await create("b", share=5) == 201
+    assert await create("c", body="!") == 422
+    assert await create("d", jwksUri="a", jwks_uri="a") == 422
