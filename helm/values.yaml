@@ -107,6 +107,7 @@ providers:
         annotations: {}
         # Static cluster IP. Allocated automatically if empty.
         clusterIP: ""
+        # Deprecated since Kubernetes 1.36, and some clusters do not implement it. Use a LoadBalancer, hostPort or hostNetwork.
         externalIPs: []
         # Static address for type LoadBalancer. The load balancer must support UDP and TCP on the same address.
         loadBalancerIP: ""

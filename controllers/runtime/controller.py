@@ -154,6 +154,8 @@ class Controller[K: Hashable]:
         self._log = _log.bind(controller=name)
         self._duration = metrics.RECONCILE_SECONDS.labels(name)
         self._active = metrics.ACTIVE_WORKERS.labels(name)
+        for kind in ("Forbidden", "Unavailable", "Unexpected"):
+            metrics.RECONCILE_ERRORS.labels(name, kind)  # `rate` misses the first event of a series that had no zero.
         metrics.WORKQUEUE_DEPTH.labels(name).set_function(self.queue.__len__)
         # The registry outlives a leader term, so it must not refer to the controller and its caches.
         metrics.BLOCKED_SECONDS.labels(name).set_function(partial(_longest_duration_s, self._blocked))

@@ -88,6 +88,12 @@ AUDIT_FINDINGS: Final = Gauge(
 SUCCESS_CODE: Final = "ok"
 
 
+def start_provider_counters(provider: str) -> None:
+    """Export a provider's counters with the value zero, so that `rate` sees their first event."""
+    DRIFT_REPAIRS.labels(provider)
+    PROVIDER_CALLS.labels(provider, SUCCESS_CODE)
+
+
 _CALL_OBSERVER: Final[ContextVar[Callable[[], None] | None]] = ContextVar("provider_call_observer", default=None)
 
 

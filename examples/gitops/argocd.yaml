@@ -4,6 +4,9 @@ kind: Application
 metadata:
   namespace: argocd
   name: dns-api
+  annotations:
+    # A server-side diff calls the old manager's webhooks. If they refuse one object, the new manager is never deployed.
+    argocd.argoproj.io/compare-options: ServerSideDiff=false
   finalizers: [resources-finalizer.argocd.argoproj.io]  # Without this, the manager would outlive the Application.
 spec:
   project: default

@@ -523,7 +523,7 @@ class Informer[T](ObjectCache[T]):
         self._record_contact()
         if self._on_status is None:
             self._metrics.UNDECODABLE_OBJECTS.labels(self.resource).set(len(undecodable))
-            self._metrics.RELISTS.labels(self.resource).inc()
+            self._metrics.count_list(self.resource)
         for change in changes:
             self._notify_handlers(change)
         # A list has every write from before it began, except those that a restore has discarded for good.

@@ -37,6 +37,14 @@ LEADER_STATUS: Final = Gauge(
 )
 
 
+def count_list(resource: str) -> None:
+    """Count a full list, and start the informer's other counters at zero, so that `rate` sees their first event."""
+    RELISTS.labels(resource).inc()
+    WATCH_RESTARTS.labels(resource)
+    for error in ("Forbidden", "Gone", "Unavailable"):
+        WATCH_FAILURES.labels(resource, error)
+
+
 class _RequestCollector(Collector):
     def collect(self) -> Iterator[Metric]:
         family = CounterMetricFamily(

@@ -54,6 +54,8 @@ def _aggregation_labels(node: ast.AggregateExpr, labels_of: LabelsOf) -> set[str
 
 
 def _call_labels(node: ast.Call, labels_of: LabelsOf) -> set[str]:
+    if node.func.name in ("label_join", "label_replace"):
+        return _labels(node.args[0], labels_of) | {node.args[1].val}
     argument = node.args[-1]
     available = _labels(argument, labels_of)
     if node.func.name == "absent":

@@ -45,6 +45,11 @@ def test_flux_is_set_to_keep_the_records_when_the_example_is_deleted() -> None:
     assert kustomization["deletionPolicy"] == "Orphan"
 
 
+def test_argo_cd_compares_the_chart_without_the_webhooks_of_the_old_manager() -> None:
+    chart, _ = (each["metadata"] for each in gitops_objects("argocd"))
+    assert chart["annotations"]["argocd.argoproj.io/compare-options"] == "ServerSideDiff=false"
+
+
 def test_argo_cd_is_set_to_remove_only_the_chart_when_the_example_is_deleted() -> None:
     chart, records = (each["metadata"] for each in gitops_objects("argocd"))
     assert chart["finalizers"] == ["resources-finalizer.argocd.argoproj.io"]

@@ -37,13 +37,6 @@ NOT_NEEDED_HERE = {
     "dns-api-manager: patch rfc2136identities/status.rfc2136.dns.appthrust.io": "there is no RFC2136Identity here",
 }
 """Permissions that this scenario never uses, with the reason for granting each."""
-ERROR_METRICS = {
-    "dns_api_informer_failures_total": {"resource", "error", "pod"},
-    "dns_api_drift_repairs_total": {"provider", "pod"},
-    "dns_api_reconcile_errors_total": {"controller", "kind", "pod"},
-    "dns_api_watch_restarts_total": {"resource", "pod"},
-}
-"""Metrics that appear only after a failure, with their labels."""
 
 
 @pytest.fixture(scope="module")
@@ -54,7 +47,8 @@ def exercised(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Cluste
         dns.query.udp(dns.message.make_query("example.com", "SOA"), "127.0.0.1", 5, started.dns_port)
         manager, server = started.metrics()
         delete_everything(started)
-        yield started, parse_samples(manager, pod="dns-api-manager-0") | parse_samples(server, pod="dns-api-server-0")
+        samples = parse_samples(manager, pod="dns-api-manager-0", instance="10.0.0.1:8080")
+        yield started, samples | parse_samples(server, pod="dns-api-server-0", instance="10.0.0.2:8080")
 
 
 @pytest.fixture(scope="module")
@@ -109,7 +103,6 @@ def test_requests_map_to_kubernetes_rbac_permissions(method: str, target: str, n
 
 def test_alerts_and_panels_use_existing_labels(scraped: Vector) -> None:
     labels: dict[str, set[str]] = {
-        **ERROR_METRICS,
         **{f"dns_api_dnssec_{name}": {"zone"} for name in ("error", "signature_expiry_seconds")},  # only if signed
         "dns_api_served_zone_invalid": {"zone"},  # only after the first check
         "dns_api_zone_stale_servers": {"zone"},  # only while a server is stale
@@ -147,13 +140,16 @@ def test_label_check_finds_unknown_labels(expression: str) -> None:
         result_labels(expression, lambda _: {"pod", "zone"})
 
 
-def test_dashboard_panels_have_data(scraped: Vector) -> None:
-    only_after_failures = {"Failed reconciles", "Repaired drift", "Informer lists, restarts and failures"}
-    expectations = [
-        Expectation(f"group({expression})", PASSED_S, [{}])
-        for title, expression, _ in panels()
-        if title not in only_after_failures
-    ]
+@pytest.mark.parametrize("dropped", ["", "pod"], ids=["chart", "without pods"])
+def test_dashboard_panels_have_data_for_their_legends(scraped: Vector, dropped: str) -> None:
+    scraped = {type(labels)(each for each in labels if each[0] != dropped): value for labels, value in scraped.items()}
+    expectations = []
+    for _, expression, legend in panels():
+        for label in re.findall(r"{{(\w+)}}", legend) or [""]:
+            labeled = f'label_replace({expression}, "found", "yes", "{label}", ".+")' if label else expression
+            expectations.append(
+                Expectation(f"group by (found) ({labeled})", PASSED_S, [{"found": "yes"} if label else {}])
+            )
     assert find_mismatches([], build_history(scraped), expectations, STEP_S) == ""
 
 

@@ -11,7 +11,7 @@ metadata:
     {{- end }}
 data:
   dns-api-manager.json: |-
-{{ .Files.Get "dashboards/manager.json" | replace "dns-api-manager-.*" (printf "%s-manager-.*" (include "dns-api.fullname" .)) | indent 4 }}
+{{ .Files.Get "dashboards/manager.json" | indent 4 }}
 {{- if .Values.providers.hosted.enabled }}
   dns-api-name-server.json: |-
 {{ .Files.Get "dashboards/name-server.json" | indent 4 }}

@@ -53,7 +53,7 @@ from controllers.providers.hosted.zoneunit.view import (
 )
 from controllers.providers.hosted.zoneunit.writer import DamagedSnapshot, HostedZoneWriter, ManifestPlan
 from controllers.providers.shared.view import ItemCache
-from controllers.runtime.metrics import DRIFT_REPAIRS
+from controllers.runtime.metrics import DRIFT_REPAIRS, start_provider_counters
 from controllers.runtime.writes import run_concurrently
 from lib.kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError
 from lib.kube.objects import ObjectKey
@@ -221,6 +221,7 @@ class SnapshotPublisher:
     def __init__(self, writer: HostedZoneWriter, wall_clock: Callable[[], datetime]) -> None:
         self._writer = writer
         self._serials = SerialAllocator(wall_clock)
+        start_provider_counters("hosted")
         self._wall_clock = wall_clock
 
     async def publish(

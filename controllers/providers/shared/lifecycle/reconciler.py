@@ -38,7 +38,7 @@ from controllers.providers.shared.view import (
     gather_zone_unit,
 )
 from controllers.runtime.controller import Requeue, earlier_errors
-from controllers.runtime.metrics import observe_provider_calls
+from controllers.runtime.metrics import observe_provider_calls, start_provider_counters
 from lib.base import system
 from lib.base.ratelimit import Backoff, TokenBucket
 from lib.kube.fencing import fenced
@@ -116,6 +116,7 @@ class Lifecycle:
         self._backoff = Backoff(intervals.retry_s, 2 * intervals.retry_s, intervals.max_retry_s)
         self._schedules: dict[ObjectKey, _Schedule] = {}
         self._pacers: dict[str, DriftPacer] = {}
+        start_provider_counters(provider.name)
 
     def forget_unit(self, part: ObjectKey) -> None:
         """Drop the cached state of a deleted ZoneUnit."""
