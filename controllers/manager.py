@@ -44,6 +44,7 @@ from controllers.core.validation.controller import InvalidObjects, admit
 from controllers.core.waiver.controller import WaiverReconciler
 from controllers.core.webhook.handler import AdmissionHandlers, LookupUnavailableError
 from controllers.core.webhook.server import WebhookConfig, WebhookServer
+from controllers.core.webhook.warnings import SettingWarnings
 from controllers.core.zoneunit.controller import CoreReconciler
 from controllers.core.zoneunit.metrics import UnprogrammedMetrics, export_orphans
 from controllers.derived.clearance import Clearances
@@ -193,7 +194,9 @@ class Manager:
         self._front_proxy = front_proxy_informer(client) if served else None
         extension_kinds = [*ENDPOINT_KINDS, *(kind for provider in config.providers for kind in provider.kinds)]
         reader = CachedReader(client, self._core)
-        self.admission = AdmissionHandlers(reader, extension_kinds, self._core.all_units.get, reader.is_terminating)
+        self.admission = AdmissionHandlers(
+            reader, extension_kinds, self._core.all_units.get, reader.is_terminating, SettingWarnings(self._core)
+        )
         self._clearances: Clearances | None = None
         self._apps = self._attach_apps(config.apps) if config.apps is not None else []
         self._invalid_objects: InvalidObjects | None = None

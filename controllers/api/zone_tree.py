@@ -229,11 +229,13 @@ def list_reported_servers(zone: Zone) -> dict[str, list[str]]:
 
 
 def _list_name_servers(zone_class: ZoneClass | None) -> dict[str, list[str]]:
-    """Return the addresses of each name server in `parameters.nameServers`. An invalid class can have any shape."""
-    if zone_class is None:
-        return {}
+    return parse_name_servers(zone_class.spec.parameters) if zone_class is not None else {}
+
+
+def parse_name_servers(parameters: object) -> dict[str, list[str]]:
+    """Return the addresses of each name server in a ZoneClass's `parameters`. An invalid class can have any shape."""
     servers = {}
-    for server in Field("", zone_class.spec.parameters).child("nameServers").items():
+    for server in Field("", parameters).child("nameServers").items():
         servers[server.child("name").text or ""] = [each.text or "" for each in server.child("addresses").items()]
     return servers
 

@@ -204,6 +204,7 @@ _log = structlog.get_logger(__name__)
 
 Handler = Callable[[Mapping[str, Any]], Awaitable[dict[str, Any]]]
 Validator = Callable[[AdmissionRequest], Awaitable[list[FieldError]]]
+Warner = Callable[[str, ReadOnlyManifest, ReadOnlyManifest | None], Sequence[str]]
 
 UPDATES: Final = frozenset({Operation.UPDATE})
 DELETES: Final = frozenset({Operation.DELETE})
@@ -245,7 +246,8 @@ class AdmissionHandlers:
     """The admission handlers for the core kinds and for provider-specific kinds.
 
     `cached_unit` reads a ZoneUnit from a cache that may lag. `is_terminating` returns whether a namespace is being
-    deleted, and raises LookupUnavailableError.
+    deleted, and raises LookupUnavailableError. `warn` returns the warnings about a Zone or ZoneClass, from its kind and
+    its new and old versions.
     """
 
     def __init__(
@@ -254,7 +256,9 @@ class AdmissionHandlers:
         extension_kinds: Iterable[ExtensionKind] = (),
         cached_unit: Callable[[ObjectKey], ZoneUnit | None] = lambda _: None,
         is_terminating: Callable[[str], Awaitable[bool]] | None = None,
+        warn: Warner = lambda *_: (),
     ) -> None:
+        self._warn = warn
         self._is_terminating = is_terminating
         self._cached_unit = cached_unit
         self._reader = reader
@@ -265,9 +269,9 @@ class AdmissionHandlers:
         served, storage = self._resolve, self._resolve_storage
         return (
             _spec_hook(PROVIDERS, _adapt_validator(lambda new, _: validate_provider(new))),
-            _spec_hook(ZONE_CLASSES, _with_contract(validate_zone_class, served)),
+            _spec_hook(ZONE_CLASSES, _with_contract(validate_zone_class, served), warn=self._warn),
             _status_hook(ZONE_CLASSES, _adapt_validator(lambda new, _: validate_zone_class_status(new))),
-            _spec_hook(ZONES, self._validate_zone),
+            _spec_hook(ZONES, self._validate_zone, warn=self._warn),
             _status_hook(ZONES, _with_contract(validate_zone_status, self._resolve_reporter)),
             AdmissionHook(RECORD_SETS, None, WRITES, partial(_handle_review, self._validate_record_set)),
             _status_hook(RECORD_SETS, _with_contract(validate_record_set_status, self._resolve_reporter)),
@@ -403,7 +407,7 @@ def _poses_as_generated(request: AdmissionRequest) -> bool:
     return has_source_beside_it(request.namespace, after) and not has_source_beside_it(request.namespace, before)
 
 
-def _make_handler(section: str | None, validate: Validator) -> Handler:
+def _make_handler(section: str | None, validate: Validator, warn: Warner | None = None) -> Handler:
     """Return a handler that runs `validate` when `section` changes, or on every write if `section` is None.
 
     Skipping unchanged sections allows finalizers to be removed after the Provider has been deleted.
@@ -412,8 +416,9 @@ def _make_handler(section: str | None, validate: Validator) -> Handler:
     async def respond(request: AdmissionRequest) -> dict[str, Any]:
         if request.operation not in WRITES or (section is not None and _is_unchanged(section, request)):
             return allow(request.uid)
-        errors = await validate(request)
-        return deny(request, errors) if errors else allow(request.uid)
+        if errors := await validate(request):
+            return deny(request, errors)
+        return allow(request.uid, warn(request.kind, request.object, request.old) if warn is not None else ())
 
     return partial(_handle_review, respond)
 
@@ -475,8 +480,10 @@ def _extension_hooks(kinds: Iterable[ExtensionKind]) -> Iterator[AdmissionHook]:
             yield _status_hook(extension.kind.ref, _adapt_validator(extension.validate_status))
 
 
-def _spec_hook(ref: ResourceRef, validate: Validator, section: str | None = "spec") -> AdmissionHook:
-    return AdmissionHook(ref, None, WRITES, _make_handler(section, validate))
+def _spec_hook(
+    ref: ResourceRef, validate: Validator, section: str | None = "spec", warn: Warner | None = None
+) -> AdmissionHook:
+    return AdmissionHook(ref, None, WRITES, _make_handler(section, validate, warn))
 
 
 def _status_hook(ref: ResourceRef, validate: Validator) -> AdmissionHook:

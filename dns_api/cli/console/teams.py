@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from controllers.api.grant_access import list_access
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from dns_api.cli.console.changes import FIELD_MANAGER, collect_errors
 from dns_api.cli.console.cluster import zone_path
@@ -14,7 +15,6 @@ from dns_api.cli.console.server import Page, Redirect, Request
 from dns_api.operations.change.result import Deed, Verb, done
 from dns_api.operations.input.values import InputError
 from dns_api.operations.output.errors import CommandError
-from dns_api.operations.read.grants import list_access
 from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import relative_name

@@ -9,6 +9,7 @@ from typing import Annotated, Any, Final
 
 import typer
 
+from controllers.api.grant_access import list_access
 from controllers.api.zone import CATALOG_NOT_FOLLOWED
 from dns_api.cli.change import ask_always, run_change
 from dns_api.cli.connection import SystemNamespaceOption
@@ -29,7 +30,6 @@ from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.table import TableWriter
 from dns_api.operations.read.apex import read_apex_records
 from dns_api.operations.read.conditions import pending_reasons
-from dns_api.operations.read.grants import list_access
 from dns_api.operations.read.moves import describe_move, is_moving
 from dns_api.operations.read.objects import StoredZone, servers_of
 from dns_api.operations.read.orphans import tracked_places

@@ -9,6 +9,7 @@ from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from controllers.api.grant_access import Tenant
 from controllers.api.grant_advice import format_grant_command
 from controllers.api.group import API_VERSION, SECRETS, SERVICES
 from controllers.api.managed_by import find_adoption_obstacle
@@ -27,7 +28,6 @@ from dns_api.operations.input.values import REVERSE_SUFFIXES, InputError, parse_
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
 from dns_api.operations.read.credentials import list_parts, read_key
-from dns_api.operations.read.grants import Tenant
 from dns_api.operations.read.installation import find_up_address
 from dns_api.operations.read.reader import Reader, fetch_zone
 from dns_api.operations.read.store import ObjectStatus, Record, get_zone, list_records, require_writable
@@ -63,6 +63,7 @@ class KeyRequest:
     dyndns: bool = False
     respond_when: str | None = None
     reverse_zones: Sequence[str] = ()
+    proxied: bool | None = None
 
     @property
     def powerdns(self) -> bool:
@@ -123,6 +124,8 @@ async def _plan_forward_keys(client: Client, request: KeyRequest, warnings: list
     names = parse_key_names(request.names, [domain for _, domain in zones])
     for number, (zone, domain) in enumerate(zones, start=1):
         scope = _build_scope(replace(request, names=names[domain]), domain)
+        if request.proxied is not None:
+            scope["proxied"] = request.proxied
         name = request.key.name + (f"-zone-{number}" if number > 1 else "")
         planned.append((domain, _build_manifest(request, name, zone, scope)))
     return planned

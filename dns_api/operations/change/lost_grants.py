@@ -7,18 +7,19 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from contextlib import suppress
 from typing import Final
 
 from controllers.api.condition import Reason
+from controllers.api.grant_access import Tenant, list_named
 from controllers.api.grants import covers
-from controllers.api.zone import GrantFrom, GrantNamespaces
-from dns_api.operations.read.grants import Access, Tenant, group_access, list_access, list_named
+from controllers.api.zone import GrantNamespaces
+from controllers.audit.settings import find_lost_grants, list_changed_access
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.selection import below_domains
-from dns_api.operations.read.store import Record, list_records, short_name, summarize_status
+from dns_api.operations.read.store import Record, list_records, summarize_status
 from lib.base.text import format_list
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, KubeError
@@ -36,13 +37,12 @@ async def describe_lost_grants(
 
     `deleted` has the RecordSets that the same change deletes, which are therefore not frozen.
     """
-    kept = list_access(new)
-    changed = [each for each in list_access(old) if each.grant not in new.spec.allowed_record_sets]
+    changed = list_changed_access(old, new)
     named = {name for each in changed for name in list_named(each.grant.namespaces)}
     tenants = {name: await Tenant.read(reader.client, name) for name in sorted(named)}
-    losses = [text for each in changed for text in _describe_loss(each, kept, tenants)]
+    losses = list(find_lost_grants(old, new, lambda name, selected: tenants[name].is_selected(selected)))
     for text in losses:
-        yield f"this takes a grant in Zone {short_name(old.key)} away from {text}"
+        yield text
     if not losses:
         return
     async for text in _describe_frozen_records(reader, old, new, deleted):
@@ -60,31 +60,6 @@ async def check_replaced_zone(client: Client, old: Manifest, new: Manifest) -> l
         return [each async for each in describe_lost_grants(Reader(client, key.namespace), *versions)]
     except (KubeError, ValueError) as error:
         return [f"the grants of Zone {key} were not compared: {error}"]
-
-
-def _describe_loss(access: Access, kept: Sequence[Access], tenants: Mapping[str, Tenant]) -> Iterator[str]:
-    """Yield who loses which part of `access`. A grant that is only reworded, moved or widened is no loss."""
-    selected = access.grant.namespaces
-    for name in list_named(selected):
-        remaining = [each for each in kept if tenants[name].is_selected(each.grant.namespaces)]
-        yield from (f"namespace {name}: {each.what}" for each in _subtract(access, remaining))
-    if not list_named(selected):
-        remaining = [each for each in kept if _selects_at_least(each.grant.namespaces, selected)]
-        yield from map(str, _subtract(access, remaining))
-
-
-def _selects_at_least(wider: GrantNamespaces, other: GrantNamespaces) -> bool:
-    return wider.from_ is GrantFrom.ALL if wider.selector is None else wider.selector == other.selector
-
-
-def _subtract(access: Access, remaining: Sequence[Access]) -> list[Access]:
-    # An open grant does not replace one that lists the name, because it gives no right to adopt or share that name.
-    equals = [each for each in remaining if access.is_open or not each.is_open]
-    lost = []
-    for names in access.names:
-        covering = [each for each in equals if any(other.includes(names) for other in each.names)]
-        lost += [(names, kind) for kind in access.types if not any(kind in each.types for each in covering)]
-    return group_access(access.grant, lost)
 
 
 def _allows(zone: StoredZone, selects: Callable[[GrantNamespaces], bool], name: str, record_type: str) -> bool:

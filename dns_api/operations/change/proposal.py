@@ -48,6 +48,7 @@ class Effect:
         is_chosen: Whether the user has entered the records for this Zone. An import picks a Zone by its domain.
         expected_domains: The zones that the same command imports too, and that may not exist yet.
         versions: The Zone before and after the step, if the step edits an existing Zone.
+        class_versions: The Zone's ZoneClass before and after the step, if a manifest writes it. A new one has no before.
         restated: The names at which the source of an import has records that the zone has already.
     """
 
@@ -59,6 +60,7 @@ class Effect:
     is_chosen: bool = True
     expected_domains: frozenset[str] = frozenset()
     versions: tuple[StoredZone, StoredZone] | None = None
+    class_versions: tuple[ZoneClass | None, ZoneClass] | None = None
     restated: frozenset[str] = frozenset()
 
     @property

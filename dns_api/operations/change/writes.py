@@ -121,7 +121,10 @@ def _select(writes: Sequence[Write], ref: ResourceRef) -> dict[ObjectKey, Write]
 async def _read_effects(reader: Reader, writes: Sequence[Write]) -> list[Effect]:
     """Group writes by Zone. Return an Effect for each Zone that is written, or whose ZoneClass or RecordSets are."""
     zone_writes = _select(writes, ZONES)
-    classes = {key: parse_zone_class(each.manifest) for key, each in _select(writes, ZONE_CLASSES).items()}
+    class_writes = _select(writes, ZONE_CLASSES)
+    classes = {key: parse_zone_class(each.manifest) for key, each in class_writes.items()}
+    replaced_classes = [each.old for each in class_writes.values() if each.old]
+    old_classes = {each.key: each for each in parse_each(parse_zone_class, replaced_classes)}
     record_writes: dict[ObjectKey, list[Write]] = defaultdict(list)
     for write in _select(writes, RECORD_SETS).values():
         record_writes[ObjectKey(*zone_ref_key(write.manifest))].append(write)
@@ -140,6 +143,8 @@ async def _read_effects(reader: Reader, writes: Sequence[Write]) -> list[Effect]
         if key in previous and effect.fate is Fate.KEPT:
             effect = replace(effect, versions=(previous[key], zone))
         has_written_class = zone.is_readable and zone.class_key in classes
+        if has_written_class and class_writes[zone.class_key].new is not None and effect.fate is not Fate.DELETED:
+            effect = replace(effect, class_versions=(old_classes.get(zone.class_key), classes[zone.class_key]))
         if key in zone_writes or has_written_class:
             effects.append(await _with_class(reader.client, effect, classes))
         elif effect.changes:

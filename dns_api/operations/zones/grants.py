@@ -13,6 +13,8 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.condition import ConditionType
+from controllers.api.grant_access import NAME_LABEL, Access, Tenant, group_by_types, list_access, list_named
+from controllers.api.grant_names import Extent, Names, parse_pattern
 from controllers.api.group import ZONES
 from controllers.api.pattern import MAX_PATTERN_CHARS
 from controllers.api.zone import DELEGATING_TYPES, AllowedRecordSets
@@ -22,8 +24,6 @@ from dns_api.operations.change.steps import PatchZone
 from dns_api.operations.input.values import InputError, parse_type
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.read.conditions import WaitState
-from dns_api.operations.read.grant_names import Extent, Names, parse_pattern
-from dns_api.operations.read.grants import NAME_LABEL, Access, Tenant, group_by_types, list_access, list_named
 from dns_api.operations.read.objects import StoredZone, parse_conditions
 from dns_api.operations.read.store import find_owner, relative_name, require_writable
 from dns_api.operations.read.waiting import wait_for

@@ -13,6 +13,7 @@ from typing import Final
 
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
 from controllers.api.zone_tree import are_private_servers, declared_reach
+from controllers.audit.settings import find_setting_warnings
 from controllers.providers.hosted.parameters import ZoneHeader, add_transfer_rules
 from dns_api.operations.change.builder import ApexError, head_from_parameters
 from dns_api.operations.change.checks.records import describe_override
@@ -53,7 +54,7 @@ from dns_api.operations.zones.setting import (
     normalize,
     validate_hosted,
 )
-from dns_api.operations.zones.setting_warnings import find_setting_notes, find_setting_warnings
+from dns_api.operations.zones.setting_notes import find_setting_notes
 from lib.kube.client import Client
 from lib.kube.errors import Conflict, Forbidden, NotFound
 from lib.kube.objects import Manifest, ObjectKey
@@ -165,7 +166,9 @@ class EditClass(Step):
     def warnings(self) -> Iterator[str]:
         yield from (note for each in self.zones for note in each.notes)
         for zone in self.hosted_zones:
-            yield from find_setting_warnings(zone, self.zone_class["spec"], self.spec)
+            yield from find_setting_warnings(
+                zone, self.zone_class["spec"].get("parameters"), self.spec.get("parameters")
+            )
         for each in (each for each in self.zones if each.is_left_private):
             reset = f"dns-api zone set {each.zone.key} --reachable-from default"
             yield f"{each.domain} stays private; if the Internet can reach its new name servers, run `{reset}`"

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from controllers.api.grant_access import list_access
 from controllers.api.grants import grant_limits, matches_name
 from controllers.api.group import NAMESPACES
 from controllers.api.zone import ANY_NAME, HOSTNAMES, Takeover
@@ -15,7 +16,6 @@ from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.steps import PatchZone
 from dns_api.operations.input.values import InputError
 from dns_api.operations.read.apex import is_hosted
-from dns_api.operations.read.grants import list_access
 from dns_api.operations.read.objects import StoredZone
 from dns_api.operations.read.store import list_units, relative_name, require_writable
 from lib.base.text import format_list

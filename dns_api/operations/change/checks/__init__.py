@@ -4,8 +4,8 @@ Suppose that a change adds `lab NS` to example.com, which already has `www.lab A
 the delegation hides `www.lab`. A check sees only the effects of a change. So the warning is the same whether the change
 comes from an import, a rollback or the console.
 
-`kubectl apply` runs none of these checks. So a check may reject a change only to predict a rule that a controller
-enforces. To add a check, write its function in this package and list the function in `CHECKS`.
+`kubectl apply` runs none of these checks. So a check only calls a rule in `controllers/` or `lib/` early, which the
+manager applies to every writer. To add a check, write its function in this package and list the function in `CHECKS`.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from dns_api.operations.change.checks.records import (
     rejected_records,
     unchecked_health,
 )
-from dns_api.operations.change.checks.settings import earlier_credentials, lost_grants
+from dns_api.operations.change.checks.settings import earlier_credentials, lost_grants, risky_settings
 from dns_api.operations.change.concern import Concern
 
 CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
@@ -56,6 +56,7 @@ CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     private_zones_on_public_servers,
     rejected_records,
     lost_grants,
+    risky_settings,
     guarded_zones,
     private_data,
     earlier_credentials,

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from dns_api.operations.change.checks.evidence import Evidence
 from dns_api.operations.change.concern import Concern
 from dns_api.operations.change.proposal import Fate
+from dns_api.operations.read.apex import is_hosted
 from dns_api.operations.read.credentials import list_credentials
 
 
@@ -18,6 +19,24 @@ async def lost_grants(evidence: Evidence) -> AsyncIterator[Concern]:
 
             async for text in describe_lost_grants(evidence.reader, old, new):
                 yield Concern(text)
+
+
+async def risky_settings(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Warn if a manifest of a ZoneClass opens transfers, or needs a change at the registrar."""
+    for effect in evidence.effects:
+        if effect.class_versions is None:
+            continue
+        from controllers.audit import settings  # Loads RE2.
+
+        old, new = effect.class_versions
+        before, after = old.spec.parameters if old else None, new.spec.parameters
+        if old is not None and effect.fate is not Fate.CREATED:
+            for text in settings.find_setting_warnings(effect.zone, before, after):
+                yield Concern(text)
+        elif is_hosted(effect.zone) and (
+            problem := settings.describe_open_transfers(effect.zone.domain, after, before)
+        ):
+            yield Concern(f"{problem}; {settings.TRANSFER_FIX}")
 
 
 async def earlier_credentials(evidence: Evidence) -> AsyncIterator[Concern]:

@@ -24,6 +24,7 @@ from dns_api.operations.diagnose.doctor.rbac import check_rbac
 from dns_api.operations.diagnose.doctor.rebuild import check_rebuild
 from dns_api.operations.diagnose.doctor.report import failed, from_api_error, skipped
 from dns_api.operations.diagnose.doctor.services import check_services
+from dns_api.operations.diagnose.doctor.settings import check_transfers
 from dns_api.operations.diagnose.doctor.storage import check_storage
 from dns_api.operations.diagnose.doctor.takeovers import check_takeovers
 from dns_api.operations.diagnose.doctor.zones import (
@@ -101,6 +102,7 @@ def _build_all_checks(reader: Reader, system: str) -> dict[str, Check]:
         "missing zones": lambda: check_missing_zones(reader),
         "moves": lambda: check_moves(reader),
         "privacy": lambda: check_privacy(reader),
+        "transfers": lambda: check_transfers(reader),
         "ownership": lambda: check_ownership(reader),
         "takeovers": lambda: check_takeovers(reader),
         "rebuild": lambda: check_rebuild(reader),

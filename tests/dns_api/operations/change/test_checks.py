@@ -23,7 +23,7 @@ from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
-from controllers.api.group import CORE_FINALIZER, NAMESPACES, PROVIDERS, RECORD_SETS, ZONES
+from controllers.api.group import CORE_FINALIZER, NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.switches import HEALTH_CHECKS, UP_SETTINGS_ANNOTATION
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.providers.hosted.contract import provider_manifest
@@ -319,6 +319,7 @@ SITUATIONS = [
         "away from all namespaces",
         others=[zone(allowedRecordSets=[{"namespaces": {"from": "All"}}])],
     ),
+    Situation("open", checks.risky_settings, "anyone on the Internet"),
     Situation("edit", checks.guarded_zones, "change guard will block", WWW, MOVED, class_spec=GUARD),
     Situation("remove", checks.guarded_zones, "change guard will block", WWW, class_spec=GUARD),
 ]
@@ -334,7 +335,9 @@ HARMLESS = {
 def answer_discovery(request: ApiRequest) -> web.Response | None:
     if request.path != f"/apis/{ZONES.api_version}":
         return None
-    resources = [{"name": each.plural, "kind": each.kind, "namespaced": True} for each in (ZONES, RECORD_SETS)]
+    resources = [
+        {"name": each.plural, "kind": each.kind, "namespaced": True} for each in (ZONES, ZONE_CLASSES, RECORD_SETS)
+    ]
     return web.json_response({"groupVersion": ZONES.api_version, "resources": resources})
 
 
@@ -414,6 +417,8 @@ class Site:
             return zone()
         if situation.kind == "unshare":
             return zone(allowedRecordSets=[])
+        if situation.kind == "open":
+            return zone_class(transfer={"allow": ["0.0.0.0/0"]})
         fields = situation.new or {**(situation.old or {}), "disabled": True}
         return record_set("it", fields | {"provider": situation.provider})
 

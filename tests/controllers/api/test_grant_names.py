@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from controllers.api.grant_names import Extent, Names, parse_pattern
 from controllers.api.pattern import Pattern
-from dns_api.operations.read.grant_names import Extent, Names, parse_pattern
 
 PRINTER = r"my\032printer._ipp._tcp"
 NAMES = ["@", "*", "shop", "shopping", "myshop", "a.shop", "a-shop", "b.a.shop", "*.shop", "_x.shop", "shop.a", PRINTER]

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from controllers.api.grant_names import Names, parse_pattern
 from controllers.api.group import NAMESPACES
 from controllers.api.zone import AllowedRecordSets, GrantFrom, GrantNamespaces, Zone
-from dns_api.operations.read.grant_names import Names, parse_pattern
 from lib.base.text import pluralize
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, NotFound
