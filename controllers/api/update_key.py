@@ -13,6 +13,7 @@ from controllers.api.group import GROUP, VERSION
 from controllers.api.meta import ApiObject, NamespacedRef, make_parser
 from lib.base.model import Model
 from lib.kube.objects import ObjectKey, ResourceRef
+from lib.zonemodel.hostname import CHALLENGE_LABEL
 from lib.zonemodel.records import MAX_LISTED_TYPES, MAX_TTL_S, RecordType
 from lib.zonemodel.records.model import ATOMIC_LIST
 
@@ -20,6 +21,8 @@ UPDATE_KEYS: Final = ResourceRef(GROUP, VERSION, "updatekeys", "UpdateKey")
 
 MAX_KEY_ZONES: Final = 256
 """The maximum number of UpdateKeys that one credential covers: the main key, and the keys whose `partOf` names it."""
+
+CHALLENGE_LIFETIME_S: Final = 3600
 
 DYNDNS_PATH: Final = "/nic/update"
 """The URL path that dyndns2 clients request."""
@@ -116,11 +119,21 @@ class UpdateKeySpec(Model):
         int, Field(ge=1, le=1000, description="Sustained request rate. A burst can be ten times as large.")
     ] = 20
     challenge_lifetime_seconds: Annotated[
-        int,
+        int | None,
         Field(
-            ge=0, le=2**31 - 1, description="Time until an _acme-challenge TXT record is deleted. 0 disables expiry."
+            ge=0,
+            le=2**31 - 1,
+            description="Time until an _acme-challenge TXT record is deleted. 0 disables expiry. "
+            "If unset, it is 3600 for a key whose names all start with _acme-challenge, and 0 for any other key.",
         ),
-    ] = 3600
+    ] = None
+    proxied: Annotated[
+        bool | None,
+        Field(
+            description="Whether Cloudflare proxies the A, AAAA and CNAME records that the key writes. "
+            "If unset, a name keeps its setting, and a new name with the target of a proxied wildcard is proxied."
+        ),
+    ] = None
     adopt: Annotated[
         bool,
         Field(
@@ -139,6 +152,17 @@ class UpdateKeySpec(Model):
     powerdns: Annotated[
         Powerdns | None, Field(description="If set, the key can also use the PowerDNS-compatible HTTP API.")
     ] = None
+
+    @property
+    def challenge_lifetime_s(self) -> int:
+        """The seconds until the key's challenges expire, or 0 for never.
+
+        An ACME client may crash before it cleans up. But a client that manages a whole zone, such as Terraform, means
+        its `_acme-challenge` records to last.
+        """
+        if self.challenge_lifetime_seconds is not None:
+            return self.challenge_lifetime_seconds
+        return CHALLENGE_LIFETIME_S if all(each.startswith(CHALLENGE_LABEL) for each in self.names) else 0
 
     def allows(self, name: str, record_type: str | None = None) -> bool:
         """Return whether `spec.names` allows a relative name and, if a record type is given, `spec.types` allows it."""

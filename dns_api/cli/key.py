@@ -92,6 +92,13 @@ def create_command(
     dyndns: Annotated[
         bool, typer.Option("--dyndns", help="Also accept dyndns2 updates, and print a password for a router.")
     ] = False,
+    proxied: Annotated[
+        bool | None,
+        typer.Option(
+            "--proxied/--no-proxied",
+            help="Put the key's records behind Cloudflare's proxy, or never. Default: a new name can inherit a wildcard's.",
+        ),
+    ] = None,
     reverse_zones: Annotated[
         list[str] | None,
         typer.Option("--reverse-zone", metavar="NETWORK|ZONE", help="Also allow this zone's PTR records. Repeatable."),
@@ -120,6 +127,7 @@ def create_command(
     """Create an UpdateKey and its Secret, and print the client's configuration.
 
     A key for certbot, acme.sh, lego or cert-manager can change only ACME challenges, as with --acme, unless you set --type.
+    The challenges of such a key expire after an hour.
     """
     if acme and (types or dyndns):
         raise typer.BadParameter("cannot be combined with --acme", param_hint="--type" if types else "--dyndns")
@@ -146,6 +154,7 @@ def create_command(
         client=chosen,
         respond_when=respond_when.capitalize() if respond_when else None,
         reverse_zones=reverse_zones or (),
+        proxied=proxied,
     )
 
     document: dict[str, str] = {}

@@ -6,13 +6,15 @@ The command holds the manager's Lease while it writes, so that no controller dec
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import replace
+from functools import cache, partial
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
+from dns_api.cli.change import require_confirmation
 from dns_api.cli.connection import ContextOption, KubeconfigOption, connect, run_for_result
 from dns_api.cli.flags import OutputFormat, OutputFormatOption
 from dns_api.cli.progress import line_progress
@@ -21,6 +23,7 @@ from dns_api.operations.backup.archive import SOURCES, load_backup
 from dns_api.operations.backup.restore import (
     RestoreRequest,
     check_restore,
+    describe_revived_keys,
     describe_revoked_grants,
     preview_restore,
     restore_backup,
@@ -55,6 +58,9 @@ def restore_command(
         ),
     ] = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Check the restore and print what would change.")] = False,
+    yes: Annotated[
+        bool, typer.Option("--yes", "-y", help="Do not ask before deleted update keys become valid again.")
+    ] = False,
     output: OutputFormatOption = OutputFormat.TABLE,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
@@ -70,8 +76,11 @@ def restore_command(
     if zone and sources is not None:
         raise typer.BadParameter("cannot be combined with --sources or --no-sources", param_hint="--zone")
 
-    async def run(client: Client) -> Result:
-        backup = load_backup(file)
+    read_backup = cache(partial(load_backup, file))  # A pipe can be read only once.
+    unconfirmed: list[str] = []
+
+    async def run(client: Client, *, confirmed: Collection[str] = ()) -> Result:
+        backup = read_backup()
         if backup.zone and sources is not None:
             raise CommandError(f"{file} has only Zone {backup.zone}, and no sources", "omit --sources and --no-sources")
         if sources is False:
@@ -79,11 +88,16 @@ def restore_command(
         selected = find_saved_zone(backup.objects, zone, destructive=prune) if zone else backup.zone
         request = RestoreRequest(backup, selected, prune, sources, _format_command(file, selected, prune, sources))
         scope = await check_restore(client, request)
+        revived = await describe_revived_keys(client, request, scope)
+        unconfirmed[:] = [] if yes or dry_run else [each for each in revived if each not in confirmed]
+        if unconfirmed:
+            return done([])
         locked_out = await describe_locked_out(client, backup.joined_servers)
         locked_out += await describe_lost_tokens(client, backup, scope.backup, is_whole=selected is None)
         preview = await preview_restore(client, scope)
         warnings = [*scope.warnings, *await describe_revoked_grants(client, scope)]
-        _print_warnings(warnings)
+        warnings += revived
+        _print_warnings(each for each in warnings if each not in confirmed)
         if dry_run or selected:  # The plan for a whole installation is printed only on request.
             typer.echo("\n".join(preview.lines))
         if dry_run:
@@ -103,7 +117,13 @@ def restore_command(
         return reject_part(result, error, leftovers)
 
     with reserve_stdout(output):
-        result = run_for_result(connect(kubeconfig, context), run)
+        connection, accepted = connect(kubeconfig, context), list[str]()
+        result = run_for_result(connection, run)
+        while unconfirmed:
+            _print_warnings(unconfirmed)
+            require_confirmation("Restore these keys too?")
+            accepted += unconfirmed
+            result = run_for_result(connection, partial(run, confirmed=accepted))
     finish(result, output)
 
 

@@ -117,10 +117,14 @@ spec:
                 maximum: 1000
               challengeLifetimeSeconds:
                 type: integer
-                description: Time until an _acme-challenge TXT record is deleted. 0 disables expiry.
-                default: 3600
+                description: Time until an _acme-challenge TXT record is deleted. 0 disables expiry. If unset, it is 3600
+                  for a key whose names all start with _acme-challenge, and 0 for any other key.
                 minimum: 0
                 maximum: 2147483647
+              proxied:
+                type: boolean
+                description: Whether Cloudflare proxies the A, AAAA and CNAME records that the key writes. If unset, a name
+                  keeps its setting, and a new name with the target of a proxied wildcard is proxied.
               adopt:
                 type: boolean
                 description: Whether updates can take over RecordSets of this namespace, except those of a source or a GitOps

@@ -164,7 +164,8 @@ class UpdateReconciler:
                 results[update] = self._stage(view, update, changes)
             touched = _touched_by([update for update in batch if results[update] is None])
             claims = [*view.claims_at(name for name, _ in changes), *view.find_adopted(changes)]
-            transaction = Transaction(self._context, scope, view.zone.spec.provider, claims, changes)
+            keys = [update.key for update in batch]
+            transaction = Transaction(self._context, scope, view.zone.spec.provider, claims, changes, keys)
             await self._store(scope, transaction)
             if batch[0].waits_until_served:
                 await self._publish(view, touched, transaction.before)

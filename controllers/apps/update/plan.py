@@ -303,7 +303,7 @@ def _expiry(record: Record, key: UpdateKey, now_s: int) -> int:
     first_label = (record.name or "").partition(".")[0]
     if record.rdtype != RdataType.TXT or first_label != CHALLENGE_LABEL:
         return 0
-    lifetime_s = key.spec.challenge_lifetime_seconds
+    lifetime_s = key.spec.challenge_lifetime_s
     return now_s + lifetime_s if lifetime_s else 0
 
 

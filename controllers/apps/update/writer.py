@@ -20,6 +20,7 @@ from controllers.api.condition import ConditionStatus
 from controllers.api.group import API_VERSION, CORE_FINALIZER, RECORD_SETS
 from controllers.api.managed_by import find_adoption_obstacle
 from controllers.api.meta import ProviderRef
+from controllers.api.proxy import declare_proxy, has_service_label, leaves_proxy_open
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.update_key import (
     ADOPTED_ANNOTATION,
@@ -27,6 +28,7 @@ from controllers.api.update_key import (
     KEY_ANNOTATION,
     UNDO_ANNOTATION,
     VALUES_ANNOTATION,
+    UpdateKey,
 )
 from controllers.apps.update.message import RejectedError
 from controllers.apps.update.notes import NOTE_ANNOTATIONS, Comments, Notes, write_notes
@@ -72,6 +74,7 @@ class Transaction:
 
     One of `claims` that the gateway does not manage yet is adopted by its first write. It is changed in place, so its
     name keeps resolving. The constructor raises RejectedError if a RecordSet cannot represent the records.
+    `keys` are the UpdateKeys that make the changes.
     """
 
     def __init__(
@@ -81,7 +84,9 @@ class Transaction:
         provider: ProviderRef,
         claims: Collection[RecordSet],
         changes: Changes,
+        keys: Collection[UpdateKey] = (),
     ) -> None:
+        self._proxied = {each.meta.name: each.spec.proxied for each in keys}
         self._context, self._client, self._scope, self._provider = context, context.client, scope, provider
         self._live = {(each.spec.name, each.spec.type.code): each for each in claims if not each.deleting}
         stored = {key: read_content(self._live[key]) if key in self._live else EMPTY for key in changes}
@@ -171,7 +176,7 @@ class Transaction:
             outdated = {name: None for name in NOTE_ANNOTATIONS if name in old.meta.annotations}
             patch = {
                 "metadata": self._patch_metadata(old.meta, outdated | manifest["metadata"]["annotations"]),
-                "spec": dict.fromkeys(present_body_fields(old.spec)) | spec,
+                "spec": dict.fromkeys(("ttl", *present_body_fields(old.spec))) | spec,
             }
             stored = await self._client.patch_merge(
                 RECORD_SETS, patch, namespace=namespace, name=old.meta.name, field_manager=manager
@@ -193,16 +198,20 @@ class Transaction:
         annotations = {**annotations, ADOPTED_ANNOTATION: meta.name}
         return {"uid": meta.uid, "labels": {DYNAMIC_LABEL: "true"}, "annotations": annotations}
 
-    def _choose_ttl_and_proxy(self, key: RRsetKey) -> dict[str, Any]:
+    def _choose_ttl_and_proxy(self, key: RRsetKey, provider: ProviderRef) -> dict[str, Any]:
         """Return the `ttl` of a RecordSet's spec, or the `options` that replace that field at Cloudflare.
 
         A user can turn on the proxy for a name that a router updates. An update cannot express that setting or the
-        automatic TTL, so both stay.
+        automatic TTL, so both stay, unless the UpdateKey sets `spec.proxied`.
         """
-        old = self._live.get(key)
-        if old is not None and (old.spec.options or {}).get("ttl") == "Auto":
-            return {"options": old.spec.options}
-        return {"ttl": self._changes[key].ttl}
+        (name, code), content, old = key, self._changes[key], self._live.get(key)
+        options = (old.spec.options if old is not None else None) or {}
+        fields: dict[str, Any] = {} if options.get("ttl") == "Auto" else {"ttl": content.ttl}
+        if options:
+            fields["options"] = options
+        proxied = self._proxied.get(content.writer)
+        can_proxy = leaves_proxy_open(provider.name, RecordType(type_name(code)), None) and not has_service_label(name)
+        return declare_proxy(fields, proxied=proxied) if proxied is not None and can_proxy else fields
 
     def _build_manifest(self, key: RRsetKey) -> dict[str, Any]:
         (name, code), content, (namespace, zone) = key, self._changes[key], self._scope
@@ -231,6 +240,6 @@ class Transaction:
             "provider": provider.dump(),
             "name": name,
             "type": kind,
-            **self._choose_ttl_and_proxy(key),
+            **self._choose_ttl_and_proxy(key, provider),
         }
         return {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": spec | body}

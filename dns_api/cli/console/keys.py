@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
+from controllers.api.traits import traits_of
 from controllers.api.update_key import UPDATE_KEYS, uses_http
 from controllers.core.providercontract.field import is_subdomain
 from dns_api.cli.console.changes import collect_errors
@@ -59,6 +60,7 @@ async def keys(request: Request) -> Page | Redirect:
         "other_zones": _find_other_zones(listed),
         "off": off,
         "revoked": revoked,
+        "has_proxy": traits_of(zone.spec.provider.name).has_proxy,
         "formats": {each: label for each, (label, _) in _CLIENTS.items()},
     }
     return Page("keys", zone=zone, errors=errors, **shown)
@@ -120,6 +122,7 @@ async def _create(request: Request, zone: StoredZone) -> Page:
         dyndns=output is KeyFormat.DYNDNS,
         client=output,
         reverse_zones=_split(request.field("reverse")),
+        proxied={"on": True, "off": False}.get(request.field("proxied")),
     )
     server = None
     with suppress(CommandError):

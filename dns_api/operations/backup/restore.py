@@ -127,6 +127,35 @@ async def describe_revoked_grants(client: Client, scope: Scope) -> list[str]:
     return warnings
 
 
+async def describe_revived_keys(client: Client, request: RestoreRequest, scope: Scope) -> list[str]:
+    """Return a warning for each key that a restore makes valid again in a Zone that still exists. Raises KubeError.
+
+    Such a key, or its Secret, was probably deleted in order to revoke it. The exception is a restore that continues an
+    interrupted one, which may have created the Zone itself.
+    """
+    pauses = map(find_lasting_pause, await list_manager_leases(client))
+    if request.command and any(each is not None and each.command == request.command for each in pauses):
+        return []
+    warnings = []
+    for key, saved in sorted(scope.backup[UPDATE_KEYS].items()):
+        current = scope.live[UPDATE_KEYS].get(key)
+        zone = ObjectKey(*zone_ref_key(current or saved))
+        if zone in scope.live[ZONES] and (current is None or await _lacks_saved_secret(client, scope, current)):
+            warnings.append(f"UpdateKey {key} was deleted or has lost its Secret, and could update Zone {zone} again")
+    return warnings
+
+
+async def _lacks_saved_secret(client: Client, scope: Scope, update_key: Manifest) -> bool:
+    key = ObjectKey(update_key["metadata"]["namespace"], update_key["spec"]["secretRef"]["name"])
+    if key not in scope.backup[SECRETS]:
+        return False
+    try:
+        await client.get(SECRETS, **key._asdict())
+    except NotFound:
+        return True
+    return False
+
+
 def _find_lost_state(backup: Objects, live: Objects) -> Iterator[str]:
     """Yield a line for each thing that a restore repairs although the objects that users write are as in the backup."""
     for key, saved in sorted(backup[SECRETS].items()):

@@ -153,6 +153,24 @@ def test_only_challenges_expire(text: str, lifetime_s: int, expires_at: int) -> 
     assert [each.expires_at for each in changed.values.values()] == [expires_at]
 
 
+@pytest.mark.parametrize(
+    ("names", "stated_s", "lifetime_s"),
+    [
+        (("_acme-challenge", "_acme-challenge.*"), None, 3600),
+        (("*",), None, 0),
+        (("_acme-challenge.app", "app"), None, 0),
+        (("*",), 3600, 3600),
+        (("_acme-challenge.*",), 0, 0),
+    ],
+)
+def test_only_a_key_for_challenges_has_a_default_lifetime(
+    names: tuple[str, ...], stated_s: int | None, lifetime_s: int
+) -> None:
+    key = replace(KEY, spec=KEY.spec.model_copy(update={"names": names, "challenge_lifetime_seconds": stated_s}))
+    (changed,) = plan_updates([record("_acme-challenge.app 60 IN TXT x")], read, key, 1000, lambda _: None).values()
+    assert [each.expires_at for each in changed.values.values()] == [lifetime_s and 1000 + lifetime_s]
+
+
 ADOPTER = replace(KEY, spec=KEY.spec.model_copy(update={"adopt": True}))
 
 
