@@ -66,6 +66,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         "tests/cluster/test_name_server.py",
         "tests/cluster/test_nodes.py",
         "tests/cluster/test_port_upgrades.py",
+        "tests/cluster/test_prune.py",
         "tests/cluster/test_refused_upgrades.py",
         "tests/cluster/test_release.py",
         "tests/cluster/test_selectors.py",

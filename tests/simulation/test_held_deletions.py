@@ -14,6 +14,7 @@ from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONE_UNITS
 from tests.effort import effort
 from tests.simulator import faults
 from tests.simulator.cluster import INTERNAL_GROUP, Features, run_cluster
+from tests.simulator.mass_deletions import MassDeletionMonitor
 from tests.simulator.monitors import count_warnings
 from tests.simulator.site import (
     HOSTED,
@@ -45,7 +46,10 @@ def provider():
 def cluster(provider):
     with run_cluster(Features({provider} - {HOSTED})) as cluster:
         create_namespaces(cluster)
+        cluster.unconfirmed = []
+        cluster.monitor = MassDeletionMonitor(cluster, lambda _, message: cluster.unconfirmed.append(message))
         yield cluster
+        assert not cluster.unconfirmed
 
 
 class Zone:
@@ -254,6 +258,14 @@ def test_import_is_no_success_while_the_records_that_it_prunes_are_held(cluster,
     with zone.always_served():
         zone.run(line)
     zone.assert_restored()
+
+
+def test_monitor_notices_a_mass_deletion_that_is_not_held(cluster, monkeypatch):
+    zone = Zone(cluster)
+    monkeypatch.setattr("controllers.core.zoneunit.protection.is_mass_deletion", lambda *_: False)
+    zone.prune()
+    assert (cluster.monitor.protected, len(cluster.unconfirmed)) == (12, 12)
+    cluster.unconfirmed.clear()
 
 
 def test_end_of_a_prune_joins_the_held_deletion(cluster):

@@ -15,6 +15,7 @@ from dns_api.standalone.store.record import Event
 from tests.product.harness import condition, is_programmed
 from tests.simulator import faults
 from tests.simulator.cluster import API, MANAGERS, NAME_SERVERS, Cluster, Object
+from tests.simulator.mass_deletions import MassDeletionMonitor
 from tests.simulator.resolver import ResolverCaches
 from tests.simulator.site import ANCHOR, HOSTED, PLATFORM, SIGNED_TTL, Site, View, active_class_name, only
 from tests.simulator.world import Process
@@ -40,6 +41,10 @@ class Monitors:
         self._views: dict[str, View] = {}
         cluster.listeners.append(self._on_stored)
         faults.on_write(cluster, self._on_sent)
+        self.mass_deletions = MassDeletionMonitor(cluster, self._report_deletion)
+
+    def _report_deletion(self, zone: str, message: str) -> None:
+        self.violations.append(Violation("mass_deletion_waits_for_a_person", "recordset", message, zone))
 
     def watch(self, site: Site) -> None:
         self._views |= {view.name: view for view in site.views}

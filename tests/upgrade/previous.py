@@ -15,8 +15,8 @@ from tests.support.requirements import find_program, require, skip_missing
 from tools.revision import entry_of, unpack_revision
 
 REVISION_VARIABLE = "DNS_API_UPGRADE_FROM"
-UNTAGGED_RELEASES = ("ea393167", "19241d0f")
-"""The commits that users have installed as version 0.2.0, oldest first."""
+UNTAGGED_RELEASES = ("ea393167", "19241d0f", "7adf993c")
+"""The commits that users have installed, oldest first. The first two are version 0.2.0, and the last is 0.3.0."""
 RELEASE_TAG = re.compile(r"v\d+\.\d+\.\d+")
 
 

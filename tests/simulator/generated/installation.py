@@ -157,6 +157,9 @@ class _Drawing:
             zone.add(Record(zone, "app", owner, "health", is_pinned=True))
         if dice.chance("guard", 0.2):
             zone.features.add("guard")
+        elif dice.chance("protection", 0.25):
+            zone.features.add("protection")
+        if zone.features & {"guard", "protection"}:
             for number in range(BULK_RECORDS):
                 zone.add(Record(zone, f"bulk-{number}", owner, "bulk", is_pinned=True))
         if owner == PLATFORM and dice.chance("automatic", 0.3):
@@ -324,6 +327,8 @@ def zone_class(cluster: Cluster, zone: Zone, dice: Dice, name: str, place: Place
     spec = manifest["spec"]
     if "guard" in zone.features:
         spec["changeGuard"] = CHANGE_GUARD
+    if "protection" in zone.features:
+        spec["deletionProtection"] = True
     if place.provider == HOSTED:
         spec["parameters"]["nameServers"][0]["addresses"] = list(zone.server_addresses)
         spec["parameters"] |= _signing_parameters(zone, dice.about(zone))

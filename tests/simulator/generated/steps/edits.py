@@ -272,6 +272,29 @@ def change_many_records(run: Run, dice: Dice) -> None:
             write(run, dice, record, new_answer(run, record))
 
 
+@step(3, "zone undo")
+def prune_and_take_back(run: Run, dice: Dice) -> None:
+    """A mass deletion is held, and applying the RecordSets again or an undo leaves no gap. The model never hears of it."""
+    protected = (each for each in run.open_zones if each.features & {"guard", "protection"})
+    zone = dice.pick("zone", (each for each in protected if not each.records["bulk-0", "A"].is_frozen))
+    run.settle()
+    records = [zone.records[f"bulk-{number}", "A"] for number in range(BULK_RECORDS)]
+    if not all(each.history.is_certain and each.history.latest for each in records):
+        return
+    view = run.view(zone)
+    manifests = [view.record_set(Change(each.author, each.label, min(each.history.latest))) for each in records]
+    run.cluster.delete(*manifests)
+    run.world.sleep(dice.pick("killed after", (0.0, 0.3, 0.6)))
+    if dice.chance("kill", 0.3):
+        run.cluster.processes[run.cluster.leader].kill()
+    run.world.poll_until(lambda: not any(map(run.cluster.get, manifests)), "the RecordSets to go")
+    run.world.sleep(dice.pick("held for", (0.0, 20.0)))
+    if dice.chance("undo", 0.5):
+        run.zone_command(zone, "zone undo", "--blocked", "--yes")
+    for record in records:
+        write(run, dice, record, record.history.latest)
+
+
 # Health checks
 
 
