@@ -26,8 +26,8 @@ def list_targets(spec: RecordSetSpec | UnitRecordSet) -> list[str]:
     options, hosts = spec.options or {}, list[str]()
     if alias := Field("", options).at("alias.dnsName").text:
         hosts.append(alias)
-    if spec.type == "CNAME":
-        hosts += (each for each in _walk_strings(options.get(ROUTING)) if "." in each)
+    # The members of a routing policy can have CNAME targets or aliases.
+    hosts += (each for each in _walk_strings(options.get(ROUTING)) if "." in each and not is_address(each))
     if spec.type in _HOST_POSITIONS:
         with suppress(ValueError):  # The core controller rejects a malformed RecordSet, so it discloses nothing.
             hosts += list_hosts(spec.type, map(spec.type.model.to_text, record_values(spec.type, spec)))
@@ -51,7 +51,7 @@ def list_addresses(spec: RecordSetSpec | UnitRecordSet) -> list[str]:
         texts += _walk_strings((spec.options or {}).get(ROUTING))
     if bindings := spec.https or spec.svcb:
         texts += list_hints(" ".join(each.params or "" for each in bindings.records))
-    # A routing policy also has other text, such as the IDs of its members.
+    # A routing policy also has other text, such as regions and roles.
     return list(filter(is_address, dict.fromkeys(texts)))
 
 
@@ -65,8 +65,8 @@ def _walk_strings(value: object) -> Iterator[str]:
     if isinstance(value, str):
         yield value
     elif isinstance(value, Mapping):
-        # The host of a health check is never part of an answer.
-        yield from _walk_strings([each for name, each in value.items() if name != "healthCheck"])
+        # The host of a health check and the ID of a member are never part of an answer.
+        yield from _walk_strings([each for name, each in value.items() if name not in ("healthCheck", "id")])
     elif isinstance(value, list | tuple):
         for each in value:
             yield from _walk_strings(each)

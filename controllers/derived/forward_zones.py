@@ -14,7 +14,7 @@ from controllers.api.meta import as_list
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone, count_switched, is_following
 from controllers.api.zone_class import ZoneClass
-from controllers.api.zone_tree import Servers, is_visible
+from controllers.api.zone_tree import IF_ON_LAN, Servers, is_visible
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
@@ -79,6 +79,11 @@ class Origins:
         may_be_internal = not is_visible(other.group, DEFAULT_SERVER_GROUP) or view_count > 1
         return may_be_internal or other.stays_out_of(own, is_established=self.has_pointers(forward.zone.ref.name))
 
+    def is_refused_by_default(self, reverse: ZoneUnitSpec, forward: ZoneUnitSpec) -> bool:
+        """Return whether a reverse zone that is public only by default keeps a private forward zone's names out."""
+        own, other = self._servers_of(reverse), self._servers_of(forward)
+        return own.is_inferred and other.stays_out_of(own) and is_visible(other.group, DEFAULT_SERVER_GROUP)
+
     def _servers_of(self, spec: ZoneUnitSpec) -> Servers:
         zone_class = self.zone_class(spec.zone.zone_class_ref.key)
         return Servers.of_unit(spec).serving(self.zone(spec.zone.ref.key), zone_class)
@@ -125,10 +130,11 @@ def select_forward_zones(reverse: Zone, main_units: Sequence[ZoneUnit], origins:
             servers = tuple(_server_addresses(spec, origins.zone_class(spec.zone.zone_class_ref.key)))
             zones.append(ForwardZone(spec.zone.ref.key, Fqdn(spec.zone.domain_name), servers))
         elif named is not None:
-            problems.append(
+            problem = (
                 f"Zone {name} in spec.reverse.zones belongs to another view, so its names may be private. "
                 "Select a Zone that has the same name servers as this one."
             )
+            problems.append(f"{problem} {IF_ON_LAN}" if origins.is_refused_by_default(own, spec) else problem)
     return Selection(tuple(zones), tuple(problems))
 
 

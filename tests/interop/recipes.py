@@ -5,9 +5,8 @@ from __future__ import annotations
 import json
 import re
 
-from tests.readme.shell import Shell, code_blocks, read_section
+from tests.readme.shell import Shell, code_blocks, read_page, read_section
 from tools.polling import poll_until
-from tools.process import ROOT
 
 GUIDE = "docs/guides/update-keys.md"
 DHCP = read_section(GUIDE, "DHCP servers")
@@ -28,6 +27,6 @@ def wait_until_registered(shell: Shell, leases: dict[str, str]) -> None:
 
 def documented(page: str, start: str) -> str:
     """Return the code block of a documentation page that begins with `start`."""
-    blocks: list[str] = re.findall(r"^```\w+\n(.*?)^```", (ROOT / "docs" / page).read_text(), re.DOTALL | re.MULTILINE)
+    blocks: list[str] = re.findall(r"^```\w+\n(.*?)^```", read_page(f"docs/{page}"), re.DOTALL | re.MULTILINE)
     (block,) = (each for each in blocks if each.startswith(start))
     return block

@@ -20,11 +20,13 @@ TIMEOUT_S = 120
 # Object ages, change guard hashes and times differ between runs.
 VOLATILE = re.compile(r"\b\d+[smh](\d+[sm])?$|\b[0-9a-f]{16}\b|\d{4}-\d\d-\d\dT[\d:.]+Z")
 COMMAND_NAME = re.compile(r"(?:^|[|;&(])\s*([\w-]+) ", re.MULTILINE)
+OWNER_ID = "c0ffee5e1f0a4b7d9e3a6c2b8d4f1a07"
 PROGRESS = ("waiting (", "waiting for ")
 
 
 def read_page(page: str | Path) -> str:
-    return (ROOT / page).read_text(encoding="utf-8")
+    """Return a page in which the placeholder for an owner ID is replaced, as the page tells its readers to do."""
+    return (ROOT / page).read_text(encoding="utf-8").replace("ownerID: GENERATED_ID", f"ownerID: {OWNER_ID}")
 
 
 def read_section(page: str, title: str) -> str:
