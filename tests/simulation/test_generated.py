@@ -44,8 +44,10 @@ DECLARED_CHILD_SEED, UNDELEGATED_CHILD_SEED = 731008, 254
 CLOUDFLARE_SEED = 28
 """The second step of its sixth part is at Cloudflare, and has the hosted provider too."""
 PREVIEW_SEED = 550049
-RECORD_STEP, REVERSE_STEP, CHILD_STEP = 1, 9, 39
-"""In PREVIEW_SEED, these steps compare the previews of `record add`, `zone set --reverse-from` and `zone create`."""
+RECORD_STEP, REVERSE_STEP = 1, 9
+"""In PREVIEW_SEED, these steps compare the previews of `record add` and `zone set --reverse-from`."""
+CHILD_SEED, CHILD_STEP = 550059, 22
+"""This step compares the preview of a `zone create` that changes another Zone."""
 HANDOVER_SEED = 550002
 """Its fifth part has a view, and both safe and unsafe handovers."""
 FULL_ZONE_SEED, FULL_ZONE_STEPS = 1100013, range(201, 220)
@@ -73,10 +75,11 @@ def test_runs_keep_all_promises() -> None:
 
 @pytest.mark.slow
 def test_generator_draws_every_counted_situation() -> None:
-    with_previews = run_seed(PREVIEW_SEED, [RECORD_STEP, REVERSE_STEP, CHILD_STEP])
+    with_previews = run_seed(PREVIEW_SEED, [RECORD_STEP, REVERSE_STEP])
+    with_child = run_seed(CHILD_SEED, [CHILD_STEP])
     with_handovers = run_seed(HANDOVER_SEED, HANDOVER_STEPS)
-    assert with_previews.findings + with_handovers.findings == []
-    drawn = with_previews.situations + with_handovers.situations
+    assert with_previews.findings + with_child.findings + with_handovers.findings == []
+    drawn = with_previews.situations + with_child.situations + with_handovers.situations
     assert set(drawn) == set(coverage.Situation), "If the steps have changed, choose other seeds."
 
 
