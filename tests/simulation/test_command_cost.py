@@ -41,7 +41,7 @@ COMMANDS = (
     "zone export small.example",
     "zone history small.example",
     "zone set small.example --allow-transfer 192.0.2.1",
-    "zone create sub.small.example --name-server ns.sub.small.example=10.0.0.53",
+    "zone create sub.small.example --name-server ns.sub.small.example=10.0.0.53 --yes",
     "zone sources small.example --select all",
     "zone delete sub.small.example --dry-run",
     "zone set sub.small.example --no-delegate --yes",

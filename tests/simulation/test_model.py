@@ -86,7 +86,7 @@ def test_wrong_answers_are_traced_to_their_origin() -> None:
         (Place("cloudflare"), None, None, "203.0.113.53", False, False),
         (Place("cloudflare"), None, INTERNET, "10.0.0.53", False, False),
         (Place("rfc2136"), INTERNET, PRIVATE_NETWORK, "10.0.0.53", True, True),
-        (Place("rfc2136"), None, PRIVATE_NETWORK, "10.0.0.53", True, False),
+        (Place("rfc2136"), None, PRIVATE_NETWORK, "10.0.0.53", True, True),
         (PUBLIC, INTERNET, PRIVATE_NETWORK, "10.0.0.53", True, False),
     ],
 )

@@ -3,16 +3,52 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from contextlib import suppress
+from contextlib import aclosing, suppress
+from typing import Final
 
 from controllers.api.exposed_zones import ServedZone
-from controllers.api.group import ZONE_CLASSES
+from controllers.api.group import ZONE_CLASSES, ZONES
+from controllers.api.zone import ReachableFrom
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.api.zone_tree import Servers
 from dns_api.operations.read.objects import StoredZone, parse_each, servers_of
 from dns_api.operations.read.reader import Reader
-from dns_api.operations.read.selection import named
+from dns_api.operations.read.selection import mentioning, named
 from lib.kube.errors import Forbidden
+
+# A Zone's status says whether the zone is public or private.
+_PUBLIC: Final = mentioning([f'"{ReachableFrom.INTERNET.lower()}"'])
+_PRIVATE: Final = mentioning([f'"{ReachableFrom.PRIVATE_NETWORK.lower()}"'])
+
+
+async def read_neighbors(reader: Reader, written: Sequence[ServedZone]) -> list[ServedZone]:
+    """Return enough of the stored Zones to tell which private Zones the `written` ones expose. Raises KubeError.
+
+    One public Zone on each of their name servers is enough, so the cost usually does not grow with the installation.
+    """
+    public = {each.servers for each in written if each.servers.is_public}
+    private = [each for each in written if each.servers.is_private and not each.servers.is_on_loopback]
+    if not public and not private:
+        return []
+    keys = {each.key for each in written}
+    wanted = public | {each.servers for each in private}
+    zones = await _read_first_public_zone(reader)
+    has_public = {servers_of(zone) for zone in zones if zone.key not in keys and servers_of(zone).is_public}
+    if not wanted <= has_public:
+        zones = await reader.list_zones(_PUBLIC)
+    if private or not public <= has_public:
+        # If the name servers have a public Zone already, a further one exposes nothing new.
+        others = named(each.key.name for each in private) if public <= has_public else _PRIVATE
+        zones = [*zones, *await reader.list_zones(others)]
+    return await read_served_zones(reader, list({zone.key: zone for zone in zones}.values()), public)
+
+
+async def _read_first_public_zone(reader: Reader) -> list[StoredZone]:
+    """Return at most one Zone. It is a public one if the API server can search."""
+    with suppress(Forbidden):
+        async with aclosing(reader.client.list_pages(ZONES, search=tuple(_PUBLIC.search), limit=1)) as pages:
+            return parse_each(StoredZone.parse, (await anext(pages)).items)
+    return []
 
 
 async def read_served_zones(

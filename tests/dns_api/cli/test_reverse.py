@@ -38,7 +38,7 @@ def expect(up: Up, domain: str) -> Expect:
 
 def test_pointer_follows_its_address_and_gives_way(cli: Cli, run: Run, expect: Expect, domain: str) -> None:
     assert "all zones of this view" in run(f"zone create 10.61.0.0/24 --name-server ns.{domain}")
-    run(f"zone create {domain} --name-server ns.{domain}=10.61.0.53")
+    run(f"zone create {domain} --name-server ns.{domain}=10.61.0.53 --yes")
     expect("10.61.0.53", "ns")
     preview = run(f"record add nas.{domain} A 10.61.0.5 --dry-run")
     assert f"+ 5.0.61.10.in-addr.arpa 300 PTR nas.{domain}., from an address in Zone {cli.namespace}/" in preview

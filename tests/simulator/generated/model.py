@@ -198,6 +198,8 @@ class Zone:
         """Who can reach it, by its own declaration or by default."""
         addresses = self.server_addresses if self.place.group is not None else ()
         asks = bool(self.is_delegated.target)
+        if self.place.group and not addresses:  # A named server group is not public by default.
+            return self.reachable_from
         return find_reachability(self.place.provider, self.reachable_from, addresses, asks_for_delegation=asks)
 
     @property

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from typing import Final
 
-from controllers.api.exposed_zones import ServedZone, find_newly_exposed_zones
+from controllers.api.exposed_zones import ExposedZone, ServedZone, find_newly_exposed_zones
 from controllers.api.server_group import PRIVATE_GROUP
-from controllers.api.zone import ReachableFrom
 from controllers.api.zone_tree import Servers, declared_reach
 from dns_api.operations.change.checks.evidence import Evidence
 from dns_api.operations.change.concern import Concern, Severity
@@ -16,9 +16,10 @@ from dns_api.operations.input.classless import is_private_reverse_zone
 from dns_api.operations.read.apex import is_hosted
 from dns_api.operations.read.glue import read_zone_class
 from dns_api.operations.read.objects import servers_of
-from dns_api.operations.read.reach import read_served_zones
-from dns_api.operations.read.selection import EVERYTHING, below_domains, mentioning
+from dns_api.operations.read.reach import read_neighbors
+from dns_api.operations.read.selection import below_domains
 from lib.base.text import pluralize
+from lib.kube.errors import Forbidden
 
 _MAX_LISTED: Final = 5
 
@@ -40,17 +41,9 @@ async def private_zones_on_public_servers(evidence: Evidence) -> AsyncIterator[C
     found = [await _find_served_zone(evidence, effect) for effect in evidence.effects]
     # All zones of one class at a cloud are of one kind.
     written = [each for each in found if each is not None and not each.servers.is_at_cloud]
-    public = {each.servers for each in written if each.servers.is_public}
-    if not public and not any(each.servers.is_private and not each.servers.is_on_loopback for each in written):
-        return
-    # A Zone's status says whether the zone is public or private, so search for the other kind.
-    wanted = {ReachableFrom.PRIVATE_NETWORK if each.servers.is_public else ReachableFrom.INTERNET for each in written}
-    zones = await evidence.read_zones(mentioning(f'"{each.lower()}"' for each in wanted))
-    if not zones and len(written) == 1:
-        return
-    # Only all Zones together show which of them were exposed before.
-    stored = await read_served_zones(evidence.reader, await evidence.read_zones(EVERYTHING), public)
-    exposed = find_newly_exposed_zones(stored, written)
+    exposed: list[ExposedZone] = []
+    with suppress(Forbidden):  # A check must not fail for lack of a permission that the change does not need.
+        exposed = find_newly_exposed_zones(await read_neighbors(evidence.reader, written), written)
     for each in exposed[:_MAX_LISTED]:
         yield Concern(f"{each.describe()}; {each.advise()}", Severity.EXPOSURE)
     if further := exposed[_MAX_LISTED:]:

@@ -76,8 +76,8 @@ def test_network_is_renumbered(up: Up, cli: Cli, run: Callable[[str], str], doma
         written = (each for each in records if "an address in" not in each.get("managedBy", ""))
         return {f"{each['name']} {each['type']}": each for each in written}
 
-    run(f"zone create {domain} --name-server ns.{domain}=10.91.0.53")
-    run("zone create 10.91.0.0/24")
+    run(f"zone create {domain} --name-server ns.{domain}=10.91.0.53 --yes")
+    run("zone create 10.91.0.0/24 --yes")
     run(f"record add nas.{domain} A 10.91.0.5 10.91.1.5")
     run(f"record add www.{domain} A 10.91.0.50 --weight 10.91.0.50=80 --health-check tcp://:80 --backup 10.91.0.9")
     run(f"record add {domain} TXT v=spf1 ip4:10.91.0.5 ip4:10.91.0.0/23 -all")
