@@ -24,6 +24,7 @@ from lib.zonemodel.records import RecordType
 
 if TYPE_CHECKING:
     from controllers.api.meta import ApiObject
+    from controllers.api.record_set import RecordSet
     from controllers.api.zone import ZoneSpec, ZoneStatus
 
     AnyZone = ApiObject[ZoneSpec, ZoneStatus]
@@ -58,6 +59,17 @@ class Cause(Enum):
 
     CHALLENGE = auto()
     SOURCE = auto()
+
+
+class Clearance(NamedTuple):
+    """The permission to add one RecordSet to the ZoneUnit, or to delete it there. See `controllers.derived.clearance`."""
+
+    uid: str
+    is_deletion: bool
+
+    @classmethod
+    def of(cls, record_set: RecordSet) -> Clearance:
+        return cls(record_set.meta.uid, record_set.deleting)
 
 
 class Entry(NamedTuple):

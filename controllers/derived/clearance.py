@@ -15,22 +15,10 @@ new leader's core controller holds the same RecordSets and requests again.
 from __future__ import annotations
 
 from collections.abc import Set
-from typing import NamedTuple
 
-from controllers.api.record_set import RecordSet
+from controllers.api.wildcards import Clearance
 from controllers.runtime.controller import Channel
 from lib.kube.objects import ObjectKey
-
-
-class Clearance(NamedTuple):
-    """The permission to add one RecordSet to the ZoneUnit, or to delete it from there."""
-
-    uid: str
-    is_deletion: bool
-
-    @classmethod
-    def of(cls, record_set: RecordSet) -> Clearance:
-        return cls(record_set.meta.uid, record_set.deleting)
 
 
 class SetsByZone[T]:

@@ -250,6 +250,32 @@ def test_deleted_stand_ins_return_without_a_gap(site: Site) -> None:
         assert not any("deletionTimestamp" in each["metadata"] for each in list_stand_ins(site.public))
 
 
+def test_wildcard_whose_deletion_is_held_still_gets_stand_ins(site: Site) -> None:
+    cluster = site.cluster
+    cluster.patch(site.public.zone_class(), {"spec": {"deletionProtection": True}})
+    cluster.world.sleep(PROMPT_S)
+    cluster.delete(*cluster.list(RECORD_SETS))
+    cluster.world.sleep(2 * PROMPT_S)
+    blocked = cluster.get(site.public.zone())["status"]["blockedChange"]
+
+    publish(site, CHALLENGE)
+    assert stand_ins(site.public) == SHOP_STAND_INS
+
+    remove(site, CHALLENGE)
+    assert stand_ins(site.public) == set()
+    assert cluster.get(site.public.zone())["status"]["blockedChange"] == blocked
+
+
+def test_stand_ins_do_not_count_for_the_change_guard(site: Site) -> None:
+    guard = {"changeGuard": {"maxPercent": 30, "minRecords": 1}, "deletionProtection": True}
+    site.cluster.patch(site.public.zone_class(), {"spec": guard})
+    publish(site, CHALLENGE)
+    remove(site, CHALLENGE)
+
+    assert stand_ins(site.public) == set()
+    assert "blockedChange" not in site.cluster.get(site.public.zone())["status"]
+
+
 def test_view_repeats_an_included_wildcard_for_included_automatic_records() -> None:
     with run_site(internal=True) as site:
         view, change = site.views[1], site.change(PLATFORM, "api.store")

@@ -15,9 +15,11 @@ from dataclasses import dataclass, field, replace
 from controllers.api.condition import Conditions, ConditionStatus, ConditionType, Reason, find_condition
 from controllers.api.derived import AUTOMATIC_ANNOTATION, INCLUDED, WILDCARD, derivation_of, is_for_source, tenant_of
 from controllers.api.include import overrides
-from controllers.api.record_set import RecordSet, is_active
+from controllers.api.meta import NamespacedRef
+from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
 from controllers.api.wildcards import (
     ADDRESS_TYPES,
+    Clearance,
     Entry,
     WildcardIndex,
     hosts_above,
@@ -31,11 +33,10 @@ from controllers.api.zone_unit import UnitRecordSet, find_missing_part, is_rejec
 from controllers.apps.include.plan import Original, ZoneState, accepted_spec, translate
 from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
 from controllers.apps.shared.names import hashed_name
-from controllers.derived.clearance import Clearance
 from controllers.derived.records import DerivedPlan, DerivedRecord, DerivedWrite, RecordKey, plan_derived
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import APEX, Fqdn, OwnerName, ancestors, validate_name_length, with_ancestors
-from lib.zonemodel.records import RecordType
+from lib.zonemodel.records import RecordBodies, RecordType
 
 
 @dataclass(frozen=True, slots=True)
@@ -293,10 +294,7 @@ class _StandIns:
             )
             return
         self.budget.charge((name, item.type), item.tenant, limits)
-        zone, claim = target.zone, target.record_sets.get(item.key)
-        # If the provider has rejected the wildcard's values, the wildcard answers with others.
-        is_served = claim is not None and not is_rejected(claim.status.conditions)
-        accepted = accepted_spec(wildcard, claim, zone) if is_served else None
+        zone, accepted = target.zone, _find_served_spec(wildcard, target)
         if accepted is None or (spec := translate(accepted, zone)) is None:
             self.undecided.add((name, item.type))
             return
@@ -312,6 +310,19 @@ class _StandIns:
 
     def finish(self) -> None:
         self.changes = plan_derived(WILDCARD, self.desired, self.content.stand_ins, self.undecided)
+
+
+def _find_served_spec(wildcard: Original, target: ZoneState) -> RecordSetSpec | None:
+    """Return the spec with which a wildcard answers, or None if that is unknown."""
+    item, zone = wildcard.item, target.zone
+    claim = target.record_sets.get(item.key)
+    if claim is not None:
+        # If the provider has rejected the wildcard's values, the wildcard answers with others.
+        return None if is_rejected(claim.status.conditions) else accepted_spec(wildcard, claim, zone)
+    if not item.is_held_deletion or (item.options is not None and wildcard.provider != zone.spec.provider):
+        return None
+    content = {name: getattr(item, name) for name in ("name", "type", "ttl", "options", *RecordBodies.model_fields)}
+    return RecordSetSpec(zone_ref=NamespacedRef(name=zone.meta.name), provider=zone.spec.provider, **content)
 
 
 def _join(stand_ins: DerivedPlan, copies: DerivedPlan, problems: Iterable[str]) -> DerivedPlan:

@@ -18,6 +18,7 @@ from controllers.api.provider import Provider, parse_provider
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalWaiver
 from controllers.api.source_history import current_settings, is_removal_confirmed, next_history, removal_hash
+from controllers.api.wildcards import Clearance
 from controllers.api.zone import BlockedChange, Zone, parse_zone
 from controllers.api.zone_class import ChangeGuard, ZoneClass, parse_zone_class
 from controllers.api.zone_sources import SourceHistory
@@ -27,7 +28,6 @@ from controllers.core.providercontract.conversion import ConversionKey, Conversi
 from controllers.core.state import active_units
 from controllers.core.state.authority import AuthorityResult, ZoneDirectory, domain_keys
 from controllers.core.state.withdrawal_informers import WithdrawalInformers
-from controllers.derived.clearance import Clearance
 from lib.kube.client import Client
 from lib.kube.informer import Informer
 from lib.kube.objects import ObjectKey, ObjectMeta

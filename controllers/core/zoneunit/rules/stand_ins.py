@@ -12,11 +12,10 @@ from controllers.api.condition import Reason, condition_unknown
 from controllers.api.derived import WILDCARD, derivation_of, is_for_source
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL
-from controllers.api.wildcards import hosts_above, rules_of, wildcard_below
+from controllers.api.wildcards import Clearance, hosts_above, rules_of, wildcard_below
 from controllers.core.zoneunit.composition import Composition
 from controllers.core.zoneunit.draft import Draft, ZoneState
 from controllers.core.zoneunit.hold import Hold
-from controllers.derived.clearance import Clearance
 from lib.kube.objects import ObjectKey
 from lib.zonemodel.name import APEX, ancestors
 

@@ -2,6 +2,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from controllers.api.wildcards import Cause, rules_of
 from controllers.api.zone_unit import parse_zone_unit
 from controllers.core.declaration.owner import find_hidden
 from dns_api.operations.change.occlusion import ZoneAfterChanges
@@ -37,6 +38,15 @@ def test_names_that_lose_the_address_of_a_wildcard(stored, added, expected):
     changes = [Change(None, record(record_set(f"new-{number}", each))) for number, each in enumerate(added)]
     taken = ZoneAfterChanges("z.test", records, changes).taken_from_wildcards(parsed_zone())
     assert taken == ({"*": expected} if expected else {})
+
+
+@pytest.mark.parametrize(
+    ("server", "causes"), [("ada.ns.cloudflare.com", set()), ("blue.foundationdns.net", {Cause.CHALLENGE})]
+)
+def test_only_advanced_name_servers_of_cloudflare_need_stand_ins(server: str, causes: set[Cause]) -> None:
+    provider = {"name": "cloudflare.dns.appthrust.io", "version": "v1alpha1"}
+    rules = rules_of(parsed_zone(provider=provider, state={"nameServers": [server]}))
+    assert (set(rules.causes), rules.ignores_empty_names) == (causes, not causes)
 
 
 def cut(name: str, server: str) -> Manifest:
