@@ -7,13 +7,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import ROUTING
 from lib.base.address import is_address
 from lib.base.field import Field
 from lib.zonemodel.records import record_values
 
 if TYPE_CHECKING:
+    from controllers.api.record_set import RecordSetSpec
     from controllers.api.zone_unit import UnitRecordSet
 
 _HINTS: Final = re.compile(r'ipv[46]hint="?([^\s"]+)')

@@ -293,6 +293,21 @@ SITUATIONS = [
     ),
     Situation(
         "create",
+        checks.children_of_signed_copies,
+        "the signed zone test does not delegate z.test",
+        others=[
+            zone(
+                "y",
+                state=SERVED | {"provider": {"data": {"secondary": {"signedDelegations": ["other"]}}}},
+                domainName="test",
+                zoneClassRef={"name": "y"},
+                secondary={"primaries": ["192.0.2.53"]},
+            ),
+            zone_class("y"),
+        ],
+    ),
+    Situation(
+        "create",
         checks.private_zones_on_public_servers,
         "also answer for the private Zone",
         others=[zone("y", domainName="y.test", zoneClassRef={"name": "y"}, reachableFrom="Internet"), zone_class("y")],
