@@ -296,12 +296,11 @@ SITUATIONS = [
         checks.children_of_signed_copies,
         "the signed zone test does not delegate z.test",
         others=[
-            zone(
+            zone(  # The check reads only the status. tests/simulation/test_public_defaults.py transfers a zone.
                 "y",
                 state=SERVED | {"provider": {"data": {"secondary": {"signedDelegations": ["other"]}}}},
                 domainName="test",
                 zoneClassRef={"name": "y"},
-                secondary={"primaries": ["192.0.2.53"]},
             ),
             zone_class("y"),
         ],
