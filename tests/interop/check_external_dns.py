@@ -22,8 +22,8 @@ VERSION = os.environ.get("DNS_API_EXTERNAL_DNS_VERSION") or DEFAULT_VERSION
 if VERSION == "newest":
     VERSION = download_module(f"{MODULE}@latest")["Version"]
 EXTERNAL_DNS = f"{MODULE}@{VERSION}"
-ISTIO = "istio.io/api@v1.29.1"
-TRAEFIK = "github.com/traefik/traefik/v3@v3.5.0"
+ISTIO = "istio.io/api@v1.32.2"
+TRAEFIK = "github.com/traefik/traefik/v3@v3.8.3"
 
 
 @pytest.mark.timeout(5400)

@@ -7,7 +7,7 @@ import os
 import subprocess
 from pathlib import Path
 
-GATEWAY_API = "sigs.k8s.io/gateway-api@v1.6.3"
+GATEWAY_API = "sigs.k8s.io/gateway-api@v1.7.1"
 
 
 def download_module(module: str) -> dict[str, str]:
