@@ -8,10 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-import yaml
-
 from controllers.api.group import API_VERSION
 from controllers.api.record_withdrawal import ADDRESS_LABEL, address_label
+from dns_api.operations.output.manifests import dump_yaml
 from lib.kube.objects import ResourceRef
 
 Object = dict[str, Any]
@@ -99,4 +98,4 @@ def config_map(name: str, data: Object | None = None, **metadata: Any) -> Object
 
 
 def to_yaml(*manifests: Object) -> str:
-    return yaml.safe_dump_all(manifests, sort_keys=False)
+    return dump_yaml(manifests).removeprefix("---\n")

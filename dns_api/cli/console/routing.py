@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 
-import yaml
-
 from controllers.api.routing import HealthCheck, format_health_check
 from dns_api.operations.input.routing import NO_EDIT, RoutingEdit, Spec, listed_values, routing_of
+from dns_api.operations.output.manifests import dump_yaml
 
 
 def routing_form(spec: Spec) -> dict[str, str]:
@@ -23,7 +22,7 @@ def routing_form(spec: Spec) -> dict[str, str]:
         lines = (f"{each['id']}={','.join(listed_values(each))}={each.get('weight')}" for each in members)
         form["weights"] = "\n".join(lines)
         rest.pop("weighted", None)
-    return form | {"routing": yaml.safe_dump(rest) if rest else ""}
+    return form | {"routing": dump_yaml([rest]).removeprefix("---\n") if rest else ""}
 
 
 def read_routing_form(form: Mapping[str, str]) -> RoutingEdit:
