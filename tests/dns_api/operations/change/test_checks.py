@@ -294,7 +294,7 @@ SITUATIONS = [
     Situation(
         "create",
         checks.children_of_signed_copies,
-        "the signed zone test does not delegate z.test",
+        "signed zone test does not delegate z.test",
         others=[
             zone(  # The check reads only the status. tests/simulation/test_public_defaults.py transfers a zone.
                 "y",
