@@ -34,7 +34,7 @@ def provider_facts(registration: ProviderRegistration) -> dict[str, Any]:
     """Return a provider's entry in files/providers.yaml, which the templates read instead of listing providers."""
     traits = traits_of(registration.binding.provider_name)
     return {
-        "adoptsZonesByID": registration.zone_adoption_key is not None,
+        "zoneIDField": registration.zone_adoption_key or "",
         "hasConversion": registration.endpoint is not None,
         "isCloud": traits.is_cloud,
         "isWritable": not traits.is_written_by_hand,

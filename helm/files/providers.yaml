@@ -1,5 +1,5 @@
 hosted:
-  adoptsZonesByID: false
+  zoneIDField: ''
   hasConversion: true
   isCloud: false
   isWritable: true
@@ -7,7 +7,7 @@ hosted:
   secretRefPath: []
   tracksOwnership: false
 route53:
-  adoptsZonesByID: true
+  zoneIDField: hostedZoneId
   hasConversion: true
   isCloud: true
   isWritable: true
@@ -15,7 +15,7 @@ route53:
   secretRefPath: []
   tracksOwnership: true
 cloudflare:
-  adoptsZonesByID: true
+  zoneIDField: zoneID
   hasConversion: true
   isCloud: true
   isWritable: true
@@ -25,7 +25,7 @@ cloudflare:
   - secretRef
   tracksOwnership: true
 external:
-  adoptsZonesByID: false
+  zoneIDField: ''
   hasConversion: true
   isCloud: false
   isWritable: false
@@ -33,7 +33,7 @@ external:
   secretRefPath: []
   tracksOwnership: false
 rfc2136:
-  adoptsZonesByID: false
+  zoneIDField: ''
   hasConversion: true
   isCloud: false
   isWritable: true
@@ -43,7 +43,7 @@ rfc2136:
   - secretRef
   tracksOwnership: true
 webhook:
-  adoptsZonesByID: false
+  zoneIDField: ''
   hasConversion: true
   isCloud: false
   isWritable: true

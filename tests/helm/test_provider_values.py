@@ -15,7 +15,7 @@ from tools.chart_providers import VALUES, provider_facts, render_values
 @pytest.mark.parametrize(
     ("fact", "holds_for", "does_not_hold_for"),
     [
-        ("adoptsZonesByID", "route53", "rfc2136"),
+        ("zoneIDField", "route53", "rfc2136"),
         ("isCloud", "cloudflare", "hosted"),
         ("isWritable", "webhook", "external"),
         ("readsSecrets", "rfc2136", "route53"),

@@ -43,8 +43,7 @@ spec:
   parameters:
     {{- toYaml $parameters | nindent 4 }}
 
-{{- /* A provider that adopts zones by ID has that as the only required field of spec.adoption. */}}
-{{- $idField := dig "zone" "schemas" "adoption" "openAPIV3Schema" "required" list $version | first }}
+{{- $idField := dig $name "zoneIDField" "" ($.Files.Get "files/providers.yaml" | fromYaml) }}
 {{- range $position, $domain := $entry.domains }}
 ---
 apiVersion: dns.appthrust.io/v1alpha1
