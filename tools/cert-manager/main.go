@@ -59,7 +59,9 @@ func startControllers(ctx context.Context) {
 func runInjector(ctx context.Context) {
 	check(certmanager.AddToScheme(scheme.Scheme))
 	check(apiregistration.AddToScheme(scheme.Scheme))
-	manager, err := ctrl.NewManager(ctrl.GetConfigOrDie(), ctrl.Options{Metrics: metrics.Options{BindAddress: "0"}})
+	config := ctrl.GetConfigOrDie()
+	config.UserAgent = "cert-manager-cainjector" // The injector also uses this as its field manager.
+	manager, err := ctrl.NewManager(config, ctrl.Options{Metrics: metrics.Options{BindAddress: "0"}})
 	check(err)
 	targets := map[string]bool{cainjector.ValidatingWebhookConfigurationName: true, cainjector.APIServiceName: true}
 	options := cainjector.SetupOptions{EnableCertificatesDataSource: true, EnabledReconcilersFor: targets}
