@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dns_api.operations.zones.setting_notes import _is_wide_open
+from controllers.audit.settings import _is_wide_open
 
 
 @pytest.mark.parametrize("entry", ["0.0.0.0/0", "::/0", "0.0.0.0/1", "128.0.0.0/1", "2000::/3", "8.0.0.0/8"])
