@@ -27,6 +27,8 @@ INGREDIENTS: Final = {
         "controllers.apps.include.controller",
         "controllers.core.delegation.controller",
         "controllers.core.zoneunit.controller",
+        # This one indexes the candidates by their status, and then asks zone_tree about each.
+        "controllers.core.webhook.warnings",
     },
     r"(\bis|\bis not|==|!=|\bin) \(?ReachableFrom\.": set(),
     # These ask whether a provider has accounts, or can have two zones on one server.

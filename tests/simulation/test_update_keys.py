@@ -10,9 +10,11 @@ import pytest
 
 from controllers.api.group import RECORD_SETS, SECRETS
 from controllers.api.update_key import UPDATE_KEYS
+from dns_api.cli.console.command import VIEWS
+from tests.simulation.console_pages import request
 from tests.simulator.cluster import Features, Object, run_cluster
 from tests.simulator.paths import UpdatePath
-from tests.simulator.site import PLATFORM, Change, Site, create_namespaces, wait_until_programmed
+from tests.simulator.site import PLATFORM, Change, Site, View, create_namespaces, wait_until_programmed
 
 pytestmark = pytest.mark.slow
 ORIGIN = "203.0.113.50"
@@ -80,6 +82,19 @@ def test_command_states_only_what_the_user_has_chosen(site: Site) -> None:
         "proxied",
     }
     assert create_key(site, "vpn", "--no-proxied")["spec"]["proxied"] is False
+
+
+def test_console_offers_the_proxy_only_where_there_is_one(site: Site) -> None:
+    (route,) = (each for each in VIEWS if each.endswith("}/keys"))
+
+    def visit(view: View, **form: str) -> str:
+        return site.cluster.user.run(request(view, route, form, is_post=bool(form)))
+
+    assert 'name="proxied"' in visit(site.public)
+    assert 'name="proxied"' not in visit(Site(site.cluster, "hosted").public)
+
+    visit(site.public, name="vpn", client="nsupdate", proxied="off")
+    assert site.cluster.find(UPDATE_KEYS, namespace=PLATFORM, name="vpn")["spec"]["proxied"] is False
 
 
 @pytest.mark.parametrize("deleted", ["key", "secret"])
