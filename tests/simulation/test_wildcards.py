@@ -123,6 +123,16 @@ def test_nested_challenges_take_no_name_either(provider: str) -> None:
         site.cluster.world.poll_until(lambda: not stand_ins(site.public), "the stand-ins to go", 120.0)
 
 
+@pytest.mark.parametrize("provider", [HOSTED, "rfc2136"])
+def test_challenge_that_comes_with_its_wildcard_waits_for_stand_ins_too(provider: str) -> None:
+    with run_site(provider) as site:
+        challenge = record_set(site.public, replace(CHALLENGE, label="_acme-challenge.shop.apps"))
+        site.cluster.apply(record_set(site.public, site.change(PLATFORM, "*.apps")), challenge)
+        wait_until_programmed(site.cluster, challenge)
+
+        assert stand_ins(site.public) == {"shop.apps A", "*.shop.apps A"}
+
+
 def test_standard_name_servers_of_cloudflare_need_no_stand_ins() -> None:
     with run_site("cloudflare") as site:
         publish(site, CHALLENGE)

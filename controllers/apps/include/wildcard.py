@@ -16,7 +16,7 @@ from controllers.api.condition import Conditions, ConditionStatus, ConditionType
 from controllers.api.derived import AUTOMATIC_ANNOTATION, INCLUDED, WILDCARD, derivation_of, is_for_source, tenant_of
 from controllers.api.include import overrides
 from controllers.api.meta import NamespacedRef
-from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
+from controllers.api.record_set import RecordSet, RecordSetSpec, accepted_reason, is_active
 from controllers.api.wildcards import (
     ADDRESS_TYPES,
     Clearance,
@@ -58,7 +58,7 @@ class Progress:
 class NextStep:
     """The writes that need not wait, and what the core controller may now put into the ZoneUnit.
 
-    `is_waiting` says that the provider has yet to take some stand-ins.
+    `is_waiting` says that the provider has yet to take some stand-ins, or that a requested record is not cleared.
     """
 
     plan: DerivedPlan
@@ -92,10 +92,26 @@ def plan_next_step(
     order = _Order(stand_ins, progress)
     new_copies = [each for each in copies.writes if each.existing is None]
     waiting_copies = {each.key for each in new_copies if order.must_wait(each.record.spec.name)}
-    ready = [each for each in requested if not order.must_wait(each.spec.name)]
+    arriving = _find_arriving_wildcards(target) if requested else set()
+    ready = [
+        each
+        for each in requested
+        if each.key in progress.overdue or not (order.must_wait(each.spec.name) or _is_below(each.spec.name, arriving))
+    ]
     due = replace(copies, writes=[each for each in copies.writes if each.key not in waiting_copies])
     cleared = frozenset(map(Clearance.of, (*ready, *order.find_complete())))
-    return NextStep(_join(order.due, due, stand_ins.problems), cleared, order.is_waiting)
+    return NextStep(_join(order.due, due, stand_ins.problems), cleared, order.is_waiting or len(ready) < len(requested))
+
+
+def _find_arriving_wildcards(target: ZoneState) -> set[str]:
+    """Return the names of the wildcards that the core controller has neither stored in the ZoneUnit nor rejected."""
+    stored = {item.key for item in items_of(target.units)}
+    wildcards = (each for each in target.record_sets.values() if is_wildcard(each.spec.name) and is_active(each))
+    return {each.spec.name for each in wildcards if each.key not in stored and accepted_reason(each) is None}
+
+
+def _is_below(name: str, wildcards: Collection[str]) -> bool:
+    return any(wildcard_below(each) in wildcards for each in (*ancestors(name)[1:], APEX))
 
 
 def _is_known(target: ZoneState) -> bool:

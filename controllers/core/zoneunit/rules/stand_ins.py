@@ -47,13 +47,14 @@ def hold_for_stand_ins(draft: Draft) -> Iterator[Hold]:
     if cleared is None:
         return
     updating = set()
+    new_names = {claim.spec.name for claim in draft.additions if claim.key in draft.items}
     for claim in draft.additions:
         if claim.key not in draft.items or Clearance.of(claim) in cleared:
             continue
         if derivation_of(claim) is WILDCARD:
             del draft.items[claim.key]
             yield Hold(claim.key, AWAITING_OTHERS)
-        elif _may_take_names(draft, claim):
+        elif _may_take_names(draft, claim, new_names):
             del draft.items[claim.key]
             yield Hold(claim.key, AWAITING_STAND_INS)
             if DYNAMIC_LABEL in claim.meta.labels:
@@ -62,7 +63,7 @@ def hold_for_stand_ins(draft: Draft) -> Iterator[Hold]:
         yield from _hold_rest_of_update(draft, updating)
 
 
-def _may_take_names(draft: Draft, claim: RecordSet) -> bool:
+def _may_take_names(draft: Draft, claim: RecordSet, new_names: Collection[str]) -> bool:
     """Return whether a RecordSet is automatic, and has an empty name above it that lies below a wildcard.
 
     This reads only a few names. The include controller decides which stand-ins are needed, if any.
@@ -71,7 +72,9 @@ def _may_take_names(draft: Draft, claim: RecordSet) -> bool:
     hosts = hosts_above(name)
     if not hosts or keys_at.get(name) or derivation_of(claim) is not None:
         return False
-    if not any(keys_at.get(wildcard_below(each)) for each in (*ancestors(hosts[0]), APEX)):
+    # A wildcard among the `new_names` counts, because the provider may get it a moment before this record.
+    wildcards = map(wildcard_below, (*ancestors(hosts[0]), APEX))
+    if not any(keys_at.get(each) or each in new_names for each in wildcards):
         return False
     if any(_is_lasting(draft, key) for key in keys_at.get(hosts[0], ())):
         return False
