@@ -286,6 +286,21 @@ def test_stand_ins_do_not_count_for_the_change_guard(site: Site) -> None:
     assert "blockedChange" not in site.cluster.get(site.public.zone())["status"]
 
 
+@pytest.mark.parametrize("ending", ["--with-records", "--keep-records"])
+def test_stand_ins_last_while_the_deletion_of_their_zone_waits(ending: str) -> None:
+    with run_site(HOSTED if ending == "--with-records" else "route53") as site:
+        cluster = site.cluster
+        publish(site, CHALLENGE)
+        if ending == "--with-records":
+            cluster.delete(site.public.zone())
+            cluster.world.sleep(PROMPT_S)
+            assert site.public.answers("shop") == only(ADDRESS)
+
+        deleted = cluster.run_patiently("zone", "delete", f"{PLATFORM}/example", ending, "--force", "--yes")
+        assert deleted.code == 0, deleted.output
+        cluster.world.poll_until(lambda: not cluster.list(RECORD_SETS), "all RecordSets to go")
+
+
 def test_view_repeats_an_included_wildcard_for_included_automatic_records() -> None:
     with run_site(internal=True) as site:
         view, change = site.views[1], site.change(PLATFORM, "api.store")

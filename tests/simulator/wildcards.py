@@ -12,7 +12,7 @@ import dns.name
 import dns.rdatatype
 
 from controllers.api.endpoint_group import MANAGED_BY_LABEL, OWNER_NAME_LABEL
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import RECORD_SETS, ZONES
 from dns_api.standalone.store.record import Event
 from tests.simulator import faults
 from tests.simulator.cluster import Cluster, Object
@@ -101,6 +101,9 @@ class WildcardMonitor:
     def _check(self, server: str, domain: str, content: Content, *, is_hosted: bool) -> None:
         before = self._before.get((server, domain), frozenset())
         self._before[server, domain] = content
+        zones = (each for each in self._cluster.list(ZONES) if each["spec"]["domainName"] == domain)
+        if not content or any("deletionTimestamp" in each["metadata"] for each in zones):
+            return  # The records of a deleted Zone go in any order.
 
         keys = {each: (each[0].removesuffix(f".{domain}"), each[1]) for each in content}
         stand_ins = {each for each, key in keys.items() if key in self._stand_ins and not self._others.get(key)}

@@ -9,14 +9,14 @@ from functools import partial
 from typing import Any, Final
 
 from controllers.api.condition import ConditionType, find_condition
-from controllers.api.derived import INCLUDED, WILDCARD, derivation_of, is_for_source, tenant_of
+from controllers.api.derived import AUTOMATIC_ANNOTATION, INCLUDED, WILDCARD, derivation_of, is_for_source, tenant_of
 from controllers.api.group import ZONES
 from controllers.api.include import FOLLOWS_ANNOTATION, INCLUDE_MANAGER
 from controllers.api.record_set import RecordSet
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.wildcards import hosts_above, is_wildcard
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import ZoneUnit, is_rejected
+from controllers.api.zone_unit import ZoneUnit, is_rejected, items_of
 from controllers.apps.include.lost_names import report_lost_names
 from controllers.apps.include.plan import (
     SettledCopies,
@@ -151,7 +151,11 @@ class IncludeReconciler:
     def _plan(self, key: ObjectKey, zone: Zone | None, progress: Progress) -> NextStep:
         settled = self._settled.pop(key, None) or SettledCopies()
         if zone is None or zone.deleting:
-            return NextStep(plan_removal((INCLUDED, WILDCARD), self._context.record_sets_of(key)))
+            record_sets = self._context.record_sets_of(key)
+            # A Zone's deletion can wait for long, and its wildcards answer meanwhile.
+            if zone is not None and self._has(key, _Role.STAND_IN) and self._serves_wildcard(key, record_sets):
+                record_sets = [each for each in record_sets if AUTOMATIC_ANNOTATION not in each.meta.annotations]
+            return NextStep(plan_removal((INCLUDED, WILDCARD), record_sets))
         target, included = self._read(zone), None
         source_key = _included_key(zone)
         source = self._context.zones.get(source_key) if source_key is not None else None
@@ -164,6 +168,11 @@ class IncludeReconciler:
             copies = plan_include(target, included, self._tenancy, settled)
             self._settled[key] = settled
         return plan_next_step(copies, target, included, self._context.namespaces.get, progress)
+
+    def _serves_wildcard(self, zone: ObjectKey, record_sets: Sequence[RecordSet]) -> bool:
+        originals = {each.key for each in record_sets if derivation_of(each) is not WILDCARD}
+        items = (item for item in items_of(self._context.units_of(zone)) if is_wildcard(item.name))
+        return any(item.key in originals and not item.deletion_requested for item in items)
 
     def _read(self, zone: Zone) -> ZoneState:
         record_sets = {each.key: each for each in self._context.record_sets_of(zone.key)}
