@@ -253,7 +253,9 @@ def test_commands_create_move_undelete_and_delete_a_delegated_zone() -> None:
         def run(*arguments: str) -> str:
             return cluster.cli.ok(*arguments, "-n", PLATFORM)
 
-        assert "automatically" in run("zone", "create", domain, "--name-server", f"ns1.{domain}=10.0.0.5", "--delegate")
+        assert "automatically" in run(
+            "zone", "create", domain, "--name-server", f"ns1.{domain}=10.0.0.5", "--delegate", "--yes"
+        )
         run("zone", "set", domain, "--delegation-ttl", "30", "--yes")
         assert f"Zone {PLATFORM}/{domain}" in run("record", "list", "--zone", parent.name)
         assert f"Zone {PLATFORM}/{domain}" in run("zone", "history", parent.name)
@@ -277,7 +279,7 @@ def test_commands_create_move_undelete_and_delete_a_delegated_zone() -> None:
 
         run("zone", "delete", domain, "--no-wait")
         parent.wait_for(LABEL, rdtype="NS")
-        run("zone", "undelete", domain)
+        run("zone", "undelete", domain, "--yes")
         parent.wait_for(LABEL, f"ns2.{domain}.", rdtype="NS")
         run("zone", "delete", domain)
         assert not generated(cluster, parent)

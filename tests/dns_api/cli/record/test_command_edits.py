@@ -86,7 +86,7 @@ def test_network_is_renumbered(up: Up, cli: Cli, run: Callable[[str], str], doma
 
     command = ("record", "replace", "10.91.0.0/24", "10.92.0.0/24")
     assert "zone create 10.92.0.0/24" in cli.run(*command, "--dry-run").stdout
-    run("zone create 10.92.0.0/24")
+    run("zone create 10.92.0.0/24 --yes")
     cli.fails(*command, stdin="n\n")
     assert find("10.92.0.0/24") == {}
     result = cli.run(*command, "--yes")
