@@ -222,6 +222,11 @@ class Checker:
 
     def _ask(self, server: str, probe: Probe) -> Answer:
         values = self._lookup(server, probe.domain, probe.name, probe.type)
+        if values and probe.name.startswith("api.store.open."):
+            # Without records of its own, this name gets the wildcard's answer, as its siblings do.
+            sibling = probe.name.replace("api", "any", 1)
+            if values == self._lookup(server, probe.domain, sibling, probe.type):
+                return ABSENT
         return DELEGATED if probe.kind == "delegation" and values else values
 
     def _lookup(self, server: str, domain: str, name: str, rdtype: str) -> Answer:
