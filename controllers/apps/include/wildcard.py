@@ -91,16 +91,21 @@ def plan_next_step(
     stand_ins = _plan_stand_ins(content, find_namespace)
     order = _Order(stand_ins, progress)
     new_copies = [each for each in copies.writes if each.existing is None]
-    waiting_copies = {each.key for each in new_copies if order.must_wait(each.record.spec.name)}
-    arriving = _find_arriving_wildcards(target) if requested else set()
-    ready = [
-        each
-        for each in requested
-        if each.key in progress.overdue or not (order.must_wait(each.spec.name) or _is_below(each.spec.name, arriving))
-    ]
+    arriving = _find_arriving_wildcards(target) if requested or new_copies else set()
+    arriving.update(each.record.spec.name for each in new_copies if each.key not in progress.refused)
+
+    def must_wait(name: str) -> bool:
+        return order.must_wait(name) or _would_hide(name, arriving)
+
+    waiting_copies = {each.key for each in new_copies if must_wait(each.record.spec.name)}
+    ready = [each for each in requested if each.key in progress.overdue or not must_wait(each.spec.name)]
     due = replace(copies, writes=[each for each in copies.writes if each.key not in waiting_copies])
     cleared = frozenset(map(Clearance.of, (*ready, *order.find_complete())))
-    return NextStep(_join(order.due, due, stand_ins.problems), cleared, order.is_waiting or len(ready) < len(requested))
+    return NextStep(
+        _join(order.due, due, stand_ins.problems),
+        cleared,
+        order.is_waiting or bool(waiting_copies) or len(ready) < len(requested),
+    )
 
 
 def _find_arriving_wildcards(target: ZoneState) -> set[str]:
@@ -110,8 +115,10 @@ def _find_arriving_wildcards(target: ZoneState) -> set[str]:
     return {each.spec.name for each in wildcards if each.key not in stored and accepted_reason(each) is None}
 
 
-def _is_below(name: str, wildcards: Collection[str]) -> bool:
-    return any(wildcard_below(each) in wildcards for each in (*ancestors(name)[1:], APEX))
+def _would_hide(name: str, others: Collection[str]) -> bool:
+    """Return whether a record would make a host exist for which a wildcard among the names `others` is to answer."""
+    hosts = [] if is_wildcard(name) else hosts_above(name)
+    return bool(hosts) and any(wildcard_below(each) in others for each in (*ancestors(hosts[0]), APEX))
 
 
 def _is_known(target: ZoneState) -> bool:
