@@ -101,6 +101,7 @@ class Plan:
         replaced_by: If this plan is the deletion in a replacement, one of the RecordSets that take its place.
         stands_alone: The plan is never made part of a replacement, even if other items have the same name.
         sent_with: The name of the delegation that the change is part of. Its changes are sent in one batch.
+        kept_because: Why the RecordSet's own records are in `foreign`, and so outlast its deletion.
     """
 
     item: Item
@@ -115,6 +116,7 @@ class Plan:
     replaced_by: ObjectKey | None = None
     stands_alone: bool = False
     sent_with: Fqdn | None = None
+    kept_because: str = ""
 
     @property
     def key(self) -> ObjectKey:
@@ -156,9 +158,9 @@ class Plan:
             return False
         return self.blocked.reason in (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
 
-    def keep_records(self) -> Plan:
+    def keep_records(self, because: str) -> Plan:
         """Return a plan that completes the RecordSet's deletion, but leaves the records at the DNS service."""
-        return Plan(self.item, RecordSetState(), foreign=self.owned)
+        return Plan(self.item, RecordSetState(), foreign=self.owned, kept_because=because)
 
     def block(self, condition: ConditionResult) -> Plan:
         """Return a copy of the plan that reports `condition`, and neither changes nor adopts any record."""
@@ -229,6 +231,9 @@ class Planner:
                 plan = self._plan_disabled(item, states[item.key], glue_ids)
             else:
                 plan = planner._plan_item(item, states[item.key], self.listing)
+                if plan.is_deleted and not item.is_released and not glue_ids.isdisjoint(plan.state.ids):
+                    deletion = self._plan_item(item, states[item.key], self.listing)
+                    plan = deletion.keep_records("a name server of the zone has no other address")
             if not item.deleting:
                 in_use.add(item.name_and_type)
             yield plan

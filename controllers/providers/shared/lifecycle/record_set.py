@@ -416,10 +416,7 @@ class RecordSetSyncer:
             is_gone = plan.is_deleted and not self._may_be_propagating(plan.key)
             if is_gone and plan.foreign and plan.item.name_and_type not in desired:
                 was_ours = any(record.id in self.store.record_sets[plan.key].ids for record in plan.foreign)
-                kept_for = (
-                    "recordDeletionPolicy is Retain" if self.retains_records else "another cluster has this owner ID"
-                )
-                cause = kept_for if was_ours else "dns-api did not create or adopt them"
+                cause = (was_ours and plan.kept_because) or "dns-api did not create or adopt them"
                 if plan.item.is_released:
                     cause = "the RecordSet was released"
                 self.events.on_record_set(plan.key, RETAINED, f"Retained {description} because {cause}.")

@@ -152,7 +152,7 @@ def retain_records(plans: list[Plan], inputs: SendingInputs) -> Iterable[Plan]:
     """
     if not inputs.planner.retains_records:
         return plans
-    return [plan.keep_records() if _deletes_alone(plan) else plan for plan in plans]
+    return [plan.keep_records("recordDeletionPolicy is Retain") if _deletes_alone(plan) else plan for plan in plans]
 
 
 def _deletes_alone(plan: Plan) -> bool:

@@ -139,7 +139,7 @@ class Review:
         if self.has_duplicate_owner and plan.change is not None and self._removes_name(plan.item):
             # A second cluster uses this owner ID and may still declare the records. So finish the deletion but keep the
             # records. They become orphans, which a user can remove with a confirmation.
-            return plan.keep_records()
+            return plan.keep_records("another cluster has this owner ID")
         if not shared:
             return plan
         members = merge(units) - exclusive
