@@ -26,13 +26,9 @@ def test_a_switch_does_not_confirm_a_blocked_deletion() -> None:
         cluster.world.sleep(20.0)
 
         zone.edit(step="Finish")
+        zone.wait_for("Finished")  # The destination has no guard.
         cluster.world.sleep(20.0)
-        assert "change guard" in zone.status["problems"][0]
-        assert "is ready" not in zone.status["message"]
-
-        cluster.patch(away.zone_class(), guard)
-        zone.wait_for("Finished")
-        cluster.world.sleep(20.0)
+        assert cluster.get(site.public.zone())["status"]["blockedChange"]["cause"] == "ChangeGuard"
         assert all(away.answers(each.label) == only(each.value) for each in changes)
 
 

@@ -11,7 +11,7 @@ from typing import Any, Final, cast
 
 from controllers.api.condition import ORDINARY_CHANGE_S
 from controllers.api.derived import TENANT_LABEL
-from controllers.api.group import DNSSEC_LABEL, HOSTED_ZONES, RECORD_SETS, ZONE_UNITS, ZONES
+from controllers.api.group import CONFIRM_CHANGE, DNSSEC_LABEL, HOSTED_ZONES, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.include import FOLLOWS_ANNOTATION
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.apps.source.writer import NO_TARGETS_GRACE_S
@@ -1210,6 +1210,10 @@ def delete_all_zones(cluster: Cluster) -> None:
         for ref in derived:
             with suppress(KubeError):  # Admission protects a Zone until its RecordSets are gone.
                 cluster.delete(*(each for each in cluster.list(ref) if "deletionTimestamp" not in each["metadata"]))
+        for zone in cluster.list(ZONES):
+            if blocked := zone.get("status", {}).get("blockedChange", {}).get("confirmation"):
+                with suppress(KubeError):
+                    cluster.patch(zone, {"metadata": {"annotations": {CONFIRM_CHANGE: blocked}}})
         return not any(cluster.list(ref) for ref in (*derived, ZONE_UNITS, HOSTED_ZONES))
 
     try:

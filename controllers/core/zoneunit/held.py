@@ -80,10 +80,15 @@ def is_recreated(item: UnitRecordSet, claim: RecordSet | None) -> bool:
 
 def may_take_back(held: UnitRecordSet | None, claim: RecordSet, new: UnitRecordSet) -> bool:
     """Return whether the item `new`, of a RecordSet with another object name, may replace a held deletion's records."""
-    if held is None or held.held is None or not held.is_held_deletion or not _may_succeed(held, claim, new):
+    if held is None or held.held is None or not is_held_predecessor(held, claim, new):
         return False
     # If the guard has blocked a mass replacement, the replacing RecordSets must not end that block themselves.
     return not held.held.replaced or not content_differs(held, new)
+
+
+def is_held_predecessor(held: UnitRecordSet | None, claim: RecordSet, new: UnitRecordSet) -> bool:
+    """Return whether `held` is a held deletion whose place the item `new` gets, at the latest after a confirmation."""
+    return held is not None and held.is_held_deletion and _may_succeed(held, claim, new)
 
 
 def _may_succeed(old: UnitRecordSet, claim: RecordSet, new: UnitRecordSet) -> bool:

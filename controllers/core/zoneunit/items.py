@@ -28,7 +28,8 @@ from controllers.core.state.grant import GrantUsage
 from controllers.core.state.parts import WITHDRAWAL_BYTES, assign_parts
 from controllers.core.state.relatives import Holders, claimed_names
 from controllers.core.zoneunit.draft import Draft
-from controllers.core.zoneunit.held import is_recreated, may_take_back
+from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
+from controllers.core.zoneunit.held import is_held_predecessor, is_recreated, may_take_back
 from controllers.core.zoneunit.hold import POLL_S, Hold
 from controllers.core.zoneunit.rules.fallback import AWAITING_SOURCE, Fallbacks
 from controllers.core.zoneunit.rules.replacement import (
@@ -274,8 +275,14 @@ class ItemComposer:
             hiding = () if self._inherits_above_child(claim, evaluated) else (occlusion,)
             quota = () if taken_back else (usage,)  # The quota has counted the item that this one replaces.
             result = owners.admit(evaluated, *hiding, hostnames, *quota, capacity, displaced=displaced)
-            if result.reason is Reason.RECORD_SET_CONFLICT and is_type_change(draft, claim, {*blocking} - {*displaced}):
-                result = AWAITING_OLD_TYPE
+            if result.reason is Reason.RECORD_SET_CONFLICT:
+                in_the_way = {*blocking} - {*displaced}
+                if in_the_way and all(
+                    is_held_predecessor(draft.items.get(key), claim, evaluated) for key in in_the_way
+                ):
+                    result = BLOCKED_BY_GUARD
+                elif is_type_change(draft, claim, in_the_way):
+                    result = AWAITING_OLD_TYPE
             draft.results[claim.key] = fallbacks.explain(claim, result, blocking)
             if not result.accepted:
                 # The new item was rejected, so the refused items that it would have displaced keep their names.

@@ -157,7 +157,10 @@ async def _delete(
     if confirmed is None:
         await _warn_about_effects(reader, targets)
     record_sets = await read_record_sets(reader, {each.key for each in targets if each.kind.ref == RECORD_SETS})
-    await _confirm_mass_deletion(reader, request, record_sets, confirmed)
+    # A Zone's replacement takes its records over. Until it has, deletion protection reports them as blocked.
+    loses_records = not await _hands_over_domain(client, targets)
+    if loses_records:
+        await _confirm_mass_deletion(reader, request, record_sets, confirmed)
     zones, blocks = await read_zones_of(reader, record_sets), BlockObserver()
     deletions = [Write(RECORD_SETS, dict(each.manifest), None) for each in record_sets if request.output in STRUCTURED]
     accepted, errors = list[ObjectRef](), list(unread)
@@ -173,7 +176,7 @@ async def _delete(
         waiting = wait_until(
             client,
             stage_result.accepted(stage),
-            DeletionGoal(blocks.observe),
+            DeletionGoal(blocks.observe) if loses_records else DeletionGoal(),
             left_s,
             stage_result.terminating,
             gone=stage_result.gone,
@@ -181,7 +184,7 @@ async def _delete(
         remaining = await blocks.cut_short(waiting)
         skipped = [each for later in stages[number:] for each in later]
         try:
-            if any(each.kind.ref == RECORD_SETS for each in stage):
+            if loses_records and any(each.kind.ref == RECORD_SETS for each in stage):
                 await blocks.require_none(client, zones, record_sets)
         except UnconfirmedError as error:
             unfinished = error

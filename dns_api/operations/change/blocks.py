@@ -81,7 +81,7 @@ class BlockObserver:
                 zone = await fetch_zone(client, key)
                 held = await list_held_deletions(Reader(client, key.namespace), [zone])
                 if zone.status.blocked_change and any(each["metadata"]["uid"] in unseen for each in held):
-                    raise unconfirmed_error(key, zone.status.blocked_change.message)
+                    raise unconfirmed_error(key, zone.status.blocked_change.with_instructions())
 
 
 async def _read_report(client: Client, earlier: StoredZone) -> str:
@@ -93,7 +93,7 @@ async def _read_report(client: Client, earlier: StoredZone) -> str:
         blocked = StoredZone.parse(obj).status.blocked_change if obj else None
         if blocked is None or not blocks_record_sets(blocked):
             return WaitState(False)
-        message = blocked.message
+        message = blocked.with_instructions()
         return WaitState(blocked != earlier.status.blocked_change)
 
     with suppress(Forbidden):

@@ -237,7 +237,7 @@ ProviderChangeDeferred:
   action: If the condition persists, check the status of the Zone, or of the RecordSet named in the message.
 ProviderChangePending:
   meaning: A change is in progress or is waiting for the prerequisite named in the message.
-  action: If a safeguard blocked it, approve it with `dns-api zone confirm`, or take it back with `dns-api zone undo --blocked`.
+  action: If a safeguard blocked it, approve it with `dns-api zone confirm`, or take it back with `dns-api zone undo ZONE --blocked`.
     For a hosted zone, check for a lagging name server in `dns-api get hostedzone NAME -o yaml`.
 ProviderConflict:
   meaning: The provider already has a zone or record with this name that the object does not own.
