@@ -109,6 +109,7 @@ nav:
     - reference/derived-records.md
     - reference/public-and-private.md
     - reference/safeguards.md
+    - reference/recovery.md
     - reference/diagnostics.md
     - reference/import.md
     - reference/dnssec.md

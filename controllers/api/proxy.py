@@ -151,3 +151,11 @@ def needs_proxy(target: str, *, is_proxied: bool) -> bool:
     the record is proxied, because a test network can use those addresses for real hosts.
     """
     return is_tunnel(target) or target == _DISCARD_ADDRESS or (is_proxied and target in _PLACEHOLDERS)
+
+
+SHARED_PROXY_FIX: Final = "give both the same setting"
+
+
+def describe_shared_proxy(unproxied: object, proxied: object) -> str:
+    """Return the warning about a name whose A and AAAA records differ, although the proxy applies to the whole name."""
+    return f"Cloudflare also proxies {unproxied} while {proxied} is proxied"

@@ -19,7 +19,6 @@ from dns_api.operations.change.predict.record_edits import predict_changes
 from dns_api.operations.change.proposal import Effect, Proposal
 from dns_api.operations.change.records import ADDRESSES, Change, check_changes
 from dns_api.operations.change.steps import AwaitRecords, WriteRecords
-from dns_api.operations.input.classless import classless_name
 from dns_api.operations.input.networks import Address, Network, address_of_name, networks_in
 from dns_api.operations.input.routing import POLICIES, listed_values, members_of, routing_of
 from dns_api.operations.input.values import InputError
@@ -38,6 +37,7 @@ from lib.base.ratelimit import map_concurrently
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, Invalid, NotFound
 from lib.kube.objects import Manifest, ObjectKey
+from lib.zonemodel.classless import classless_name
 from lib.zonemodel.name import is_at_or_below
 from lib.zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
 from lib.zonemodel.records.address import format_address

@@ -50,7 +50,8 @@ class Change:
 
     @property
     def object_name(self) -> str:
-        return f"{self.label.replace('.', '-')}-{self.type.lower()}"
+        label = self.label.replace(".", "-").replace("*", "any").replace("_", "")
+        return f"{label}-{self.type.lower()}"
 
 
 def manifest(kind: str, namespace: str, name: str, spec: Object, api_version: str = API_VERSION) -> Object:

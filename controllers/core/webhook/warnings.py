@@ -11,13 +11,19 @@ from contextlib import suppress
 from itertools import islice
 from typing import Final
 
+from controllers.api.exposed_records import (
+    describe_private_data,
+    describe_wider_audience,
+    include_widens_audience,
+    list_private_data,
+)
 from controllers.api.exposed_zones import ServedZone, find_newly_exposed_zones
 from controllers.api.grant_access import list_named
 from controllers.api.group import ZONE_CLASSES
 from controllers.api.traits import traits_of
 from controllers.api.zone import AllowedRecordSets, ReachableFrom, Zone, parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
-from controllers.api.zone_tree import Servers
+from controllers.api.zone_tree import Servers, is_moving_to_cloud
 from controllers.audit.settings import (
     TRANSFER_FIX,
     UNNAMED_ZONES,
@@ -26,8 +32,8 @@ from controllers.audit.settings import (
     find_setting_warnings,
     may_select,
 )
-from controllers.core.state.inputs import CLASS_INDEX, CoreInformers, class_key_of
-from lib.kube.objects import ReadOnlyManifest
+from controllers.core.state.inputs import CLASS_INDEX, ZONE_INDEX, CoreInformers, class_key_of
+from lib.kube.objects import ObjectKey, ReadOnlyManifest
 
 MAX_WARNINGS: Final = 12
 """Kubernetes drops the warnings of one response beyond 4,096 characters."""
@@ -42,6 +48,7 @@ class SettingWarnings:
 
     def __init__(self, informers: CoreInformers) -> None:
         self._zones, self._classes = informers.zones, informers.zone_classes
+        self._record_sets = informers.record_sets
         self._zones.add_index(_REACH_INDEX, lambda zone: filter(None, [zone.status.reachable_from]))
 
     def __call__(self, kind: str, new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> list[str]:
@@ -74,6 +81,33 @@ class SettingWarnings:
             yield from find_lost_grants(old, new, may_select)
         if self._classes.get(class_key_of(new)) is not None:
             yield from self._of_exposure(new.meta.namespace, [old] if old is not None else [], [self._serve(new)])
+            if (included := self._find_narrower_include(new)) not in (None, self._find_narrower_include(old)):
+                yield describe_wider_audience(new.key, included)
+        if old is not None and self._is_open(new) and not self._is_open(old):
+            yield from self._of_private_data(new)
+
+    def _find_narrower_include(self, zone: Zone | None) -> ObjectKey | None:
+        """Return the Zone that `zone` includes, if fewer clients may be able to query that one."""
+        if zone is None or zone.spec.include is None:
+            return None
+        included = self._zones.get(ObjectKey(zone.meta.namespace, zone.spec.include.name))
+        if included is None or is_moving_to_cloud(included):
+            return None
+        widens = include_widens_audience(zone, self._serve(zone).servers, self._serve(included).servers)
+        return included.key if widens else None
+
+    def _is_open(self, zone: Zone) -> bool:
+        return self._serve(zone).servers.is_certainly_public or is_moving_to_cloud(zone)
+
+    def _of_private_data(self, zone: Zone) -> Iterator[str]:
+        record_sets = list(self._record_sets.by_index(ZONE_INDEX, zone.key))
+        records = sorted(
+            list_private_data(zone, (each for each in record_sets if each.meta.namespace == zone.meta.namespace))
+        )
+        if others := len(list_private_data(zone, record_sets)) - len(records):
+            records.append(f"{others} of other namespaces")
+        if records:
+            yield describe_private_data(zone.key, records)
 
     def _of_exposure(self, namespace: str, before: Iterable[Zone], written: Sequence[ServedZone]) -> Iterator[str]:
         stored = [*map(self._serve, before), *self._find_neighbors(written)]

@@ -20,7 +20,6 @@ from dns_api.operations.change.proposal import Proposal
 from dns_api.operations.change.rejection import rephrase
 from dns_api.operations.diagnose.doctor.rbac import is_permitted
 from dns_api.operations.input import reach
-from dns_api.operations.input.classless import reverse_zones
 from dns_api.operations.input.values import (
     DEFAULT,
     InputError,
@@ -37,6 +36,7 @@ from dns_api.operations.zones.secondary import with_primaries
 from dns_api.operations.zones.split import with_parents_records
 from lib.kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, NotFound
 from lib.kube.objects import ObjectKey
+from lib.zonemodel.classless import reverse_zones
 from lib.zonemodel.hosted_zone import validate_server_group
 from lib.zonemodel.name import Fqdn
 from lib.zonemodel.records import BODY_FIELDS

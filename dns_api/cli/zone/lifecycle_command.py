@@ -25,7 +25,6 @@ from dns_api.operations.change.records import is_served
 from dns_api.operations.change.result import Result
 from dns_api.operations.change.review import Plan
 from dns_api.operations.change.steps import AwaitZone
-from dns_api.operations.input.classless import is_classless_zone, reverse_zones
 from dns_api.operations.input.reach import format_reach, parse_reach
 from dns_api.operations.input.values import InputError, parse_domain
 from dns_api.operations.output.errors import CommandError
@@ -47,6 +46,7 @@ from dns_api.operations.zones.settings import edit_classes, is_disabling, is_sig
 from dns_api.operations.zones.split import TakeRecords, with_parents_records
 from dns_api.operations.zones.undelete import propose_cancellation
 from lib.kube.client import Client
+from lib.zonemodel.classless import is_classless_zone, reverse_zones
 from lib.zonemodel.hosted_zone import validate_server_group
 from lib.zonemodel.name import Fqdn
 

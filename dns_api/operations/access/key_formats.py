@@ -12,10 +12,10 @@ from typing import Any, Final, assert_never
 import yaml
 
 from controllers.api.update_key import DYNDNS_PATH, UpdateKey, tsig_name
-from dns_api.operations.input.classless import is_classless_zone
 from dns_api.operations.input.values import REVERSE_SUFFIXES
 from dns_api.operations.output.errors import CommandError
 from lib.base.address import join_host_port
+from lib.zonemodel.classless import is_classless_zone
 
 Address = tuple[str, int]
 _KEA_TIMEOUT_MS: Final = 2000

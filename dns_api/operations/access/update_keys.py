@@ -23,7 +23,6 @@ from controllers.api.update_key import (
 )
 from dns_api.operations.access.key_formats import Address, Credentials, KeyFormat, ZoneKey, require_kea_reverse_zone
 from dns_api.operations.access.key_scope import parse_key_names, parse_key_types
-from dns_api.operations.input.classless import reverse_zones
 from dns_api.operations.input.values import REVERSE_SUFFIXES, InputError, parse_name
 from dns_api.operations.output.errors import CommandError
 from dns_api.operations.output.escaping import escape_line
@@ -37,6 +36,7 @@ from lib.base import system
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, KubeError, NotFound
 from lib.kube.objects import Manifest, ObjectKey
+from lib.zonemodel.classless import reverse_zones
 from lib.zonemodel.hostname import CHALLENGE_LABEL
 from lib.zonemodel.name import APEX, validate_host_name
 

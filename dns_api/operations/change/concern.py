@@ -1,4 +1,4 @@
-"""The warnings and rejections that the checks in `checks.py` produce when a change is reviewed."""
+"""The warnings and rejections that the checks in `checks/` produce when a change is reviewed."""
 
 from __future__ import annotations
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from controllers.api.proxy import PROXIABLE_TYPES, ProxyDecision
+from controllers.api.proxy import PROXIABLE_TYPES, SHARED_PROXY_FIX, ProxyDecision, describe_shared_proxy
 from dns_api.operations.change.records import Change
 from dns_api.operations.read.store import Record
 from lib.kube.objects import ObjectKey
@@ -31,7 +31,7 @@ def find_proxy_warnings(published: Sequence[Record], changes: Sequence[Change]) 
             opposite = "off" if decision.proxied else "on"
             yield f"{record} {decision.describe()}; to change that, turn its proxy {opposite}"
         elif other := proxied_after.get(record.name):
-            yield f"Cloudflare also proxies {record} while {other} is proxied; give both the same setting"
+            yield f"{describe_shared_proxy(record, other)}; {SHARED_PROXY_FIX}"
         elif record.name in proxied_before:
             yield f"{record} is no longer proxied, so its origin becomes public"
 

@@ -12,9 +12,9 @@ import dns.exception
 import dns.name
 import idna
 
-from dns_api.operations.input.classless import reverse_zones
 from dns_api.operations.output.errors import CommandError
 from lib.kube.objects import ObjectKey
+from lib.zonemodel.classless import reverse_zones
 from lib.zonemodel.name import APEX, label_octets, label_text, split_instance, validate_domain_name
 from lib.zonemodel.records import MAX_TTL_S, RecordType
 from lib.zonemodel.records.rdata import parse_rdata

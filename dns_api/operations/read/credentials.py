@@ -27,6 +27,7 @@ class Credential:
 
     zone: ObjectKey
     name: str
+    created: str
     key: ObjectKey | None = None
     group: str = ""
 
@@ -66,12 +67,14 @@ async def list_credentials(reader: Reader, zones: Collection[ObjectKey]) -> Zone
         namespaces = sorted({each.namespace for each in zones})
         for each in await reader.list_visible(UPDATE_KEYS, *namespaces, where=in_zones(zones)):
             key = ObjectKey.parse(each)
-            found.append(Credential(ObjectKey(*zone_ref_key(each)), key.name, key))
+            found.append(
+                Credential(ObjectKey(*zone_ref_key(each)), key.name, each["metadata"]["creationTimestamp"], key)
+            )
     hides_tokens = False
     try:
         for token in await list_tokens(reader.client) if await is_embedded_api(reader.client) else ():
             if token.binding.zone and not token.is_expired:
-                found.append(Credential(token.binding.zone, token.name, group=token.group))
+                found.append(Credential(token.binding.zone, token.name, token.created, group=token.group))
     except Forbidden:
         hides_tokens = True
     return ZoneCredentials([each for each in found if each.zone in zones], hides_tokens)

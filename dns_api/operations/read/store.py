@@ -23,7 +23,6 @@ from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, UPDATE_KEYS, parse_update_key
 from controllers.api.zone import BlockCause, describe_read_only
 from controllers.api.zone_sources import format_source
-from dns_api.operations.input.classless import classless_name
 from dns_api.operations.input.routing import format_health, format_routing, weighted_values
 from dns_api.operations.input.values import (
     AUTO_TTL,
@@ -55,6 +54,7 @@ from dns_api.operations.read.selection import EVERYTHING, Selection, named, unit
 from lib.kube.client import Client
 from lib.kube.errors import Forbidden, ResourceNotServed
 from lib.kube.objects import Manifest, ObjectKey, ObjectMeta
+from lib.zonemodel.classless import classless_name
 from lib.zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn, relative_to, validate_owner_name
 from lib.zonemodel.records import RecordBodies, RecordType, encode_bodies
 from lib.zonemodel.records.rdata import format_rdata

@@ -5,8 +5,8 @@ the delegation hides `www.lab`. A check sees only the effects of a change. So th
 comes from an import, a rollback or the console.
 
 `kubectl apply` runs none of these checks. So a check only calls a rule in `controllers/` or `lib/` early, which the
-manager applies to every writer. Read `evidence.py` first, for what a check can see.
-To add a check, write its function in this package and list the function in `CHECKS`.
+manager applies to every writer. Read `evidence.py` first, for what a check can see. To add a check, write its function
+in this package, list the function in `CHECKS`, and give its harm a row in docs/reference/safeguards.md.
 """
 
 from __future__ import annotations

@@ -6,14 +6,13 @@ from collections.abc import AsyncIterator
 from contextlib import suppress
 from typing import Final
 
+from controllers.api.exposed_records import describe_public_reverse_zone
 from controllers.api.exposed_zones import ExposedZone, ServedZone, find_newly_exposed_zones
 from controllers.api.server_group import PRIVATE_GROUP
 from controllers.api.zone_tree import Servers, declared_reach
 from dns_api.operations.change.checks.evidence import Evidence
 from dns_api.operations.change.concern import Concern, Severity
 from dns_api.operations.change.proposal import Effect, Fate
-from dns_api.operations.input.classless import is_private_reverse_zone
-from dns_api.operations.read.apex import is_hosted
 from dns_api.operations.read.glue import read_zone_class
 from dns_api.operations.read.objects import servers_of
 from dns_api.operations.read.reach import read_neighbors
@@ -31,9 +30,8 @@ async def public_reverse_zones(evidence: Evidence) -> AsyncIterator[Concern]:
     """
     for group in sorted({each.server_group for each in evidence.having(Fate.CREATED)} - {"", PRIVATE_GROUP}):
         for zone in await evidence.read_zones(below_domains(["arpa"])):
-            if is_hosted(zone) and servers_of(zone).may_be_public and is_private_reverse_zone(zone.domain):
-                fix = f"if those are public, move it to the server group {group}"
-                yield Concern(f"the private reverse zone {zone.domain} stays on the default name servers; {fix}")
+            if text := describe_public_reverse_zone(zone.domain, servers_of(zone), group):
+                yield Concern(text)
 
 
 async def private_zones_on_public_servers(evidence: Evidence) -> AsyncIterator[Concern]:

@@ -9,22 +9,22 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
-from typing import Final
+from itertools import starmap
 
-from controllers.api.addresses import list_targets
+from controllers.api.exposed_records import (
+    describe_private_data,
+    describe_wider_audience,
+    include_widens_audience,
+    list_private_data,
+)
 from controllers.api.record_set import RecordSet
 from controllers.api.server_group import group_of_class, group_of_zone
 from controllers.api.zone import Zone
-from controllers.api.zone_tree import Servers, is_moving_to_cloud, may_widen_audience
+from controllers.api.zone_tree import Servers, is_moving_to_cloud
 from controllers.core.preview.zone_diff import ClusterState
 from controllers.core.state.inputs import class_key_of, zone_key_of
 from dns_api.operations.change.predict.consequences import Consequences, Settled
-from lib.base.private import is_private_target
-from lib.base.text import format_list
 from lib.kube.objects import ObjectKey
-from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn
-
-_MAX_LISTED: Final = 10
 
 
 def find_exposures(consequences: Consequences, entered: Collection[ObjectKey]) -> list[str]:
@@ -42,27 +42,16 @@ def find_exposures(consequences: Consequences, entered: Collection[ObjectKey]) -
         stays_inferred = (zone, record) in before and not _is_certainly_public(new.state.zones[zone], new.state)
         if record not in known and not stays_inferred:
             by_zone[zone].append(record)
-    warnings = [
-        f"the public Zone {zone} gets private addresses, which anyone can then look up: {format_list(records, _MAX_LISTED)}"
-        for zone, records in by_zone.items()
-    ]
-    for zone, included in sorted(_find_private_includes(new.state) - _find_private_includes(old.state)):
-        warnings.append(
-            f"Zone {zone} includes Zone {included}, whose present and future names then reach a wider audience"
-        )
-    return warnings
+    includes = sorted(_find_private_includes(new.state) - _find_private_includes(old.state))
+    return [*starmap(describe_private_data, by_zone.items()), *starmap(describe_wider_audience, includes)]
 
 
 def _find_private_addresses(settled: Settled, record_sets: Iterable[RecordSet]) -> Iterator[tuple[ObjectKey, str]]:
     """Yield the Zone, and the name, type and address as text, for each private address or host that a public Zone has."""
     public = {key: zone for key, zone in settled.state.zones.items() if _is_public(zone, settled.state)}
     for record_set in record_sets if public else ():
-        zone, spec = public.get(zone_key_of(record_set)), record_set.spec
-        if zone is None:
-            continue
-        for address in filter(is_private_target, list_targets(spec)):
-            name = owner_fqdn(OwnerName(spec.name), Fqdn(zone.spec.domain_name))
-            yield zone.key, f"{name} {spec.type} {address}"
+        if (zone := public.get(zone_key_of(record_set))) is not None:
+            yield from ((zone.key, each) for each in list_private_data(zone, [record_set]))
 
 
 def _find_private_includes(state: ClusterState) -> set[tuple[ObjectKey, ObjectKey]]:
@@ -74,7 +63,7 @@ def _find_private_includes(state: ClusterState) -> set[tuple[ObjectKey, ObjectKe
         )
         if included is None or _is_certainly_public(included, state):
             continue
-        if is_moving_to_cloud(zone) or may_widen_audience(_servers_of(zone, state), _servers_of(included, state)):
+        if include_widens_audience(zone, _servers_of(zone, state), _servers_of(included, state)):
             found.add((zone.key, included.key))
     return found
 

@@ -1,14 +1,18 @@
-"""The check that reports the audit's findings."""
+"""The checks for records that are valid, but do not work as their authors mean."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Sequence
+from itertools import islice
 
+from controllers.api.proxy import SHARED_PROXY_FIX, describe_shared_proxy
+from controllers.api.traits import traits_of
 from controllers.audit.findings import AuditedZone
+from dns_api.operations.change.records import ADDRESSES
 from dns_api.operations.diagnose.audit import NOT_DETECTED, read_all_zones, run_audit
 from dns_api.operations.diagnose.directory import Directory
 from dns_api.operations.diagnose.doctor.report import ok, warning
-from dns_api.operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS, scan_records
+from dns_api.operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS, scan_records, scan_zones
 from dns_api.operations.diagnose.finding import Finding
 from dns_api.operations.diagnose.hidden import explain_barrier, find_barriers
 from dns_api.operations.read.reader import Reader
@@ -47,3 +51,16 @@ async def check_hidden(reader: Reader, audited: Sequence[AuditedZone]) -> AsyncI
             yield warning("audit", f"recordsets/{record.key}", f"{found.cause}: {found.message}", found.fix)
     if more := len(barriers) - len(shown):
         yield warning("audit", "records", f"{more} more are hidden", "run `dns-api record list`")
+
+
+async def check_proxy(reader: Reader) -> AsyncIterator[Finding]:
+    """Warn about the records that Cloudflare proxies although their RecordSets turn the proxy off."""
+    zones = [zone async for zone in scan_zones(reader) if traits_of(zone.spec.provider.name).has_proxy]
+    if not zones:
+        return
+    records = await scan_records(reader, zones, lambda each: each.type in ADDRESSES and not each.is_unpublished)
+    proxied = {(each.zone_key, each.name): each for each in records if each.is_proxied}
+    overruled = (each for each in records if not each.is_proxied and (each.zone_key, each.name) in proxied)
+    for each in islice(overruled, MAX_REPORTED_OBJECTS):
+        problem = describe_shared_proxy(each, proxied[each.zone_key, each.name])
+        yield warning("proxy", f"recordsets/{each.key}", problem, SHARED_PROXY_FIX)

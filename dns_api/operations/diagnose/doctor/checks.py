@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Final
 
 from controllers.api.group import ZONES
-from dns_api.operations.diagnose.doctor.audit import check_records
+from dns_api.operations.diagnose.doctor.audit import check_proxy, check_records
 from dns_api.operations.diagnose.doctor.features import check_features
 from dns_api.operations.diagnose.doctor.hostnames import check_hostnames
 from dns_api.operations.diagnose.doctor.installation import (
@@ -24,7 +24,7 @@ from dns_api.operations.diagnose.doctor.rbac import check_rbac
 from dns_api.operations.diagnose.doctor.rebuild import check_rebuild
 from dns_api.operations.diagnose.doctor.report import failed, from_api_error, skipped
 from dns_api.operations.diagnose.doctor.services import check_services
-from dns_api.operations.diagnose.doctor.settings import check_transfers
+from dns_api.operations.diagnose.doctor.settings import check_earlier_credentials, check_transfers
 from dns_api.operations.diagnose.doctor.storage import check_storage
 from dns_api.operations.diagnose.doctor.takeovers import check_takeovers
 from dns_api.operations.diagnose.doctor.zones import (
@@ -103,11 +103,13 @@ def _build_all_checks(reader: Reader, system: str) -> dict[str, Check]:
         "moves": lambda: check_moves(reader),
         "privacy": lambda: check_privacy(reader),
         "transfers": lambda: check_transfers(reader),
+        "credentials": lambda: check_earlier_credentials(reader),
         "ownership": lambda: check_ownership(reader),
         "takeovers": lambda: check_takeovers(reader),
         "rebuild": lambda: check_rebuild(reader),
         "hostnames": lambda: check_hostnames(reader),
         "audit": lambda: check_records(reader),
+        "proxy": lambda: check_proxy(reader),
         "zones": lambda: check_zones(reader, system),
         "dnssec": lambda: check_dnssec(reader),
     }

@@ -27,7 +27,6 @@ from dns_api.operations.diagnose.trace.names import NameWalker
 from dns_api.operations.diagnose.trace.result import Path, Trace, Use
 from dns_api.operations.diagnose.trace.sources import find_decisions, find_requests
 from dns_api.operations.diagnose.trace.walk import Walk, summarize_walk
-from dns_api.operations.input.classless import classless_name
 from dns_api.operations.input.values import InputError, parse_name, parse_type
 from dns_api.operations.output.progress import ProgressCallback, ignore_progress
 from dns_api.operations.read.apex import list_apex_records
@@ -39,6 +38,7 @@ from dns_api.operations.read.store import Record, get_zone
 from dns_api.operations.read.switches import explain_disabled_provider
 from lib.base.text import format_list
 from lib.kube.errors import Forbidden
+from lib.zonemodel.classless import classless_name
 from lib.zonemodel.name import is_at_or_below
 from server.service import NAMESPACE
 
