@@ -27,14 +27,17 @@ _Key = tuple[str, str]
 
 @dataclass
 class _Burst:
-    total: int
+    """Deletions in a zone that has between `at_least` and `at_most` hand-written record sets."""
+
+    at_least: int
+    at_most: int
     latest: float = 0.0
     deleted: list[_Key] = field(default_factory=list)
 
     @property
     def is_massive(self) -> bool:
         count = len(self.deleted)
-        return count >= self.total >= 3 or (self.total >= 10 and count > 0.3 * self.total)
+        return count >= self.at_most >= 3 or (self.at_least >= 10 and count > 0.3 * self.at_most)
 
 
 class MassDeletionMonitor:
@@ -64,9 +67,9 @@ class MassDeletionMonitor:
             zone, now = _zone_of(record_set), self._cluster.world.now
             burst = self._bursts.get((zone, key[0]))
             if burst is None or now > burst.latest + BURST_S:
-                # Counting every kind of record gives a total that is never too low.
-                total = sum(_zone_of(each) == zone for each in self._cluster.list(RECORD_SETS))
-                burst = self._bursts[zone, key[0]] = _Burst(total)
+                members = [each for each in self._cluster.list(RECORD_SETS) if _zone_of(each) == zone]
+                others = sum(_is_hand_written(each) and not _is_terminating(each) for each in members)
+                burst = self._bursts[zone, key[0]] = _Burst(others + 1, len(members))
             burst.latest = now
             burst.deleted.append(key)
             for each in burst.deleted if burst.is_massive else ():
@@ -76,9 +79,8 @@ class MassDeletionMonitor:
     def _counts(self, record_set: Object) -> bool:
         metadata, spec = record_set["metadata"], record_set["spec"]
         annotations = metadata.get("annotations", {})
-        is_automatic = bool(metadata.get("labels")) or "_acme-challenge" in spec["name"]
         is_announced = _CONFIRMED in annotations or "dns.appthrust.io/keep-records" in annotations
-        if is_automatic or is_announced or spec.get("disabled") or not is_programmed(record_set):
+        if is_announced or not _is_hand_written(record_set):
             return False
         zone = self._find_zone(_zone_of(record_set))
         namespace = self._cluster.find(NAMESPACES, name=metadata["namespace"])
@@ -120,6 +122,12 @@ class MassDeletionMonitor:
         value = zone["metadata"].get("annotations", {}).get(CONFIRM_CHANGE, "") if zone else ""
         # The UID confirms the deletion of the whole Zone, even if it was set first.
         return f"{value} at {self._cluster.world.now}" if zone and value == zone["metadata"]["uid"] else value
+
+
+def _is_hand_written(record_set: Object) -> bool:
+    """Return whether a RecordSet is certain to be published, and to be written by hand."""
+    is_automatic = bool(record_set["metadata"].get("labels")) or "_acme-challenge" in record_set["spec"]["name"]
+    return not is_automatic and not record_set["spec"].get("disabled") and is_programmed(record_set)
 
 
 def _is_terminating(obj: Object | None) -> bool:

@@ -45,6 +45,8 @@ LOGIN: Final = "login.apps"
 """The name of a record that the shop has in every shared zone."""
 BULK_RECORDS: Final = 7
 """More than the change guard lets through at once, in any zone that is drawn."""
+PROTECTED_BULK_RECORDS: Final = 10
+"""Enough for deletion protection, which lets part of a smaller zone go."""
 CHANGE_GUARD: Final = {"maxPercent": 20, "minRecords": 5}
 OPEN: Final = "open"
 """The name whose wildcard has a challenge and a source below it."""
@@ -160,7 +162,7 @@ class _Drawing:
         elif dice.chance("protection", 0.25):
             zone.features.add("protection")
         if zone.features & {"guard", "protection"}:
-            for number in range(BULK_RECORDS):
+            for number in range(BULK_RECORDS if "guard" in zone.features else PROTECTED_BULK_RECORDS):
                 zone.add(Record(zone, f"bulk-{number}", owner, "bulk", is_pinned=True))
         if owner == PLATFORM and dice.chance("automatic", 0.3):
             # `WildcardMonitor` checks the names that these records would take from the wildcard.

@@ -278,7 +278,7 @@ def prune_and_take_back(run: Run, dice: Dice) -> None:
     protected = (each for each in run.open_zones if each.features & {"guard", "protection"})
     zone = dice.pick("zone", (each for each in protected if not each.records["bulk-0", "A"].is_frozen))
     run.settle()
-    records = [zone.records[f"bulk-{number}", "A"] for number in range(BULK_RECORDS)]
+    records = [each for (label, _), each in zone.records.items() if label.startswith("bulk-")]
     if not all(each.history.is_certain and each.history.latest for each in records):
         return
     view = run.view(zone)
