@@ -33,9 +33,9 @@ _LOCAL_DOMAINS: Final = (".localhost", ".local", ".home.arpa", ".internal", ".la
 """Domains that the Internet does not resolve: those of RFC 6761, 6762 and 8375, and the usual names of private networks."""
 _INTERNAL_SERVICE: Final = re.compile(
     r"""\.(
-        localdomain | svc                                            # A host's default domain, and a cluster's Service
-        | internal-[^.]+ \.[^.]+ \.elb \.amazonaws \.com (\.cn)?     # An internal Application or Classic Load Balancer
-        | vpce \.amazonaws \.com (\.cn)?                             # A VPC endpoint
+        localdomain | svc                                              # A host's default domain, and a cluster's Service
+        | internal-[^.]+ \.[^.]+ \.elb \.amazonaws \.(com|com\.cn|eu)  # An internal Application or Classic Load Balancer
+        | vpce \.amazonaws \.(com|com\.cn|eu)                          # A VPC endpoint
     )$""",
     re.VERBOSE,
 )

@@ -15,6 +15,7 @@ from lib.base.private import is_local_name, is_private_target
         "ip-10-0-0-1.eu-west-1.compute.internal",
         "internal-k8s-admin-123.eu-west-1.elb.amazonaws.com",
         "dualstack.internal-admin-123.cn-north-1.elb.amazonaws.com.cn",
+        "internal-admin-123.eusc-de-east-1.elb.amazonaws.eu",
         "vpce-0a1b-c2d3.vpce-svc-0e4f.eu-west-1.vpce.amazonaws.com",
     ],
 )
