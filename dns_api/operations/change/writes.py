@@ -19,6 +19,7 @@ from dns_api.operations.change.checks import run_checks
 from dns_api.operations.change.checks.evidence import Evidence
 from dns_api.operations.change.concern import Concern
 from dns_api.operations.change.manifests import Write
+from dns_api.operations.change.predict.record_edits import predict_guard
 from dns_api.operations.change.predict.result import Prediction
 from dns_api.operations.change.proposal import Effect, Fate
 from dns_api.operations.change.record_edit import RecordEdit
@@ -46,6 +47,9 @@ async def check_writes(reader: Reader, writes: Sequence[Write], prediction: Pred
     is_declared = any(each.new for each in writes)
     try:
         effects = await _read_effects(reader, writes)
+        if not is_declared:
+            deletions = [change for each in effects for change in each.changes]
+            prediction = replace(prediction, guarded=await predict_guard(reader, effects, deletions))
         concerns = await run_checks(Evidence(reader, effects, prediction, is_linted=False, is_declared=is_declared))
         deleted = {each.zone.key for each in effects if each.fate is Fate.DELETED}
         concerns += (Concern(each.after_deletion) for each in (await list_credentials(reader, deleted)).found)

@@ -23,7 +23,7 @@ from dataclasses import replace
 from controllers.api.addresses import list_hosts
 from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.zone_tree import is_moving_to_cloud
-from dns_api.operations.change.predict.record_edits import predict_changes, with_creation
+from dns_api.operations.change.predict.record_edits import predict_changes, predict_guard, with_creation
 from dns_api.operations.change.predict.result import Prediction
 from dns_api.operations.change.proposal import Effect, Fate, Proposal
 from dns_api.operations.change.records import Change
@@ -47,6 +47,8 @@ async def predict_proposal(
     written = [each for each in written if each["kind"] in (ZONES.kind, ZONE_CLASSES.kind)]
     deletes_zones = any(each.fate in (Fate.DELETED, Fate.RELEASED) for each in proposal.effects)
     records = await predict_changes(reader, validated) if is_thorough else Prediction()
+    if records.is_denied:
+        records = replace(records, guarded=await predict_guard(reader, proposal.effects, validated))
     if not written and not deletes_zones and not await _may_reach_public_zone(reader, proposal.effects):
         return records
     from dns_api.operations.change.predict.scope import read_zone_scope  # Slow to import.

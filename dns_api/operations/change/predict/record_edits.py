@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING
 from controllers.api.deletion_protection import CONFIRM_DELETION
 from controllers.api.group import RECORD_SETS
 from dns_api.operations.change.predict.result import Prediction, summarize_plan
+from dns_api.operations.change.proposal import Effect, Fate
 from dns_api.operations.change.records import Change, find_overridden_copies
+from dns_api.operations.read.glue import read_zone_class
 from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.reader import Reader
 from dns_api.operations.read.store import ObjectStatus, summarize_status
@@ -19,7 +21,9 @@ from lib.kube.objects import Manifest, ObjectKey
 from lib.zonemodel.records import RecordType
 
 if TYPE_CHECKING:
-    from controllers.core.preview.zone_diff import ClusterState
+    from controllers.api.record_set import RecordSet
+    from controllers.core.preview.zone_diff import ClusterState, DryRunPlan
+    from dns_api.operations.change.predict.scope import Listed
 
 
 async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Prediction:
@@ -30,7 +34,6 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
     if not changes:
         return Prediction()
     # These are slow to import, and most commands do not predict.
-    from controllers.core.preview.zone_diff import make_plan
     from dns_api.operations.change.predict.consequences import (
         format_changes,
         has_waiting_record_sets,
@@ -47,10 +50,8 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
     except Forbidden:
         return Prediction(is_denied=True)
     stored = objects[RECORD_SETS]
-    before = await reader.compute(lambda: parse_state(objects | {RECORD_SETS: _select_related(stored, changes)}))
-    written = await reader.compute(lambda: parse_state({RECORD_SETS: as_stored(stored, changes)}).record_sets)
+    before, written, plan = await _compose(reader, objects, changes)
     after = replace(before, record_sets={**before.record_sets, **written})
-    plan = await reader.compute(lambda: make_plan(before, after, [each.new.key for each in changes if each.new]))
 
     prediction = summarize_plan(reject_name_server_redirects(plan, before))
     prediction = replace(prediction, rejections=_lasting_rejections(prediction.rejections, before, after, changes))
@@ -62,6 +63,39 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
     consequences = await predict_consequences(old, new, plan, max_rounds=1)
     derived = list(format_changes(consequences.list_changes(shown=written)))
     return replace(prediction, derived=derived, exposures=find_exposures(consequences, entered=written))
+
+
+async def predict_guard(reader: Reader, effects: Sequence[Effect], changes: Sequence[Change]) -> Sequence[str]:
+    """Return the domains in which the change guard would block `changes`. Raises KubeError.
+
+    Unlike grants and conflicts, that needs no access to other namespaces, because the ZoneUnits have the zone's size.
+    """
+    guarded = set()
+    for effect in (each for each in effects if each.fate is Fate.KEPT and any(change.old for change in each.changes)):
+        zone_class = effect.zone_class or await read_zone_class(reader.client, effect.zone)
+        if zone_class is not None and zone_class.spec.change_guard is not None:
+            guarded.add(effect.zone.key)
+    if not (counted := [each for each in changes if each.record.zone_key in guarded]):
+        return ()
+    from dns_api.operations.change.predict.scope import read_visible_scope  # Slow to import.
+
+    *_, plan = await _compose(reader, await read_visible_scope(reader, counted), counted)
+    return summarize_plan(plan).guarded
+
+
+async def _compose(
+    reader: Reader, objects: Listed, changes: Sequence[Change]
+) -> tuple[ClusterState, Mapping[ObjectKey, RecordSet], DryRunPlan]:
+    """Return the state before `changes`, the RecordSets that they write, and the effects of that."""
+    from controllers.core.preview.zone_diff import make_plan
+    from dns_api.operations.change.predict.state import parse_state
+
+    stored = objects[RECORD_SETS]
+    before = await reader.compute(lambda: parse_state(objects | {RECORD_SETS: _select_related(stored, changes)}))
+    written = await reader.compute(lambda: parse_state({RECORD_SETS: as_stored(stored, changes)}).record_sets)
+    after = replace(before, record_sets={**before.record_sets, **written})
+    plan = await reader.compute(lambda: make_plan(before, after, [each.new.key for each in changes if each.new]))
+    return before, written, plan
 
 
 def _lasting_rejections(

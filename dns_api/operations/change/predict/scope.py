@@ -63,6 +63,11 @@ async def read_edit_scope(reader: Reader, changes: Sequence[Change]) -> Listed:
     return await read_scope(reader, [record.manifest for each in changes for record in (each.old, each.new) if record])
 
 
+async def read_visible_scope(reader: Reader, changes: Sequence[Change]) -> Listed:
+    """Like `read_scope`, but without the objects that the user may not list."""
+    return await read_scope(_VisibleReader(reader), [each.record.manifest for each in changes])
+
+
 async def _read_lone_zone(reader: Reader, key: ObjectKey) -> StoredZone | None:
     """Return a Zone, unless it has moved, or a parent, child, view or reverse Zone can exchange records with it."""
     namesakes = _parse_zones(await reader.list_objects(ZONES, where=named([key.name])))
