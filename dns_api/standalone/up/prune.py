@@ -16,7 +16,9 @@ from typing import Any, Final
 
 from pydantic import TypeAdapter, ValidationError
 
+from controllers.api.deletion_protection import blocks_record_sets
 from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.zone import BlockedChange
 from dns_api.standalone.store.data_dir import write_private
 from dns_api.standalone.store.errors import DataDirError
 from lib.base.paths import exists
@@ -117,11 +119,13 @@ class Pruner:
 
     async def _prune_object(self, uid: str, orphan: AppliedObject, blocked_reason: str) -> str | None:
         """Return the outcome, or None if another object has taken the name."""
-        meta = ObjectMeta.parse(await self._client.get(orphan.ref, name=orphan.name, namespace=orphan.namespace))
+        obj = await self._client.get(orphan.ref, name=orphan.name, namespace=orphan.namespace)
+        meta = ObjectMeta.parse(obj)
         if meta.uid != uid:
             return None
         if not meta.deleting:
-            if reason := blocked_reason or _explain_empty_file(orphan.file) or await self._in_use_reason(orphan):
+            reason = blocked_reason or _explain_empty_file(orphan.file) or await self._in_use_reason(orphan)
+            if reason := reason or _explain_held_deletion(obj):
                 return f"not pruned  {orphan} has no manifest; {reason}"
             await self._client.delete(orphan.ref, name=orphan.name, namespace=orphan.namespace, uid=uid)
         return f"pruning     {orphan}"
@@ -145,6 +149,15 @@ def _referenced_keys(obj: Mapping[str, Any], field: str) -> list[ObjectKey]:
         places.append(move["standby"])
     targets = (each[field] for each in places)
     return [ObjectKey(each.get("namespace") or obj["metadata"]["namespace"], each["name"]) for each in targets]
+
+
+def _explain_held_deletion(obj: Mapping[str, Any]) -> str:
+    """Return why a Zone stays although its RecordSets are gone. A terminating Zone would not accept them again."""
+    blocked = obj.get("status", {}).get("blockedChange") if obj["kind"] == ZONES.kind else None
+    if blocked is None or not blocks_record_sets(BlockedChange.model_validate(blocked)):
+        return ""
+    command = f"dns-api zone confirm {ObjectKey.parse(obj)}"
+    return f"the deletion of its records is held; restore the manifests, or run `{command}`"
 
 
 def _explain_empty_file(path: Path) -> str:
