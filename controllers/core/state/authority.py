@@ -304,6 +304,8 @@ class ZoneDirectory:
             yield condition_unknown(Reason.RECONCILING, f"Waiting for the older Zone {older.key}, which overlaps it.")
 
     def _advise_on_overlap(self, item: UnitRecordSet, child: Zone, parent: ZoneUnit) -> str:
+        if item.is_held_deletion:
+            return "Ask that Zone's owner to confirm the held deletion of the RecordSet"
         cut = _relative(child.spec.domain_name, parent.spec.zone.domain_name)
         owns_parent = child.meta.namespace == parent.meta.namespace
         if not owns_parent or not self._is_from_source(item) or not is_at_or_below(item.name, cut):

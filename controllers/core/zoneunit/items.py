@@ -390,6 +390,8 @@ class ItemComposer:
 
 def _awaiting_previous(item: UnitRecordSet) -> ConditionResult:
     message = f"Waiting for the previous {item.type} record set at {item.name} to be deleted."
+    if item.is_held_deletion:
+        message += " That deletion is held until the Zone's owner confirms it. To go on now, use another object name."
     return condition_unknown(Reason.RECONCILING, message)
 
 

@@ -23,6 +23,7 @@ from controllers.providers.hosted.parameters import ZoneHeader
 from dns_api.operations.change.builder import ApexError, head_from_parameters, head_from_server_names
 from dns_api.operations.imports.formats import cloudflare
 from dns_api.operations.read.conditions import find_condition, is_current, is_waiting_fallback
+from dns_api.operations.read.held import is_held_deletion
 from dns_api.operations.read.objects import at_active_place
 from dns_api.operations.read.published import assemble_zone
 from dns_api.operations.read.store import Record
@@ -377,7 +378,7 @@ def _skip_reason(manifest: ReadOnlyManifest, zone: ReadOnlyManifest, options: Ex
         return None
     if not _belongs_to_zone(manifest, zone):
         return f"{_label(manifest)}: belongs to the Zone {_text(manifest, 'spec.zoneRef.name')}"
-    if _text(manifest, "metadata.deletionTimestamp"):
+    if _text(manifest, "metadata.deletionTimestamp") and not is_held_deletion(manifest):  # That one is still served.
         return f"{_label(manifest)}: is being deleted"
     if _has_only_routing(manifest):
         return f"{_label(manifest)}: a zone file cannot express its routing between aliases"

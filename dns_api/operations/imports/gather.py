@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
+from dns_api.operations.read.held import list_held_deletions
 from dns_api.operations.read.published import is_secondary_or_catalog, read_pages
 from dns_api.operations.read.reader import Reader, fetch_zone, get_optional
 from lib.kube.client import Client
@@ -16,7 +17,9 @@ async def gather(client: Client, name: str, namespace: str) -> list[Manifest]:
     zone = await fetch_zone(client, ObjectKey(namespace, name))
     zone_class = await get_optional(client, ZONE_CLASSES, zone.class_key)
     hosted = await get_optional(client, HOSTED_ZONES, zone.place_key)
-    members = await Reader(client, namespace).list_record_sets([ObjectKey(namespace, name)], complete=True)
+    reader = Reader(client, namespace)
+    members = await reader.list_record_sets([zone.key], complete=True)
+    members += await list_held_deletions(reader, [zone])
     found = [(ZONES, zone.manifest), (ZONE_CLASSES, zone_class), (HOSTED_ZONES, hosted)] + [
         (RECORD_SETS, each) for each in members
     ]

@@ -79,6 +79,7 @@ class ZoneEditor:
         self._zone, self._namespace, self._force = zone, namespace, force
         self._domain, self._glue = zone.domain, glue or {}
         self._keys = {each.key for each in records}
+        self._held = {(each.name, each.type) for each in records if each.is_held_deletion}
         self._by_name: dict[str, list[Record]] = {}
         # Keep included records and automatic PTR records separate. A new RecordSet overrides such a derived record, so
         # the derived record must not be edited or reported as a conflict.
@@ -424,6 +425,9 @@ class ZoneEditor:
         """Return the changes that delete `values` from a record set. Without `values`, delete the whole record set."""
         self._refuse_setting(name, kind, values, "--remove")
         if (old := self.find_served(name, kind)) is None:
+            if (name, kind) in self._held:
+                problem = f"the deletion of {self._domain}'s {kind} record at {name} is held already"
+                raise InputError("name", problem, cli_fix=f"to go ahead, run `dns-api zone confirm {self._zone.key}`")
             scope = " that you can read" if not self._zone.is_readable else ""
             raise InputError(
                 "name", f"{self._domain} has no {kind} record at {name}{scope}", cli_fix="see `dns-api record list`"
