@@ -20,6 +20,7 @@ from lib.base.files import MAX_FILE_BYTES, decode_text, normalize_newlines, read
 from lib.base.paths import exists, is_dir, is_file
 from lib.base.text import describe_type
 from lib.base.untrusted.yaml import KubernetesLoader, YamlBudget
+from lib.kube.errors import QUOTING_HINT
 
 STDIN: Final = "-"
 MAX_VALUES: Final = 10_000_000
@@ -233,8 +234,17 @@ def parse_sources(sources: Iterable[str], *, allow_empty: bool) -> Iterator[Docu
                 if error.errno == errno.EFBIG:
                     yield failure
                     return
+    # As in kubectl, a file may be empty beside others. A template that is turned off often leaves only a comment.
+    empty: list[str] = []
     for each in texts:
-        yield from [each] if isinstance(each, DocumentError) else _parse_stream(*each, budget.yaml, allow_empty)
+        if isinstance(each, DocumentError):
+            yield each
+        elif parsed := list(_parse_stream(*each, budget.yaml)):
+            yield from parsed
+        else:
+            empty.append(each[0])
+    if len(empty) == len(texts) and not allow_empty:
+        yield from (_document_error(name, "contains no manifests") for name in empty)
 
 
 def list_manifest_files(paths: Sequence[Path], exclude: Path | None = None, *, recursive: bool = True) -> list[Path]:
@@ -261,14 +271,14 @@ def list_manifest_files(paths: Sequence[Path], exclude: Path | None = None, *, r
     return [file for path in paths for file in expand(path, ())]
 
 
-def parse_file(file: Path, budget: ReadBudget, *, allow_empty: bool) -> Iterator[Document | DocumentError]:
+def parse_file(file: Path, budget: ReadBudget) -> Iterator[Document | DocumentError]:
     """Yield the JSON objects in a file."""
     try:
         text = _read_text(file, budget)
     except OSError as error:
         yield _unreadable(file, error)
     else:
-        yield from _parse_stream(str(file), text, budget.yaml, allow_empty)
+        yield from _parse_stream(str(file), text, budget.yaml)
 
 
 def _name_of(file: Path | None) -> str:
@@ -289,7 +299,7 @@ def _unreadable(file: Path | None, error: OSError) -> DocumentError:
     return _document_error(_name_of(file), f"cannot be read: {error.strerror}")
 
 
-def _parse_stream(name: str, text: str, budget: YamlBudget, allow_empty: bool) -> Iterator[Document | DocumentError]:
+def _parse_stream(name: str, text: str, budget: YamlBudget) -> Iterator[Document | DocumentError]:
     number = 0
     for line, part in _split_documents(text):
         for content in _parse(part, line, budget):
@@ -301,8 +311,6 @@ def _parse_stream(name: str, text: str, budget: YamlBudget, allow_empty: bool) -
                 yield _document_error(location, content.problem)
             else:
                 yield from _extract_manifests(content, location)
-    if not number and not allow_empty:
-        yield _document_error(name, "contains no manifests")
 
 
 def _split_documents(text: str) -> Iterator[tuple[int, str]]:
@@ -382,9 +390,14 @@ def _validate_manifest(content: dict[str, Any]) -> Iterator[str]:
     if not isinstance(metadata, dict):
         yield f"metadata: must be a mapping with a name, got {metadata!r}"
     elif not isinstance(metadata.get("name"), str) or not metadata["name"]:
-        yield f"metadata.name: must be a non-empty string, got {metadata.get('name')!r}"
+        yield f"metadata.name: must be a non-empty string, got {_describe_text(metadata.get('name'))}"
     elif not isinstance(metadata.get("namespace"), str | None):
-        yield f"metadata.namespace: must be a string, got {metadata['namespace']!r}"
+        yield f"metadata.namespace: must be a string, got {_describe_text(metadata['namespace'])}"
+
+
+def _describe_text(value: object) -> str:
+    """Show what a text field has instead of text."""
+    return f"{value!r}; {QUOTING_HINT}" if isinstance(value, int | float) else repr(value)
 
 
 def _validate_json(value: object, path: str) -> Iterator[str]:

@@ -16,6 +16,11 @@ from lib.base.address import join_host_port
 from lib.base.timestamp import parse_retry_after
 from lib.kube.objects import parse_json
 
+QUOTING_HINT: Final = "put the value in quotes, because YAML reads text such as y, no and 08 as a boolean or a number"
+_UNQUOTED_TEXT: Final = re.compile(
+    r"expected string, got (?:boolean|numeric|&value\.valueUnstructured\{Value:(?:true|false|-?\d[\d.e+-]*)\}).*"
+)
+"""Matches the wording of the embedded API server, and that of kube-apiserver."""
 _MAX_MESSAGE_LENGTH: Final = 300
 
 
@@ -214,6 +219,11 @@ def _select_error_class(code: int, reason: str, details: Mapping[str, Any], mess
     if _ETCD_TOO_LARGE in message:  # kube-apiserver reports this etcd error as a 500.
         return TooLarge
     return Unavailable if code >= HTTPStatus.INTERNAL_SERVER_ERROR else KubeError
+
+
+def add_quoting_hint(message: str) -> str:
+    """Add the fix to each error of server-side apply that is about a boolean or a number in a text field."""
+    return _UNQUOTED_TEXT.sub(rf"\g<0>; {QUOTING_HINT}", message)
 
 
 def _parse_causes(details: Mapping[str, Any]) -> tuple[StatusCause, ...]:

@@ -266,6 +266,15 @@ def field_text(obj: Mapping[str, Any], path: str) -> str:
     return str(value)
 
 
+def without_nulls(value: Any) -> Any:
+    """Return a copy of a JSON value without the keys that have no value, at any depth."""
+    if isinstance(value, Mapping):
+        return {key: without_nulls(child) for key, child in value.items() if child is not None}
+    if isinstance(value, list | tuple):
+        return [without_nulls(child) for child in value]
+    return value
+
+
 def has_condition(obj: Mapping[str, Any], condition_type: str) -> bool:
     """Return whether the object has the given condition with status True."""
     conditions = (obj.get("status") or {}).get("conditions") or ()  # kube-apiserver initially returns null for a CRD.

@@ -111,7 +111,7 @@ def export_command(
         require_other_file(output, map(Path, sources or ()))
     with exit_on_error(ManifestError, ZoneExportError):
         if sources:
-            found = FoundZone(load_manifests(sources))
+            found = FoundZone(load_manifests(sources, namespace))
         elif zone is None:
             raise typer.BadParameter("give a zone, or manifest files", param_hint="ZONE|FILE")
         else:

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from lib.kube.errors import Conflict, Forbidden, KubeError, NotFound, StatusCause
+from lib.kube.errors import Conflict, Forbidden, KubeError, NotFound, StatusCause, add_quoting_hint
 
-_TYPE_ERROR_PATTERN: Final = re.compile(r"^\s*\.(?P<field>\S+): (?P<message>.+)$", re.MULTILINE)
+_TYPE_ERROR_PATTERN: Final = re.compile(r"(?:^\s*|\): )\.(?P<field>\S+): (?P<message>.+)$", re.MULTILINE)
 _STRICT_ERROR_PATTERN: Final = re.compile(r'(?P<message>unknown field|duplicate field) "(?P<field>[^"]+)"')
 _MISSING_NAMESPACE_PATTERN: Final = re.compile(r'namespaces "(?P<name>[^"]+)" not found')
 _RBAC_PATTERN: Final = re.compile(
@@ -64,7 +64,7 @@ def format_api_error(error: KubeError) -> Iterator[str]:
     if not causes:
         yield from error.message.splitlines()
     for cause in causes:
-        yield f"{cause.field}: {cause.message}" if cause.field else cause.message
+        yield add_quoting_hint(f"{cause.field}: {cause.message}") if cause.field else cause.message
     if isinstance(error, NotFound) and (absent := _MISSING_NAMESPACE_PATTERN.fullmatch(error.message)):
         yield f"choose an existing namespace, or apply a manifest of kind Namespace with the name {absent['name']}"
     if isinstance(error, Conflict) and any(cause.reason == "FieldManagerConflict" for cause in causes):

@@ -26,7 +26,7 @@ from dns_api.operations.read.store import Record
 from lib.base.ratelimit import map_concurrently
 from lib.kube.client import Client
 from lib.kube.discovery import Discovery
-from lib.kube.documents import Document, DocumentError
+from lib.kube.documents import Document, DocumentError, select_definitions
 from lib.kube.errors import Forbidden, ResourceNotServed
 from lib.kube.objects import Manifest, ObjectKey, ResourceRef
 from lib.zonemodel.name import Fqdn
@@ -120,8 +120,11 @@ async def build_report(
     namespace: str,
 ) -> PlanReport:
     before = dry_run.before
+    selected, conflicts = select_definitions(documents, namespace)
+    locations = {each.location for each in selected}
+    unserved = [each for each in unserved if each.location in locations]
     rejected = {each.location for each in unserved}
-    outcomes = await dry_run.run([each for each in documents if each.location not in rejected])
+    outcomes = await dry_run.run([each for each in selected if each.location not in rejected])
     admitted = [each for each in outcomes if isinstance(each, AdmittedManifest)]
 
     def keys_of(ref: ResourceRef) -> list[ObjectKey]:
@@ -140,7 +143,7 @@ async def build_report(
     unchecked = _find_unchecked(dry_run.after, admitted) if dry_run.is_filtered else {}
     plan = replace(plan, zones=tuple(each for each in plan.zones if each.key not in unchecked.values()))
     plan = _name_sources(reject_name_server_redirects(plan, after), sources.origins)
-    errors = [*unserved, *(each for each in outcomes if isinstance(each, DocumentError))]
+    errors = [*conflicts, *unserved, *(each for each in outcomes if isinstance(each, DocumentError))]
     rejections = [*map(Rejection, load_errors), *_assign_to_zones(errors, documents, namespace)]
     # For a change of only RecordSets, some Zones were read in part, and one round finds all that follows directly.
     max_rounds = 1 if all(map(_is_whole_record_set, documents)) else MAX_ROUNDS

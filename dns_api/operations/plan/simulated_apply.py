@@ -27,13 +27,19 @@ from dns_api.operations.output.errors import format_api_error
 from dns_api.standalone.apiserver.metadata.object_meta import update_generation
 from dns_api.standalone.apiserver.metadata.validation import validate_object_meta
 from dns_api.standalone.fields.apply import ApplyConflictError, server_side_apply, validate_types
-from dns_api.standalone.fields.merge_schema import derive_merge_schema
+from dns_api.standalone.fields.merge_schema import MergeSchema, derive_merge_schema
 from dns_api.standalone.openapi.builtin import get_builtin_schema
 from dns_api.standalone.schema.structural import StructuralSchema, parse_node
 from dns_api.standalone.status import ApiError
-from lib.kube.documents import Document, DocumentError, select_definitions
-from lib.kube.errors import Conflict, StatusCause
+from lib.kube.documents import Document, DocumentError
+from lib.kube.errors import Conflict, StatusCause, add_quoting_hint
 from lib.kube.objects import Manifest, ObjectKey, ObjectMeta, ResourceRef
+
+_BUILTIN_SOURCES: Final = (
+    ("v1", "Service"),
+    ("networking.k8s.io/v1", "Ingress"),
+    ("discovery.k8s.io/v1", "EndpointSlice"),
+)
 
 
 @cache
@@ -43,6 +49,25 @@ def _load_schema(ref: ResourceRef) -> StructuralSchema:
         if kind.ref == ref:
             return StructuralSchema.parse(build_crd(kind)["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
     return StructuralSchema(parse_node(get_builtin_schema(ref.group, ref.version, ref.kind)))
+
+
+def _validate_types(schema: MergeSchema, content: Manifest) -> list[str]:
+    return [add_quoting_hint(each.removeprefix(".")) for each in validate_types(schema, content)]
+
+
+@cache
+def _load_source_schema(api_version: str, kind: str) -> MergeSchema:
+    """Return the schema of a built-in kind of source. For any other kind, it describes only the metadata."""
+    group, _, version = api_version.rpartition("/")
+    untyped = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+    schema = get_builtin_schema(group, version, kind) if (api_version, kind) in _BUILTIN_SOURCES else untyped
+    return derive_merge_schema(StructuralSchema(parse_node(schema)))
+
+
+def _find_wrong_types(document: Document) -> list[str]:
+    """Check a manifest that may be a source. Unknown fields pass, because the cluster's version may have them."""
+    errors = _validate_types(_load_source_schema(document.api_version, document.kind), document.content)
+    return [each for each in errors if ": expected " in each]
 
 
 def _validate_object(ref: ResourceRef, schema: StructuralSchema, obj: Manifest, live: Manifest | None) -> list[str]:
@@ -123,9 +148,8 @@ class DryRun:
         return self._parsed.snapshot()
 
     async def run(self, documents: Sequence[Document]) -> list[AdmittedManifest | IgnoredManifest | DocumentError]:
-        """Return the result for each manifest, in apply order."""
-        documents, conflicts = select_definitions(documents, self._settings.namespace)
-        return [*conflicts, *[await self._admit(each) for each in sorted(documents, key=lambda each: each.stage)]]
+        """Return the result for each manifest, in apply order. Each object must have only one."""
+        return [await self._admit(each) for each in sorted(documents, key=lambda each: each.stage)]
 
     async def provider(self, name: str) -> Provider | None:
         """Look up a Provider for the admission handlers."""
@@ -140,6 +164,8 @@ class DryRun:
     async def _admit(self, document: Document) -> AdmittedManifest | IgnoredManifest | DocumentError:
         ref = _REFS.get((document.api_version.rpartition("/")[0], document.kind))
         if ref is None:
+            if errors := _find_wrong_types(document):
+                return DocumentError(document.location, tuple(errors), document.display_name)
             return IgnoredManifest(document)
         content = copy.deepcopy(document.content)
         name = format_object_name(ref, content["metadata"]["name"])
@@ -189,7 +215,7 @@ class DryRun:
         except ApiError as error:
             # The manifest cannot be merged, and a real API server would report only that. Run admission anyway, so that
             # the user sees all errors at once.
-            undeclared = [each.removeprefix(".") for each in validate_types(derive_merge_schema(schema), content)]
+            undeclared = _validate_types(derive_merge_schema(schema), content)
             return merge_errors(undeclared or [error.message], await run_admission(hook, content, live)), None
         found = _validate_object(ref, schema, obj, live)
         return merge_errors(found, await run_admission(hook, obj, live)), obj

@@ -83,7 +83,7 @@ class Example:
         problems: list[DocumentError] = []
         for path in list_manifest_files([self._directory], exclude=self._progress_file.parent):
             found, errors = read_manifests(path)
-            documents += found
+            documents += [] if errors else found
             problems += errors
         for document in documents:
             document.content["metadata"].setdefault("namespace", DEFAULT_NAMESPACE)

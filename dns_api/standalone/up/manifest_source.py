@@ -28,7 +28,7 @@ from lib.kube.documents import (
     prepare_for_apply,
     reject_conflicts,
 )
-from lib.kube.errors import KubeError, NotFound
+from lib.kube.errors import KubeError, NotFound, add_quoting_hint
 from lib.kube.objects import Manifest, ObjectMeta
 
 POLL_INTERVAL_S: Final = 1.0
@@ -120,8 +120,15 @@ class ManifestSource:
         unchanged = self._seen.keys() - read.keys()
         self._uids = {path: self._uids[path] if path in unchanged else set() for path in self._seen}
         self._terminating = [document for document in self._terminating if document.path in unchanged]
-        found = [document for documents, _ in read.values() for document in documents]
+        found = [document for documents, errors in read.values() if not errors for document in documents]
+        # A typing mistake in www.yaml must not let `www copy.yaml` take its place.
+        unread = {identity: path for path, (_, errors) in read.items() if errors for identity in self._defined[path]}
         documents, conflicts = reject_conflicts(found, DEFAULT_NAMESPACE)
+        for each in documents:
+            if rival := unread.get(each.identity(DEFAULT_NAMESPACE)):
+                message = f"{rival} also defines the object and has errors, so neither is used; remove one of them"
+                conflicts.append(DocumentError(each.location, (message,), each.display_name))
+        documents = [each for each in documents if each.identity(DEFAULT_NAMESPACE) not in unread]
         problems = [*(error for _, errors in read.values() for error in errors), *conflicts]
         conflicting = {each.location for each in conflicts}
         self._failed = {path for path, (_, errors) in read.items() if errors}
@@ -140,8 +147,10 @@ class ManifestSource:
         while paths:
             identities: set[Identity] = set()
             for path in paths:
-                documents, _ = read[path] = read_manifests(path, budget)
-                self._defined[path] = {each.identity(DEFAULT_NAMESPACE) for each in documents}
+                documents, errors = read[path] = read_manifests(path, budget)
+                # A malformed document may be one of the objects that the file had before.
+                earlier = self._defined.get(path, set()) if errors else set()
+                self._defined[path] = earlier | {each.identity(DEFAULT_NAMESPACE) for each in documents}
                 identities |= self._defined[path]
             paths = [path for path, found in self._defined.items() if path not in read and found & identities]
         return read
@@ -170,7 +179,7 @@ class ManifestSource:
             obj = await self._client.apply(ref, content, manager=FIELD_MANAGER, force=True, field_validation="Strict")
         except KubeError as error:
             self._failed.add(document.path)
-            return DocumentError(document.location, (error.message,))
+            return DocumentError(document.location, (add_quoting_hint(error.message),))
         if previous and self._on_zone_edit:
             await self._on_zone_edit(previous, obj)
         if document.path in self._uids:
@@ -191,6 +200,6 @@ class ManifestSource:
 
 
 def read_manifests(path: Path, budget: ReadBudget | None = None) -> tuple[list[ManifestDocument], list[DocumentError]]:
-    """Return a file's manifests, or only its errors if any of them is malformed."""
-    documents, errors = prepare_for_apply(parse_file(path, budget or ReadBudget(), allow_empty=True))
-    return [] if errors else [ManifestDocument(each.location, each.content, path) for each in documents], errors
+    """Return a file's manifests, and the errors for those that are malformed."""
+    documents, errors = prepare_for_apply(parse_file(path, budget or ReadBudget()))
+    return [ManifestDocument(each.location, each.content, path) for each in documents], errors

@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 
 from dns_api.operations.output.manifests import dump_yaml
 from lib.kube.documents import Document, DocumentError, read_documents
+from lib.kube.errors import QUOTING_HINT
 
 SMALL = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x"}}
 PLAIN = st.text(st.characters(codec="utf-8", categories=("L", "N", "P", "S", "Zs")), max_size=30)
@@ -97,8 +98,8 @@ def test_dates_stay_strings_and_merge_keys_are_expanded(tmp_path: Path) -> None:
         ({"kind": ""}, "kind: must be a kind such as Zone, got ''"),
         ({"metadata": None}, "metadata: must be a mapping with a name, got None"),
         ({"metadata": {"generateName": "x"}}, "metadata.name: must be a non-empty string, got None"),
-        ({"metadata": {"name": 1}}, "metadata.name: must be a non-empty string, got 1"),
-        ({"metadata": {"name": "x", "namespace": 1}}, "metadata.namespace: must be a string, got 1"),
+        ({"metadata": {"name": 1}}, f"metadata.name: must be a non-empty string, got 1; {QUOTING_HINT}"),
+        ({"metadata": {"name": "x", "namespace": 1}}, f"metadata.namespace: must be a string, got 1; {QUOTING_HINT}"),
         ({"data": b"x"}, "data: b'x' cannot be represented in JSON; put it in quotes"),
         ({"data": {None: "x"}}, "line 3, column 3: key null must be a string; put it in quotes"),
         ({"data": [{"a": float("nan")}]}, "data[0].a: nan cannot be represented in JSON; put it in quotes"),
@@ -134,6 +135,14 @@ def test_unreadable_sources_are_reported(tmp_path: Path) -> None:
         "contains no manifests: no file ends in .json, .yaml, .yml",
         "cannot be read: No such file or directory",
     ]
+
+
+def test_empty_file_is_an_error_only_if_all_are_empty(tmp_path: Path) -> None:
+    (tmp_path / "off.yaml").write_text("---\n# Source: chart/templates/off.yaml\n")
+    assert [each.messages for each in read_documents([str(tmp_path)])[1]] == [("contains no manifests",)]
+    (tmp_path / "on.json").write_text(json.dumps(SMALL))
+    documents, errors = read_documents([str(tmp_path)])
+    assert (len(documents), errors) == (1, [])
 
 
 def test_dash_reads_standard_input(monkeypatch: pytest.MonkeyPatch) -> None:

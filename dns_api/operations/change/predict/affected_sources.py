@@ -33,7 +33,7 @@ from dns_api.operations.read.switches import read_switches
 from lib.kube.client import Client
 from lib.kube.documents import Document
 from lib.kube.errors import NotFound, ResourceNotServed
-from lib.kube.objects import Manifest, ObjectKey, ResourceRef
+from lib.kube.objects import Manifest, ObjectKey, ResourceRef, without_nulls
 
 
 @dataclass(slots=True)
@@ -148,7 +148,7 @@ async def _as_applied(client: Client, ref: ResourceRef, document: Document, name
 
     A manifest lacks the addresses that the cluster assigns, such as a load balancer's, but the records depend on them.
     """
-    obj = dict(document.content)
+    obj: Manifest = without_nulls(document.content)  # The API server drops them.
     obj["metadata"] = {"namespace": namespace if ref.namespaced else "", **obj["metadata"]}
     live: Manifest = {}
     with suppress(NotFound, ResourceNotServed):

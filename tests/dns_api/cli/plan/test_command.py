@@ -412,3 +412,46 @@ def test_plan_and_apply_agree_on_metadata_without_a_value(cli: Cli, served_zone:
     cli.ok("apply", "-f", "-", stdin=to_yaml(www))
     cli.ok("wait", "rrset")
     assert "1 unchanged" in plan(cli, www, code=NO_CHANGE)
+
+
+def ingress(domain: str, **spec: object) -> dict[str, Any]:
+    metadata = {"name": "web", "annotations": {"external-dns.kubernetes.io/target": "192.0.2.7"}}
+    spec = {"rules": [{"host": f"web.{domain}"}], **spec}
+    return {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
+
+
+@pytest.mark.parametrize("command", ["plan", "apply"])
+@pytest.mark.parametrize(
+    ("old", "new", "field"),
+    [
+        ("name: www\n", "name: y\n", "name"),
+        ("name: web\n", "name: 08\n", "metadata.name"),
+        ("ingressClassName: edge", "ingressClassName: n", "spec.ingressClassName"),
+        ("target: 192.0.2.7", "target: 1e3", "external-dns.kubernetes.io/target"),
+    ],
+)
+def test_unquoted_text_is_rejected_with_its_fix(
+    cli: Cli, served_zone: str, domain: str, command: str, old: str, new: str, field: str
+) -> None:
+    text = to_yaml(record_set("www"), ingress(domain, ingressClassName="edge"), record_set("other"))
+
+    result = cli.run(command, "-f", "-", stdin=text.replace(old, new))
+
+    (line,) = (each for each in result.output.splitlines() if "put the value in quotes" in each)
+    assert (result.code, f"{field}: " in line, "other" in result.stdout) == (REJECTED, True, True)
+
+
+def test_plan_reads_a_source_with_keys_without_a_value(cli: Cli, served_zone: str, domain: str) -> None:
+    metadata = {"name": "db", "annotations": {"external-dns.kubernetes.io/hostname": f"db.{domain}"}}
+    spec = {"type": None, "clusterIP": None, "ports": [{"port": 80, "name": None, "protocol": None}], "selector": None}
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}
+    alias = service | {"metadata": {"name": "alias"}, "spec": {"type": "ExternalName", "externalName": None}}
+
+    assert "  + web A" in plan(cli, service, alias, ingress(domain, tls=None, ingressClassName=None))
+
+
+def test_plan_rejects_an_object_whose_copy_has_an_unknown_version(cli: Cli, served_zone: str) -> None:
+    copy = record_set("www", "192.0.2.9") | {"apiVersion": "dns.appthrust.io/v1beta1"}
+    output = plan(cli, record_set("www"), copy, code=REJECTED)
+    assert "0 to create" in output
+    assert output.count("defines the same object differently") == 2

@@ -47,6 +47,14 @@ def test_export_reads_files_directories_and_stdin(tmp_path: Path) -> None:
     assert "www 300 IN A 192.0.2.1\n" in output.read_text()
 
 
+@pytest.mark.parametrize(("namespace", "options"), [("default", ()), ("dns", ("-n", "dns"))])
+def test_manifest_without_a_namespace_is_in_the_default_one(namespace: str, options: tuple[str, ...]) -> None:
+    www = address("www")
+    www["metadata"]["namespace"] = namespace
+    result = run("-", *options, stdin=yaml.safe_dump_all([zone_class(), zone(), www]))
+    assert (result.code, "www 300 IN A 192.0.2.1\n" in result.stdout) == (0, True)
+
+
 def test_skipped_objects_exit_with_code_3() -> None:
     text = yaml.safe_dump_all([zone_class(), zone(), address("b", zone_name="other")])
     result = run("-", stdin=text)
@@ -63,7 +71,7 @@ def test_skipped_objects_exit_with_code_3() -> None:
             "---\n---\nfoo: bar\n",
             "standard input (document 1): must be a Kubernetes manifest, got a mapping without a kind",
         ),
-        ("kind: Zone\n1: x\n", "standard input (document 1): top level: key 1 must be a string"),
+        ("kind: Zone\non: x\n", "standard input (document 1): line 2, column 1: key on must be a string"),
     ],
 )
 def test_malformed_input_is_rejected(text: str, message: str) -> None:

@@ -74,8 +74,7 @@ def test_multi_document_files_and_lists_are_expanded(tmp_path: Path) -> None:
     ],
 )
 def test_invalid_manifest_error_includes_location(tmp_path: Path, text: str, message: str) -> None:
-    found, (error,) = read_manifests(write(tmp_path / "m.yaml", text))
-    assert not found
+    _, (error,) = read_manifests(write(tmp_path / "m.yaml", text))
     assert message in str(error)
 
 
@@ -259,3 +258,24 @@ async def test_copy_of_a_file_changes_nothing_until_one_is_removed(client: Clien
     finally:
         watcher.cancel()
         await asyncio.wait({watcher})
+
+
+@pytest.mark.parametrize("typo", ["---\nkey: [", "\tkey: value"], ids=["other document", "same document"])
+async def test_typing_mistake_does_not_let_the_copy_win(client: Client, tmp_path: Path, typo: str) -> None:
+    write(tmp_path / "one.yaml", config_map("one", "live"))
+    source = make_source(client, tmp_path)
+    await source.apply_all()
+    write(tmp_path / "one copy.yaml", config_map("one", "old"))
+    write(tmp_path / "one.yaml", config_map("one", "live") + typo)
+
+    applied, problems = await source.apply_all()
+
+    assert (applied, len(problems)) == ([], 2)
+    assert "one.yaml also defines the object and has errors" in str(problems[1])
+    assert (await client.get(CONFIG_MAPS, name="one", namespace="default"))["data"]["key"] == "live"
+
+
+async def test_unquoted_text_is_reported_with_its_fix(client: Client, tmp_path: Path) -> None:
+    write(tmp_path / "one.yaml", config_map("one") + "  answer: n\n")
+    _, (problem,) = await make_source(client, tmp_path).apply_all()
+    assert ".data.answer: expected string, got boolean; put the value in quotes" in str(problem)
