@@ -15,6 +15,7 @@ from controllers.api.update_key import DYNDNS_PATH, UpdateKey, tsig_name
 from dns_api.operations.input.values import REVERSE_SUFFIXES
 from dns_api.operations.output.errors import CommandError
 from lib.base.address import join_host_port
+from lib.base.untrusted.yaml import KubernetesDumper
 from lib.zonemodel.classless import is_classless_zone
 
 Address = tuple[str, int]
@@ -132,7 +133,7 @@ def format_key(output: KeyFormat, credentials: Credentials, server: Address | No
         case KeyFormat.CERT_MANAGER:
             values = {"nameserver": address, "tsigKeyName": name, "tsigAlgorithm": algorithm.upper().replace("-", "")}
             values["tsigSecretSecretRef"] = key.spec.secret_ref.dump()
-            solvers = yaml.safe_dump({"solvers": [{"dns01": {"rfc2136": values}}]}, sort_keys=False)
+            solvers = yaml.dump({"solvers": [{"dns01": {"rfc2136": values}}]}, Dumper=KubernetesDumper, sort_keys=False)
             return f"# Add to spec.acme of an Issuer in namespace {key.meta.namespace}.\n{solvers.rstrip()}"
         case KeyFormat.TERRAFORM:
             values = {"SERVER": host, "PORT": port, "TRANSPORT": "tcp"}

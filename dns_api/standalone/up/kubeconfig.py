@@ -10,6 +10,7 @@ import yaml
 
 from dns_api.standalone.store.data_dir import write_private
 from dns_api.standalone.store.errors import DataDirUnusableError
+from lib.base.untrusted.yaml import KubernetesDumper
 
 KUBECONFIG_CONTEXT: Final = "dns-api"
 
@@ -33,7 +34,7 @@ def format_kubeconfig(
         "contexts": [{"name": KUBECONFIG_CONTEXT, "context": context}],
         "current-context": KUBECONFIG_CONTEXT,
     }
-    return yaml.safe_dump(content, sort_keys=False)
+    return yaml.dump(content, Dumper=KubernetesDumper, sort_keys=False)
 
 
 def write_kubeconfig(path: Path, url: str, *, ca_pem: bytes | None = None, token: str | None = None) -> None:

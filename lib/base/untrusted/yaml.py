@@ -77,6 +77,17 @@ KubernetesLoader.add_constructor(f"{_YAML_TAG_PREFIX}int", _construct_integer)
 KubernetesLoader.add_constructor(f"{_YAML_TAG_PREFIX}merge", lambda _, node: node.value)  # `<<` as a value
 
 
+class KubernetesDumper(yaml.CSafeDumper):
+    """A YAML dumper that also quotes the text that only KubernetesLoader would read as a boolean or a number."""
+
+
+KubernetesDumper.add_implicit_resolver(
+    _NUMERIC_TAG,
+    re.compile(r"(?:[yYnN]|[-+]?(?:[0-9_]*\.?[0-9_]*(?:[eE][-+]?[0-9_]+)?|0[bBoOxX]\w+))\Z"),
+    "yYnN-+.0123456789",
+)
+
+
 class _Size(NamedTuple):
     nodes: int = 0
     chars: int = 0
