@@ -128,6 +128,44 @@ def test_value_that_is_added_during_the_deletion_stays(case: Scenario, monkeypat
     assert case.lookup("www") == rrset("A", THEIRS, LATER)
 
 
+@conditional
+@pytest.mark.parametrize(
+    ("rdtype", "body", "claimed"),
+    [
+        ("TXT", {"values": ["ours", 'of "both"']}, 'of "both"'),
+        ("AAAA", {"addresses": ["2001:db8::1", "2001:db8::2"]}, "2001:DB8:0::2"),
+        ("NS", {"nameServers": ["ours.example.net", "both.example.net"]}, "Both.example.net."),
+    ],
+    ids=["TXT", "AAAA", "NS"],
+)
+def test_deletion_keeps_the_claimed_value_of_any_type(case: Scenario, rdtype: str, body: Object, claimed: str) -> None:
+    record_set, weaver = case.record_set("lab", rdtype, body), Dnsweaver(case)
+    case.publish(record_set)
+    weaver.claim(("lab", marker(rdtype, claimed)))
+
+    case.remove(record_set)
+
+    (text,) = (text for *key, _, text in weaver._records() if key == [case.fqdn("lab"), rdtype])
+    assert "both" in text or text == "2001:db8::2"
+
+
+@pytest.mark.parametrize("provider", ["rfc2136", "route53"])
+def test_value_that_a_successor_never_got_is_an_orphan(case: Scenario) -> None:
+    www, successor, weaver = case.a("www", OURS), case.a("www", OURS), Dnsweaver(case)
+    successor["metadata"]["name"] = "successor"
+    case.publish(www)
+    weaver.add_address("www", THEIRS)
+    weaver.claim(("www", marker("A", THEIRS)))
+    case.harness.apply(successor)
+    case.remove(www)
+    assert case.lookup("www") == rrset("A", OURS, THEIRS)
+
+    case.remove(successor)
+    confirm_removal(case, wait_for_orphans(case, OURS))
+
+    assert case.lookup("www") == rrset("A", THEIRS)
+
+
 @pytest.mark.parametrize("provider", ["webhook"])
 def test_value_is_an_orphan_without_a_conditional_write(case: Scenario) -> None:
     www, weaver = case.a("www", OURS), Dnsweaver(case)
