@@ -13,6 +13,7 @@ from tests.product.harness import condition
 from tests.simulation.test_held_deletions import GUARDED, Zone, renamed
 from tests.simulator.cluster import Features, run_cluster
 from tests.simulator.site import PLATFORM, SHOP, Change, create_namespaces, wait_until_programmed
+from tests.support.advice import find_commands
 
 pytestmark = pytest.mark.slow
 WARNING = "the change guard will block this change"
@@ -118,3 +119,20 @@ def test_up_prunes_no_zone_while_the_deletion_of_its_records_is_held(cluster, wa
         zone.follow("confirm")
         prune()
         assert cluster.get(zone.view.zone()) is None
+
+
+def test_up_and_trace_say_that_pruned_records_are_still_served(cluster, tmp_path):
+    zone = Zone(cluster)
+    pruner = Pruner(cluster.client, tmp_path / "inventory", enabled=True)
+    for each in zone.manifests:
+        pruner.record(cluster.ref_of(each), ObjectMeta.parse(cluster.get(each)), tmp_path / "gone.yaml")
+    while (messages := cluster.user.run(pruner.prune([tmp_path], (), ""))) and pruner.pending:
+        cluster.world.sleep(1)
+    (message,) = messages
+    assert message.startswith(f"held        Zone {zone.key}: Blocked by deletion protection: 12 of 12")
+
+    traced = cluster.cli.run("trace", f"h1.{zone.view.domain}").output
+    assert "is served only because its deletion is held" in traced
+    undo = next(each for each in find_commands(traced) if "undo" in each)
+    cluster.cli.ok(*undo, "--yes")
+    zone.assert_restored()

@@ -19,8 +19,8 @@ ReachableFromOption = Annotated[
     str | None,
     typer.Option(
         metavar="internet|private-network|default",
-        help="Where the name servers can be queried from. A public parent never delegates to a private zone, and a "
-        "public zone warns about private addresses. This restricts no query.",
+        help="Where the name servers can be queried from. A public parent on other name servers does not delegate to a "
+        "private zone, and a public zone takes no private addresses from sources. This restricts no query.",
     ),
 ]
 

@@ -69,9 +69,9 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
             typer.echo(f"{describe_move(zone)} See `dns-api zone move {zone.key}`.", err=True)
         for zone in zones:
             if blocked := zone.status.blocked_change:
-                typer.echo(
-                    f"{zone.domain}: {blocked.message} Review it with `dns-api zone confirm {zone.key}`.", err=True
-                )
+                confirm = f"`dns-api zone confirm {zone.key}`"
+                advice = "" if confirm in blocked.message else f" Review it with {confirm}."
+                typer.echo(f"{zone.domain}: {blocked.message}{advice}", err=True)
 
     flags.run(show)
 

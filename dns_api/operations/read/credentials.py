@@ -68,7 +68,7 @@ async def list_credentials(reader: Reader, zones: Collection[ObjectKey]) -> Zone
         for each in await reader.list_visible(UPDATE_KEYS, *namespaces, where=in_zones(zones)):
             key = ObjectKey.parse(each)
             found.append(
-                Credential(ObjectKey(*zone_ref_key(each)), key.name, each["metadata"]["creationTimestamp"], key)
+                Credential(ObjectKey(*zone_ref_key(each)), key.name, each["metadata"].get("creationTimestamp", ""), key)
             )
     hides_tokens = False
     try:

@@ -106,7 +106,17 @@ class Pruner:
             if not reason:
                 unfinished = unfinished or orphan
         self.pending = unfinished is not None
-        return messages
+        return [*messages, *await self._describe_held()]
+
+    async def _describe_held(self) -> list[str]:
+        """Return a message for each Zone that still serves the records of deleted RecordSets."""
+        zones: Sequence[Mapping[str, Any]] = ()
+        with suppress(KubeError):
+            zones = (await self._client.list(ZONES)).items if self.enabled and not self.pending else ()
+        held = (each for each in zones if _explain_held_deletion({**each, "kind": ZONES.kind}))
+        return [
+            f"held        Zone {ObjectKey.parse(each)}: {each['status']['blockedChange']['message']}" for each in held
+        ]
 
     def _find_orphans(self, roots: Sequence[Path], declared: Container[str]) -> list[tuple[str, AppliedObject]]:
         """Return the objects that have lost their manifests, with their UIDs, in the order of deletion."""

@@ -49,7 +49,9 @@ async def check_privacy(reader: Reader) -> AsyncIterator[Finding]:
         if is_moving_to_cloud(zone) and not servers_of(zone).is_certainly_public:
             records = (Record(each, zone.domain).parsed for each in await reader.list_record_sets([zone.key]))
             if private := list_private_data(zone, records):
-                fix = f"delete or disable those records, or run `dns-api zone move {zone.key} --cancel --erase`"
+                fix = (
+                    f"delete or disable those records, or run `dns-api zone move {zone.key} --cancel --delete-records`"
+                )
                 yield warning("privacy", str(zone.key), describe_private_data(zone.key, sorted(private)), fix)
         if included is not None and (names := await _find_private_copies(reader, zone, included)):
             yield report_kept_names(zone.key, names, is_public_by_default=servers_of(zone).is_inferred)

@@ -147,6 +147,10 @@ def _explain_not_live(lookup: Lookup, zone: ZoneRecords, record: Record) -> Find
         command = zone.command("set", record.fqdn, "ALIAS" if record.alias else record.type, "--enable")
         status = Status.NOTE if is_answered else Status.PROBLEM
         return Finding(status, f"{record} is disabled", owner_of(record), advise(record, f"run {command}"))
+    if record.is_held_deletion:
+        key = zone.zone.key
+        fix = f"keep it with `dns-api zone undo {key} --blocked`, or delete it with `dns-api zone confirm {key}`"
+        return Finding(Status.WARNING, f"{record} is served only because its deletion is held", f"Zone {key}", fix)
     reason, fix = explain_status(record, zone.zone)
     status = Status.WARNING if is_answered else Status.PROBLEM
     subject = f"another RecordSet for {record}" if is_answered and lookup.find(record.type) else record

@@ -204,7 +204,13 @@ PROXIED_AAAA = {
 LIVE = {"conditions": [each | {"observedGeneration": 1} for each in SERVED["conditions"]]}
 PUBLIC_CLASS = zone_class("public", provider=ROUTE53)
 PUBLIC_VIEW = [
-    zone("public", provider=ROUTE53, zoneClassRef={"name": "public"}, include={"name": "z"}),
+    zone(
+        "public",
+        provider=ROUTE53,
+        zoneClassRef={"name": "public"},
+        include={"name": "z"},
+        sources={"excludeNetworks": []},
+    ),
     PUBLIC_CLASS | {"spec": PUBLIC_CLASS["spec"] | {"identityRef": {"name": "aws"}, "parameters": {}}, "status": LIVE},
 ]
 GUARD = {"changeGuard": {"maxPercent": 1, "minRecords": 0}}
