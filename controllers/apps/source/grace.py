@@ -25,6 +25,7 @@ from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.source.node_status import INTERNAL_IP, is_link_local
 from controllers.apps.source.plan import DesiredHostname, LossKind, LostParent, skip_without_targets
 from controllers.apps.source.zones import SourceZones
+from lib.base.private import is_private_target
 
 Timers = dict[tuple[str, ParentKey], float]
 """The monotonic time at which each grace period of a source object began, by hostname and by parent of the route."""
@@ -215,8 +216,11 @@ class GracePeriods:
         The hostname still has targets, but public Zones publish the external addresses, and private Zones the internal.
         """
         (origin,), earlier = spec.origins or (), next(iter(published.origins or ()), None)
-        if earlier is None or not earlier.internal:
+        if earlier is None:
             return spec
+        if not earlier.internal:
+            is_fallback = missing_type != INTERNAL_IP and origin.inferred and earlier.inferred
+            return self._keep_public_targets(spec, published, missing_type) if is_fallback else spec
         current = spec.targets if origin.inferred else origin.discovered
         had_external = published.targets if earlier.inferred else earlier.discovered
         had = earlier.internal if missing_type == INTERNAL_IP else had_external
@@ -234,6 +238,20 @@ class GracePeriods:
         return spec.model_copy(
             update={"origins": (origin.model_copy(update={"internal": current, "discovered": lost}),)}
         )
+
+    def _keep_public_targets(self, spec: HostnameSpec, published: HostnameSpec, missing_type: str) -> HostnameSpec:
+        """Apply the grace period to a hostname, such as a NodePort name, that falls back to internal addresses.
+
+        A public Zone leaves private addresses out, and so would delete the name at once.
+        """
+        had_public, has_public = (
+            not all(is_private_target(target.value) for target in each.targets or ()) for each in (published, spec)
+        )
+        timer: ParentKey = (missing_type, None)
+        if has_public or not had_public or not self._is_running(spec.hostname, timer, self.grace_s):
+            return spec
+        self._report(skip_without_targets(spec.hostname, f"No Node for the name has an {missing_type} address."), timer)
+        return spec.model_copy(update={"targets": published.targets})
 
     def _remaining_s(self, name: str, parent: ParentKey, keep_s: float) -> float:
         """Start or continue the timer for a hostname and parent, and return how many of `keep_s` seconds remain."""

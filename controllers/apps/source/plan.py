@@ -188,7 +188,7 @@ class DesiredHostname:
             else is missing too, such as a Gateway that admits a VirtualService's host.
         discovered: The targets that the object would have without its `target` annotation, for the Zones that ignore
             such annotations. None if no annotation replaces the targets.
-        missing_type: The type of address that a Node lacks although it has the other one, such as `ExternalIP`.
+        missing_type: The type of address that a Node, or those of a NodePort Service, lack, such as `ExternalIP`.
     """
 
     targets: Targets = field(default_factory=Targets)

@@ -296,6 +296,9 @@ class ServicePlanner:
         template = DesiredHostname(
             options=service.annotations.options, sources=None if source == "service" else (source,)
         )
+        if source == "nodeport" and not service.annotations.targets:
+            # This has an effect only if the name had public addresses, and now has private ones.
+            template = replace(template, missing_type=EXTERNAL_IP)
         discovered = self._discover(service, internal)
         found: dict[str, list[DesiredHostname]] = {}
         candidates = product(self._find_annotated(service, discovered).items(), names)

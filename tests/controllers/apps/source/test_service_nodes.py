@@ -7,10 +7,13 @@ from unittest.mock import MagicMock
 
 import pytest
 
+from controllers.api.endpoint import HostnameSpec
+from controllers.apps.source.grace import GracePeriods, Timers
 from controllers.apps.source.service import ServicePlanner, parse_service
+from controllers.apps.source.zones import SourceZones
 from lib.kube.informer import Change
 from lib.kube.objects import ObjectKey
-from tests.controllers.apps.caches import store
+from tests.controllers.apps.caches import Caches, store
 from tests.controllers.apps.source_objects import manifest, targets
 
 
@@ -87,3 +90,30 @@ def test_link_local_address_of_a_node_is_left_out(planner: ServicePlanner) -> No
     body["status"]["addresses"] += [{"type": "InternalIP", "address": "fe80::1"}]
     store(planner._nodes, "node", body, namespace="")
     assert targets(planner.plan(parse_service(manifest({"type": "NodePort"}, hostname="a")), {})) == {"a": "10.0.0.1"}
+
+
+@pytest.mark.parametrize("state", ["internal", "cordoned"])
+def test_public_address_stays_for_the_grace_period_before_private_ones_replace_it(
+    planner: ServicePlanner, state: str
+) -> None:
+    service = parse_service(manifest({"type": "NodePort"}, hostname="a"))
+    published: HostnameSpec | None = None
+    timers: Timers = {}
+
+    def reconcile(now: float, *states: str) -> tuple[list[str], bool]:
+        """Return the addresses, and whether the Service gets a warning."""
+        nonlocal published, timers
+        for number, each in enumerate(states, 1):
+            store(planner._nodes, f"node-{number}", node(number, each), namespace="")
+        grace = GracePeriods(SourceZones(Caches().context), lambda _: (), {}, 300, now, "", timers)
+        published, timers = grace.resolve("a", planner.plan(service, {}).hostnames["a"], published), grace.timers
+        assert published is not None
+        return [each.value for each in published.targets or ()], bool(grace.notices.losses)
+
+    assert reconcile(0, "True", "internal") == (["192.0.2.1"], False)
+    assert reconcile(10, state) == reconcile(309, state) == (["192.0.2.1"], True)
+    for now in (310, 311):
+        addresses, has_warning = reconcile(now, state)
+        assert (addresses[-1], "192.0.2.1" in addresses, has_warning) == ("10.0.0.2", False, False)
+    assert reconcile(320, "True") == (["192.0.2.1"], False)
+    assert reconcile(330, "internal", "True") == (["192.0.2.2"], False)
