@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
+from typing import Final
 
 from controllers.api.endpoint import EndpointReason, EndpointRecordSet, parse_endpoint_record_set
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION, source_endpoint
@@ -42,6 +43,7 @@ from lib.kube.client import Client
 from lib.kube.objects import Manifest, ObjectKey
 
 Endpoints = Mapping[ObjectKey, EndpointRecordSet]
+_WRONG_SHAPE: Final = "a list has an item without a value, or a field is missing or has the wrong type"
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -98,7 +100,9 @@ async def predict_endpoints(
             try:
                 informer.assume_manifest(obj)
             except (ValueError, LookupError, TypeError, AttributeError) as error:
-                raise CommandError(f"{obj['kind']} {ObjectKey.parse(obj)} is malformed: {error}") from error
+                problem = str(error) if isinstance(error, ValueError) else _WRONG_SHAPE
+                subject = f"{obj['kind']} {ObjectKey.parse(obj)}"
+                raise CommandError(f"{subject} is malformed: {problem}", "correct its manifest") from error
     return {ObjectKey.parse(each): parse_endpoint_record_set(each) for app in apps for each in app.preview()}
 
 

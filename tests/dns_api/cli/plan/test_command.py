@@ -455,3 +455,8 @@ def test_plan_rejects_an_object_whose_copy_has_an_unknown_version(cli: Cli, serv
     output = plan(cli, record_set("www"), copy, code=REJECTED)
     assert "0 to create" in output
     assert output.count("defines the same object differently") == 2
+
+
+def test_plan_names_a_source_with_an_empty_list_item(cli: Cli, served_zone: str, domain: str) -> None:
+    stderr = cli.fails("plan", "-f", "-", stdin=to_yaml(ingress(domain, tls=[None])))
+    assert f"Ingress {cli.namespace}/web is malformed: a list has an item without a value" in stderr
