@@ -86,6 +86,8 @@ MAX_ZONE_SERIES: Final = 100
 """Maximum number of distinct `zone` label values. Further zones are counted as "other"."""
 
 _RCODES: Final = tuple(dns.rcode.to_text(dns.rcode.Rcode.make(number)) for number in range(RCODE_COUNT))
+_COMMON_RCODES: Final = frozenset({"NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED"})
+"""These series start at zero, because `rate` misses the events before a series' first sample."""
 _TYPES: Final = ("other", *map(format_type, rdtype.COUNTED_TYPES))
 _OTHER_ZONES: Final = "other"
 _TRAFFIC_LABELS: Final = {
@@ -138,7 +140,7 @@ class ServerCollector(Collector):
         )
         for transport in Transport:
             for rcode, number in zip(_RCODES, counters.replies(transport), strict=True):
-                if number:
+                if number or rcode in _COMMON_RCODES:
                     queries.add_metric((transport.name.lower(), rcode), number)
         yield queries
 
@@ -148,8 +150,7 @@ class ServerCollector(Collector):
         query_counts = catalog.query_counts
         by_type = CounterMetricFamily("dns_api_server_questions_by_type", "Queries by QTYPE.", labels=("type",))
         for kind, *numbers in zip(_TYPES, catalog.out_of_zone_counts, *query_counts.values(), strict=True):
-            if number := sum(numbers):
-                by_type.add_metric((kind,), number)
+            by_type.add_metric((kind,), sum(numbers))
         yield by_type
         by_zone = CounterMetricFamily(
             "dns_api_server_questions_by_zone",
@@ -250,6 +251,8 @@ class ZoneSeries:
                 self._overflow_count += delta
         for apex, number in self._by_zone.items():
             yield format_name(apex), number
+        if len(query_counts) <= MAX_ZONE_SERIES:  # Every zone will get a label, so its series can start at zero.
+            yield from ((format_name(apex), 0) for apex in query_counts if apex not in self._by_zone)
         if self._overflow_count:
             yield _OTHER_ZONES, self._overflow_count
 
@@ -354,7 +357,7 @@ def count_traffic(families: Iterable[Metric]) -> dict[str, float]:
     """Return the query counts among a server's metrics, under keys such as `rcode:NOERROR`, `type:A` and `zone:a.test.`."""
     counts: dict[str, float] = {}
     for sample in (sample for family in families for sample in family.samples):
-        if label := _TRAFFIC_LABELS.get(sample.name):
+        if sample.value and (label := _TRAFFIC_LABELS.get(sample.name)):
             key = f"{label}:{sample.labels[label]}"
             counts[key] = counts.get(key, 0) + sample.value
     return counts

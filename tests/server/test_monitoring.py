@@ -40,7 +40,9 @@ def test_metrics_count_queries_by_type_zone_and_transport(tmp_path: Path) -> Non
     assert found['dns_api_server_questions_by_type_total{type="other"}'] == 1
     assert found['dns_api_server_questions_by_zone_total{zone="ent.test."}'] == 6
     assert found['dns_api_server_questions_by_zone_total{zone="star.test."}'] == 1
-    assert 'dns_api_server_questions_by_zone_total{zone="cut.test."}' not in found
+    assert found['dns_api_server_questions_by_zone_total{zone="cut.test."}'] == 0
+    assert found['dns_api_server_questions_by_type_total{type="AAAA"}'] == 0
+    assert found['dns_api_server_queries_total{rcode="SERVFAIL",transport="udp"}'] == 0
     assert found["dns_api_server_questions_outside_total"] == 1
     assert found['dns_api_server_queries_total{rcode="NOERROR",transport="tls"}'] == 1
     assert found['dns_api_server_queries_total{rcode="NXDOMAIN",transport="tcp"}'] == 1
@@ -64,7 +66,9 @@ def test_metrics_count_extended_rcodes(tcp: bool) -> None:
         server.target.query("ent.ent.test.", "A", use_edns=0, tcp=tcp)
         server.target.query(".", "A", use_edns=0, tcp=tcp)
         found = scrape(server)
-    counted = {name: value for name, value in found.items() if name.startswith("dns_api_server_queries_total")}
+    counted = {
+        name: value for name, value in found.items() if value and name.startswith("dns_api_server_queries_total")
+    }
     transport = "tcp" if tcp else "udp"
     assert counted == {
         f'dns_api_server_queries_total{{rcode="{rcode}",transport="{transport}"}}': 1
