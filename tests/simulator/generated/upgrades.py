@@ -342,10 +342,10 @@ class Release:
             if source.ingress_class == INTERNAL_CLASS and self.installation.has_selector:
                 servers = [each for each in NAME_SERVERS if NAME_SERVERS[each] == INTERNAL_GROUP]
                 servers *= self.installation.has_lan
+            elif source.ingress_class == INTERNAL_CLASS:
+                continue  # A public zone gets its private address only if an edit has allowed that.
             else:
                 servers = self.public_servers()
-            if source.ingress_class == INTERNAL_CLASS and _PROVIDER in servers:
-                continue  # A cloud gets its private address only if an edit has allowed that.
             if any(self.resolve(each, source.hostname) != source.addresses(generation) for each in servers):
                 yield source
 
