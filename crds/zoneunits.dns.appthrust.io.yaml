@@ -795,6 +795,9 @@ spec:
                             replaced:
                               type: boolean
                               description: Whether the change also created a RecordSet with other records at this name.
+                            fromSource:
+                              type: boolean
+                              description: Whether the RecordSet was generated for a source.
                     options:
                       type: object
                       description: Provider-specific options, in the Provider's storage version.

@@ -6,14 +6,20 @@ The core controller applies this rule to every writer. Commands apply it before 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
 
+from controllers.api.addresses import list_targets
 from controllers.api.derived import find_derivation, has_endpoint_label
 from controllers.api.group import GROUP
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone import BlockCause, BlockedChange
 from lib.zonemodel.hostname import is_challenge
-from lib.zonemodel.records import RecordType
+from lib.zonemodel.records import RecordType, record_values
+
+if TYPE_CHECKING:
+    from controllers.api.record_set import RecordSetSpec
+    from controllers.api.zone_unit import UnitRecordSet
 
 CONFIRM_DELETION: Final = f"{GROUP}/confirm-deletion"
 """The annotation of a RecordSet whose deletion someone has confirmed, so that it is no part of a mass deletion.
@@ -43,6 +49,18 @@ def is_hand_written(name: str, record_type: str, labels: Mapping[str, str], *, i
     if is_acme_token(name, record_type) or has_endpoint_label(labels) or DYNAMIC_LABEL in labels:
         return False
     return find_derivation(labels, record_type, is_local=is_local) is None
+
+
+def has_same_values(old: RecordSetSpec | UnitRecordSet, new: RecordSetSpec | UnitRecordSet) -> bool:
+    """Return whether two record sets give the same answer, apart from the TTL. Only then does a source replace one."""
+    return old.type is new.type and _list_values(old) == _list_values(new)
+
+
+def _list_values(records: RecordSetSpec | UnitRecordSet) -> set[str]:
+    values = set(list_targets(records))
+    with suppress(ValueError):  # An alias has only a target.
+        values.update(map(records.type.model.to_text, record_values(records.type, records)))
+    return values
 
 
 def is_acme_token(name: str, record_type: str) -> bool:

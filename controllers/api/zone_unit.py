@@ -210,6 +210,7 @@ class HeldChange(Model):
     replaced: Annotated[
         bool | None, Field(description="Whether the change also created a RecordSet with other records at this name.")
     ] = None
+    from_source: Annotated[bool | None, Field(description="Whether the RecordSet was generated for a source.")] = None
 
 
 class Declared(Model):

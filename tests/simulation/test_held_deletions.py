@@ -6,6 +6,7 @@ import json
 import re
 import shlex
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from itertools import count
 
 import pytest
@@ -16,12 +17,14 @@ from tests.simulator import faults
 from tests.simulator.cluster import INTERNAL_GROUP, Features, run_cluster
 from tests.simulator.mass_deletions import MassDeletionMonitor
 from tests.simulator.monitors import count_warnings
+from tests.simulator.paths import PATHS
 from tests.simulator.site import (
     HOSTED,
     OTHER_TEAM,
     PLATFORM,
     SHOP,
     Change,
+    Site,
     View,
     create_namespaces,
     only,
@@ -50,6 +53,13 @@ def cluster(provider):
         cluster.monitor = MassDeletionMonitor(cluster, lambda _, message: cluster.unconfirmed.append(message))
         yield cluster
         assert not cluster.unconfirmed
+
+
+@pytest.fixture
+def ingress_cluster():
+    with run_cluster(Features(sources=frozenset({"ingress"}))) as cluster:
+        create_namespaces(cluster)
+        yield cluster
 
 
 class Zone:
@@ -297,6 +307,62 @@ def test_no_other_namespace_gets_a_held_name(cluster):
     assert zone.blocked is None
     warned = [message for name, _, message in count_warnings(cluster) if name.startswith(f"{zone.view.name}-h")]
     assert any("create the RecordSets again" in each for each in warned)
+
+
+@pytest.mark.parametrize("safeguard", [PROTECTED, GUARDED], ids=["protection", "guard"])
+@pytest.mark.parametrize("first", ["ingress", "prune"])
+def test_ingress_gets_no_held_name_of_its_own_namespace(ingress_cluster, safeguard, first):
+    zone = Zone(ingress_cluster, safeguard=safeguard)
+    with zone.always_served():
+        if first == "prune":
+            zone.prune()
+        PATHS["ingress"].publish(Site.of(zone.view), Change(PLATFORM, "h0", "198.18.6.6"))
+        zone.settle()
+        zone.prune()
+        zone.settle()
+        assert "12 of 12" in zone.blocked["message"]
+        ingress_cluster.apply(*zone.manifests)
+    assert zone.blocked is None
+    wait_until_programmed(ingress_cluster, zone.manifests[0])
+
+
+@pytest.mark.parametrize("writer", ["kubectl", "delete"])
+@pytest.mark.parametrize("is_same", [True, False])
+def test_ingresses_replace_records_only_with_the_same_values(ingress_cluster, writer, is_same):
+    zone = Zone(ingress_cluster, size=3)
+    wanted = [each if is_same else replace(each, value="198.18.6.6") for each in zone.changes]
+    for each in wanted:
+        PATHS["ingress"].publish(Site.of(zone.view), each)
+    zone.settle()
+    if writer == "kubectl":
+        zone.prune()
+        zone.settle()
+        if not is_same:
+            zone.follow("confirm")
+    else:
+        line = f"delete recordset {' '.join(each['metadata']['name'] for each in zone.manifests)}"
+        assert ("Continue?" in zone.run(line, stdin="y\n")) is not is_same
+    zone.settle()
+    assert (zone.blocked, zone.view.answers("h0")) == (None, only(wanted[0].value))
+
+
+def test_renamed_ingresses_take_back_what_the_guard_holds_of_theirs(ingress_cluster):
+    zone = Zone(ingress_cluster, safeguard=GUARDED, size=0)
+    site, path = Site.of(zone.view), PATHS["ingress"]
+    old = [Change(PLATFORM, f"app{number}", "198.18.6.6") for number in range(10)]
+    for each in old:
+        path.publish(site, each)
+    zone.settle()
+    ingress_cluster.delete(*(obj for each in old for obj in path.objects(site, each)))
+    zone.settle()
+    assert "10 of 10" in zone.blocked["message"]
+    for each in old:
+        (ingress,) = map(renamed, path.objects(site, replace(each, value="198.18.7.7")))
+        status = ingress.pop("status")
+        ingress_cluster.apply(ingress)
+        ingress_cluster.apply(ingress | {"status": status}, subresource="status")
+    zone.settle()
+    assert (zone.blocked, zone.view.answers("app0")) == (None, only("198.18.7.7"))
 
 
 def test_view_keeps_its_copies_and_overrides(cluster):

@@ -15,7 +15,8 @@ from collections.abc import Mapping
 from datetime import datetime, timedelta
 from functools import cached_property
 
-from controllers.api.derived import derivation_of
+from controllers.api.deletion_protection import has_same_values
+from controllers.api.derived import derivation_of, is_for_source
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.replacement import can_replace
 from controllers.api.zone_history import BURST_GAP_S
@@ -88,10 +89,16 @@ def may_take_back(held: UnitRecordSet | None, claim: RecordSet, new: UnitRecordS
 
 def is_held_predecessor(held: UnitRecordSet | None, claim: RecordSet, new: UnitRecordSet) -> bool:
     """Return whether `held` is a held deletion whose place the item `new` gets, at the latest after a confirmation."""
-    return held is not None and held.is_held_deletion and _may_succeed(held, claim, new)
+    if held is None or held.held is None or not held.is_held_deletion:
+        return False
+    return _may_succeed(held, claim, new, was_for_source=bool(held.held.from_source))
 
 
-def _may_succeed(old: UnitRecordSet, claim: RecordSet, new: UnitRecordSet) -> bool:
+def _may_succeed(old: UnitRecordSet, claim: RecordSet, new: UnitRecordSet, *, was_for_source: bool) -> bool:
+    # An Ingress may have waited for the name of a hand-written record. If a prune let it in, it would change the answer,
+    # and the reverted RecordSet would find its name taken.
+    if is_for_source(claim) and not was_for_source and not has_same_values(old, new):
+        return False
     # A derived record, such as the copy in a view, appears because the old RecordSet is deleted. Nobody has asked for it.
     is_same_holder = (old.record_set_namespace, old.tenant) == (new.record_set_namespace, new.tenant)
     return is_same_holder and derivation_of(claim) is None and can_replace(new.type, old.type)
@@ -114,9 +121,13 @@ class Successors:
     def of(self, item: UnitRecordSet) -> list[UnitRecordSet]:
         """Return the items that would take the place of `item`."""
         draft, found = self._draft, []
+        old = draft.find_claim(item.key)
+        was_for_source = old is not None and is_for_source(old)
         for claim in self._waiting.get(item.name, ()):
             evaluated = draft.cache.evaluate(claim, draft.zone, draft.inputs)
-            if isinstance(evaluated, UnitRecordSet) and _may_succeed(item, claim, evaluated):
+            if not isinstance(evaluated, UnitRecordSet):
+                continue
+            if _may_succeed(item, claim, evaluated, was_for_source=was_for_source):
                 found.append(evaluated)
         return found
 

@@ -10,7 +10,14 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 from functools import partial
 
-from controllers.api.deletion_protection import CONFIRM_DELETION, MIN_DELETED, is_hand_written, is_mass_deletion
+from controllers.api.deletion_protection import (
+    CONFIRM_DELETION,
+    MIN_DELETED,
+    has_same_values,
+    is_hand_written,
+    is_mass_deletion,
+)
+from controllers.api.derived import has_endpoint_label
 from controllers.api.group import RECORD_SETS
 from controllers.api.replacement import can_replace
 from dns_api.operations.change.bulk import write_all
@@ -65,10 +72,16 @@ def _count(members: Sequence[StoredRecordSet], deleted: Collection[ObjectKey]) -
             waiting.setdefault((each.key.namespace, each.name), []).append(each)
 
     def is_replaced(old: StoredRecordSet) -> bool:
-        return any(can_replace(each.type, old.type) for each in waiting.get((old.key.namespace, old.name), ()))
+        return any(_replaces(each, old) for each in waiting.get((old.key.namespace, old.name), ()))
 
     published = [each for each in members if _is_counted(each)]
     return sum(each.key in deleted and not is_replaced(each) for each in published), len(published)
+
+
+def _replaces(new: StoredRecordSet, old: StoredRecordSet) -> bool:
+    if has_endpoint_label(new.meta.labels):
+        return has_same_values(old.parsed.spec, new.parsed.spec)
+    return can_replace(new.type, old.type)
 
 
 def _is_counted(record: StoredRecordSet) -> bool:

@@ -13,6 +13,7 @@ from functools import partial
 
 from controllers.api.condition import awaits_confirmation
 from controllers.api.deletion_protection import blocks_record_sets
+from controllers.api.derived import is_for_source
 from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.zone_class import ChangeGuard
 from controllers.api.zone_unit import HeldChange
@@ -79,6 +80,7 @@ def _hold_blocked(
         action=change.command or None,
         guard=guard,
         replaced=bool(change.deleted_at and successors.of(draft.stored.items[change.key])) or None,
+        from_source=(claim is not None and is_for_source(claim)) or None,
     )
     wait_s = draft.inputs.guard.open_batches.get(change.tenant)
     if wait_s and not is_reported:
