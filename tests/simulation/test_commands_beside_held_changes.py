@@ -10,7 +10,7 @@ import pytest
 from dns_api.standalone.up.prune import Pruner
 from lib.kube.objects import ObjectMeta
 from tests.product.harness import condition
-from tests.simulation.test_held_deletions import GUARDED, Zone, renamed
+from tests.simulation.held_zones import GUARDED, Zone, renamed
 from tests.simulator.cluster import Features, run_cluster
 from tests.simulator.site import PLATFORM, SHOP, Change, create_namespaces, wait_until_programmed
 from tests.support.advice import find_commands
