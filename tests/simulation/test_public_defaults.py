@@ -226,7 +226,8 @@ def test_public_zone_copies_no_new_private_data_that_was_written_by_hand() -> No
         names = {each[0] for _, records in cluster.backends["cloudflare"].zones() for each in records}
         assert names.isdisjoint({"nas.shop.test", "wiki.shop.test", "mail.shop.test"})
         assert (published(parent, "both"), published(parent, "old")) == ((OLD,), (LATER,))
-        (kept,) = (each for each in complaints(cli) if each["check"] == "privacy")
+        included, kept = (each for each in complaints(cli) if each["check"] == "privacy")
+        assert "a wider audience" in included["message"]
         assert "old.shop.test" in json.dumps(kept)
 
 
