@@ -8,7 +8,6 @@ from itertools import islice
 from controllers.api.proxy import SHARED_PROXY_FIX, describe_shared_proxy
 from controllers.api.traits import traits_of
 from controllers.audit.findings import AuditedZone
-from dns_api.operations.change.records import ADDRESSES
 from dns_api.operations.diagnose.audit import NOT_DETECTED, read_all_zones, run_audit
 from dns_api.operations.diagnose.directory import Directory
 from dns_api.operations.diagnose.doctor.report import ok, warning
@@ -16,6 +15,7 @@ from dns_api.operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS, scan_
 from dns_api.operations.diagnose.finding import Finding
 from dns_api.operations.diagnose.hidden import explain_barrier, find_barriers
 from dns_api.operations.read.reader import Reader
+from lib.zonemodel.chain import ADDRESS_TYPES
 
 
 async def check_records(reader: Reader) -> AsyncIterator[Finding]:
@@ -58,7 +58,7 @@ async def check_proxy(reader: Reader) -> AsyncIterator[Finding]:
     zones = [zone async for zone in scan_zones(reader) if traits_of(zone.spec.provider.name).has_proxy]
     if not zones:
         return
-    records = await scan_records(reader, zones, lambda each: each.type in ADDRESSES and not each.is_unpublished)
+    records = await scan_records(reader, zones, lambda each: each.type in ADDRESS_TYPES and not each.is_unpublished)
     proxied = {(each.zone_key, each.name): each for each in records if each.is_proxied}
     overruled = (each for each in records if not each.is_proxied and (each.zone_key, each.name) in proxied)
     for each in islice(overruled, MAX_REPORTED_OBJECTS):
