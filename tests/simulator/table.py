@@ -273,6 +273,8 @@ WRITERS: Final = {
     "dns_api/cli/objects/describe.py": "recordset",
     "dns_api/operations/diagnose/audit.py": "recordset",
     "dns_api/operations/read/reader.py": "recordset",
+    "dns_api/operations/read/held.py": "recordset",
+    "dns_api/operations/change/mass_deletion.py": "recordset",
     "dns_api/operations/change/records.py": "recordset",
     "dns_api/operations/change/builder.py": "import",
     "dns_api/operations/history/planner.py": "rollback",

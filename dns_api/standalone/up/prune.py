@@ -113,7 +113,7 @@ class Pruner:
         zones: Sequence[Mapping[str, Any]] = ()
         with suppress(KubeError):
             zones = (await self._client.list(ZONES)).items if self.enabled and not self.pending else ()
-        held = (each for each in zones if _explain_held_deletion({**each, "kind": ZONES.kind}))
+        held = filter(_explain_held_deletion, zones)
         return [
             f"held        Zone {ObjectKey.parse(each)}: {each['status']['blockedChange']['message']}" for each in held
         ]
@@ -135,7 +135,7 @@ class Pruner:
             return None
         if not meta.deleting:
             reason = blocked_reason or _explain_empty_file(orphan.file) or await self._in_use_reason(orphan)
-            if reason := reason or _explain_held_deletion(obj):
+            if reason := reason or (_explain_held_deletion(obj) if orphan.ref == ZONES else ""):
                 return f"not pruned  {orphan} has no manifest; {reason}"
             await self._client.delete(orphan.ref, name=orphan.name, namespace=orphan.namespace, uid=uid)
         return f"pruning     {orphan}"
@@ -163,7 +163,7 @@ def _referenced_keys(obj: Mapping[str, Any], field: str) -> list[ObjectKey]:
 
 def _explain_held_deletion(obj: Mapping[str, Any]) -> str:
     """Return why a Zone stays although its RecordSets are gone. A terminating Zone would not accept them again."""
-    blocked = obj.get("status", {}).get("blockedChange") if obj["kind"] == ZONES.kind else None
+    blocked = obj.get("status", {}).get("blockedChange")
     if blocked is None or not blocks_record_sets(BlockedChange.model_validate(blocked)):
         return ""
     command = f"dns-api zone confirm {ObjectKey.parse(obj)}"

@@ -85,7 +85,7 @@ def test_history_names_the_included_zone_so_that_a_rollback_skips_its_copies() -
 
 @pytest.mark.parametrize(("metadata", "steps"), [(COPY, 1), ({}, 0)])
 def test_rollback_restores_an_override(metadata: dict[str, Any], steps: int) -> None:
-    holder, item = ObjectKey("n", "a"), Mock(type="A", deletion_requested=False)
+    holder, item = ObjectKey("n", "a"), Mock(type="A", deletion_requested=False, is_held_deletion=False)
     item.name = "www"
     records = {holder: Record(www("A", metadata), DOMAIN)}
     planner = Planner(StoredZone.parse(ZONE), records, History([], 1, {holder: item}, True), 1, {})

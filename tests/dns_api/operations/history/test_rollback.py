@@ -119,9 +119,7 @@ OF_ANOTHER_ZONE = record_set("a", NEW | {"zoneRef": {"name": "y"}})
             [change("a", NEW, OLD)],
             [record_set("a", OLD, DELETING)],
             [],
-            [
-                "skip www.z.test A: a deletion cannot be cancelled; confirm it if it is blocked, and try again when it is complete"
-            ],
+            ["skip www.z.test A: its RecordSet is still being deleted; try again when it is gone"],
         ),
     ],
 )

@@ -65,7 +65,7 @@ def test_comment_survives_a_change_of_type() -> None:
 )
 def test_unanswered_records_are_reported(body: str, record: str, warning: str | None) -> None:
     zone, (name, kind, value) = editor(body), record.split()
-    result = ZoneAfterChanges(zone.records, zone.add(OwnerName(name), RecordType(kind), [value]))
+    result = ZoneAfterChanges("t.example", zone.records, zone.add(OwnerName(name), RecordType(kind), [value]))
     found = [text for _, text in result.written_but_hidden(children=())] + [
         f"hides {each}" for each in result.newly_hidden()
     ]

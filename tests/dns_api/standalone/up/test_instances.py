@@ -92,6 +92,7 @@ async def test_objects_are_pruned_in_stages_and_by_uid(
 
     client = AsyncMock()
     client.get.side_effect = lambda ref, name, namespace: live(name, live_uid or name)
+    client.list.return_value.items = []
     pruner = Pruner(client, tmp_path / "inventory", enabled=True)
     for number, ref in enumerate(refs):
         pruner.record(ref, ObjectMeta.parse(live(str(number), str(number))), tmp_path / "a.yaml")
