@@ -115,6 +115,11 @@ class Observations:
     def has_copy(self, view: Zone, claim: Claim) -> bool:
         return any(_is_accepted(each) for each in self._stored(view, Claim(OWNER, *claim.key, claim.spec), OWNER))
 
+    def stand_ins(self, zone: Zone) -> list[Key]:
+        stored = (each for each in self._cluster.list(RECORD_SETS) if each["spec"]["zoneRef"]["name"] == zone.name)
+        repeating = (each for each in stored if "dns-api-wildcard" in each["metadata"].get("labels", {}).values())
+        return [(each["spec"]["name"], each["spec"]["type"]) for each in repeating if _is_accepted(each)]
+
     def pointer_of(self, reverse: Zone, name: str) -> str | None:
         records = _reply_of(self._cluster.query(SERVERS[""], reverse.absolute(name), "PTR")).records
         return min(records.values) if records else None

@@ -2,12 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from ipaddress import ip_address, ip_network
 from typing import Final, Protocol
 
-from tests.simulator.exact.content import APEX, Content, Key, RRset, cut_above, is_at_or_below, look_up
+from tests.simulator.exact.content import (
+    APEX,
+    Content,
+    Key,
+    RRset,
+    ancestors,
+    cut_above,
+    is_at_or_below,
+    look_up,
+    wildcard_below,
+)
 from tests.simulator.exact.tenancy import AUTOMATIC_TTL, OWNER, Claim, Spec, Tenancy
 
 HOSTED: Final = "hosted"
@@ -129,9 +139,21 @@ class Observer(Protocol):
 
     def has_copy(self, view: Zone, claim: Claim) -> bool: ...
 
+    def stand_ins(self, zone: Zone) -> Collection[Key]: ...
+
     def pointer_of(self, reverse: Zone, name: str) -> str | None: ...
 
     def addresses_of(self, zone: Zone, name: str) -> frozenset[str]: ...
+
+
+def _repeat_wildcards(content: Content, stand_ins: Collection[Key]) -> Content:
+    """Give each stand-in the records of the nearest wildcard above it. WildcardMonitor checks which ones must exist."""
+    repeated = {}
+    for name, rdtype in stand_ins:
+        wildcards = ((wildcard_below(each), rdtype) for each in ancestors(name.removeprefix("*.")))
+        if (wildcard := next((each for each in wildcards if each in content), None)) is not None:
+            repeated[name, rdtype] = content[wildcard]
+    return repeated
 
 
 @dataclass
@@ -180,6 +202,7 @@ class Model:
             self.view.content |= self._content_of(list(self._copies(self.view, observer)))
         for zone in (each for each in (self.main, self.view) if each is not None):
             zone.content = self._delegation_in(zone) | zone.content
+            zone.content = _repeat_wildcards(zone.content, observer.stand_ins(zone)) | zone.content
         for zone in self.others:
             self._resolve_aliases(zone, observer, old_keys)
         if self.reverse is not None:
