@@ -31,7 +31,7 @@ from tests.simulation.delegations import (
 )
 from tests.simulation.hostnames import findings, states
 from tests.simulator import faults
-from tests.simulator.cluster import INTERNAL_GROUP, run_cluster
+from tests.simulator.cluster import INTERNAL_GROUP, Features, run_cluster
 from tests.simulator.paths import PATHS
 from tests.simulator.resolver import proves_zone_cut
 from tests.simulator.site import HOSTED, OTHER_TEAM, PLATFORM, SHOP, Change, Site, View, create_namespaces, only
@@ -305,3 +305,18 @@ def test_holder_in_the_internal_view_does_not_get_the_public_name_in_the_child()
 
         assert is_programmed(cluster.get(child.zone()) or {})
         assert child.answers("app") == only(APP.value)
+
+
+def test_preview_shows_that_a_view_of_the_parent_loses_the_moved_record() -> None:
+    with run_cluster(Features()) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "one", internal=True)
+        site.create()
+        cluster.apply(site.public.record_set(Change(PLATFORM, "db.lab", "198.18.0.7")))
+        cluster.world.sleep(20)
+        shown = cluster.cli.ok(
+            "zone", "create", "lab.one.test", "--zone-class=one", "--dry-run", "--yes", "-n", PLATFORM
+        )
+        assert (
+            "- db.lab.one.test 60 A 198.18.0.7" in shown.partition("Derived records in Zone platform/one-internal")[2]
+        )

@@ -50,6 +50,8 @@ class Effect:
         versions: The Zone before and after the step, if the step edits an existing Zone.
         class_versions: The Zone's ZoneClass before and after the step, if a manifest writes it. A new one has no before.
         restated: The names at which the source of an import has records that the zone has already.
+        superseded: Deletions in another zone whose records this one takes over. They change no answer, so no check
+            sees them, but the copies in that zone's views go too.
     """
 
     zone: StoredZone
@@ -62,6 +64,7 @@ class Effect:
     versions: tuple[StoredZone, StoredZone] | None = None
     class_versions: tuple[ZoneClass | None, ZoneClass] | None = None
     restated: frozenset[str] = frozenset()
+    superseded: Sequence[Change] = ()
 
     @property
     def servers(self) -> Servers:

@@ -65,7 +65,7 @@ class TakeRecords(Step):
         return [*moved, *repeated]
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect(self.child, self.copies)]  # The deletions change no answer.
+        return [Effect(self.child, self.copies, superseded=self.deletions)]
 
     def sections(self) -> Sequence[Section]:
         sides = ((self.child, self.copies), (self.parent, self.deletions))

@@ -29,7 +29,8 @@ async def predict_zone_changes(reader: Reader, proposal: Proposal, scope: ZoneSc
     if (count := len(scope.objects[RECORD_SETS]) + len(proposal.changes)) > _SLOW_PREDICTION:
         inform(f"predicting the effect on {count:,} record sets")
     before = parse_state(scope.objects)
-    edited = as_stored(scope.objects[RECORD_SETS], proposal.changes)
+    superseded = [change for each in proposal.effects for change in each.superseded]
+    edited = as_stored(scope.objects[RECORD_SETS], [*proposal.changes, *superseded])
     record_sets = parse_state({RECORD_SETS: edited}).record_sets
     after = with_written(replace(before, record_sets={**before.record_sets, **record_sets}), scope.written)
     for effect in proposal.effects:
