@@ -310,6 +310,7 @@ def _(writer):
 @harm("A malformed policy, such as DMARC", r"p must be", checks.likely_mistakes)
 def _(writer):
     writer.put(record("_dmarc", "v=DMARC1; p=rejct", "TXT"))
+    writer.cluster.world.sleep(2 * SETTLE_S)  # The audit reports only findings that last.
     return has_record_set(writer, "_dmarc", "TXT")
 
 
@@ -318,6 +319,7 @@ def _(writer):
     writer.own(record("app"))
     prepare(writer, record("www", "app.example.test", "CNAME"))
     writer.remove(record("app"))
+    writer.cluster.world.sleep(2 * SETTLE_S)  # The audit waits to see whether the target comes back.
     return not serves(writer.view, record("app"))
 
 
