@@ -10,8 +10,9 @@ from typing import Final
 
 import typer
 
-from dns_api.cli.connection import CommandFailure, run_for_result
+from dns_api.cli.connection import run_for_result
 from dns_api.cli.progress import line_progress
+from dns_api.cli.prompt import require_confirmation
 from dns_api.cli.result import finish
 from dns_api.cli.write_flags import WriteFlags
 from dns_api.operations.change.concern import Severity
@@ -121,23 +122,6 @@ async def _repeat_if_stale(action: Callable[[Client], Awaitable[Result]], attemp
             if not isinstance(result.error, StalePlanError):
                 return result
     return await action(client)
-
-
-def is_confirmed(question: str) -> bool:
-    """Ask a question on the terminal. Ctrl-C and the end of the input mean no."""
-    try:
-        return typer.confirm(question, err=True)
-    except typer.Abort:
-        typer.echo(err=True)
-        return False
-
-
-def require_confirmation(question: str = "Apply this plan?") -> None:
-    """Exit unless the user confirms. Call this outside the event loop, so that Ctrl-C interrupts it."""
-    if not is_confirmed(question):
-        message = "Nothing was changed. Use --yes to continue without a prompt."
-        typer.echo(message, err=True)
-        raise CommandFailure(message)
 
 
 def show_plan(plan: Plan, report: Callable[[str], None]) -> None:

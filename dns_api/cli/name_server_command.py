@@ -9,7 +9,7 @@ from typing import Annotated, Final
 import typer
 
 from controllers.providers.hosted.parameters import SERVER_DESCRIPTION, parse_address_port
-from dns_api.cli.change import is_confirmed, show_plan
+from dns_api.cli.change import show_plan
 from dns_api.cli.connection import (
     Connection,
     ContextOption,
@@ -20,6 +20,7 @@ from dns_api.cli.connection import (
     run_with_client,
 )
 from dns_api.cli.flags import OutputFormat, OutputFormatOption, as_usage_error, parse_duration, print_data
+from dns_api.cli.prompt import is_confirmed
 from dns_api.cli.result import finish, writes
 from dns_api.cli.run.server import parse_server_group
 from dns_api.operations.access.name_server import (

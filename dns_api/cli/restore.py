@@ -14,10 +14,10 @@ from typing import Annotated
 
 import typer
 
-from dns_api.cli.change import require_confirmation
 from dns_api.cli.connection import ContextOption, KubeconfigOption, connect, run_for_result
 from dns_api.cli.flags import OutputFormat, OutputFormatOption
 from dns_api.cli.progress import line_progress
+from dns_api.cli.prompt import require_confirmation
 from dns_api.cli.result import finish, reserve_stdout, writes
 from dns_api.operations.backup.archive import SOURCES, load_backup
 from dns_api.operations.backup.restore import (

@@ -8,7 +8,7 @@ from typing import Any, Protocol
 import yaml
 
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION
-from controllers.api.group import SERVICES
+from controllers.api.group import CONFIRM_CHANGE, SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.writer import endpoint_key
 from lib.kube.objects import ObjectKey
@@ -139,5 +139,17 @@ def delete_everything(cluster: Cluster) -> None:
     for namespace in ("default", cloudflare.TEAM, "aws"):
         kubectl = cluster.kubectl.with_namespace(namespace)
         kubectl.ok("delete", "recordset,recordwithdrawal", "--all", "--timeout=25s")
+        if namespace == "default":
+            _confirm_held_deletion(kubectl, "example.com")  # The example's class has deletion protection.
         kubectl.ok("delete", "zone", "--all", "--timeout=25s")
         assert kubectl.ok("get", "zoneunits,hostedzones", "-o", "name") == ""
+
+
+def _confirm_held_deletion(kubectl: Command, zone: str) -> None:
+    def is_released() -> bool:
+        # The hash changes while further deletions of the batch arrive.
+        if confirmation := kubectl.ok("get", "zone", zone, "-o", "jsonpath={.status.blockedChange.confirmation}"):
+            kubectl.ok("annotate", "zone", zone, f"{CONFIRM_CHANGE}={confirmation}", "--overwrite")
+        return not kubectl.ok("get", "zoneunit", zone, "-o", "jsonpath={.spec.recordSets}").strip("[]")
+
+    poll_until(is_released, "the held deletion to be confirmed")

@@ -435,7 +435,8 @@ def test_user_of_one_namespace_is_asked_too_and_told_that_the_preview_is_partial
     refused = admin.fails("zone", "include", "public", "lan")
     assert ("present and future names" in refused, "the preview is partial" in refused) == (True, True)
     admin.ok("zone", "include", "public", "lan", "--yes")
-    assert f"{WWW} A 10.0.0.7" in admin.fails("record", "add", WWW, "A", "10.0.0.7", "--zone", "lan")
+    assert admin.run("record", "add", WWW, "A", "10.0.0.7", "--zone", "lan").code == 0
+    site.up.world.sleep(60)
     assert site.addresses() == set()
 
 

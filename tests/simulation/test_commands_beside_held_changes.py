@@ -136,3 +136,17 @@ def test_up_and_trace_say_that_pruned_records_are_still_served(cluster, tmp_path
     undo = next(each for each in find_commands(traced) if "undo" in each)
     cluster.cli.ok(*undo, "--yes")
     zone.assert_restored()
+
+
+@pytest.mark.parametrize("sibling", ["view", "replacement"])
+def test_delete_asks_about_a_zone_although_another_one_has_a_sibling(cluster, sibling, tmp_path):
+    zone, other = Zone(cluster), Zone(cluster, size=3)
+    twin = replace(other.view, name="twin", group="inside" if sibling == "view" else other.view.group)
+    cluster.apply(twin.zone_class(), twin.zone())
+    zone.settle()
+    manifests = write_list(tmp_path / "all.json", [*zone.manifests, *other.manifests, other.view.zone()])
+
+    question = zone.run(f"delete -f {manifests}", code=1)
+    assert f"12 of the 12 hand-written record sets of {zone.view.domain}" in question
+    assert (f"3 of the 3 hand-written record sets of {other.view.domain}" in question) == (sibling == "view")
+    assert (len(zone.served), len(other.served)) == (12, 3)

@@ -4,45 +4,35 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import groupby
-from typing import Annotated, Final
+from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from controllers.api.group import MOVE_TO, RECORD_SETS, ZONES
-from dns_api.cli.change import require_confirmation
 from dns_api.cli.connection import CommandFailure, ConnectionFlags, SelectorOption, fail, print_error
 from dns_api.cli.flags import OutputFormat, OutputFormatOption, parse_duration
 from dns_api.cli.objects.apply import as_leftover, print_document_error, with_record_rows
 from dns_api.cli.objects.arguments import parse_resource_args
 from dns_api.cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
+from dns_api.cli.prompt import require_confirmation
 from dns_api.cli.result import STRUCTURED, finish, reserve_stdout, writes
-from dns_api.operations.change.blocks import BlockObserver
-from dns_api.operations.change.manifests import Write
-from dns_api.operations.change.mass_deletion import (
-    confirm_deletions,
-    describe_mass_deletions,
-    read_record_sets,
-    read_zones_of,
-)
 from dns_api.operations.change.result import Deed, Result, Verb, done, reject_part
-from dns_api.operations.change.writes import check_deletions
-from dns_api.operations.output.errors import CommandError, NotInEffectError, UnconfirmedError, format_api_error
+from dns_api.operations.output.errors import CommandError, NotInEffectError, format_api_error
 from dns_api.operations.output.notices import warn
 from dns_api.operations.read.conditions import DeletionGoal
 from dns_api.operations.read.discovery import ResourceMapper, complete_resource_type
-from dns_api.operations.read.reader import CachingReader, Reader
-from dns_api.operations.read.store import StoredRecordSet
 from lib.base import system
 from lib.base.ratelimit import map_concurrently
 from lib.base.text import pluralize
 from lib.kube.client import Client, PropagationPolicy
 from lib.kube.documents import Document, read_documents
-from lib.kube.errors import Forbidden, KubeError, NotFound, RetryableError
+from lib.kube.errors import KubeError, NotFound, RetryableError
 from lib.kube.objects import ObjectKey
+
+if TYPE_CHECKING:
+    from dns_api.operations.change.deletion import Deletion
 
 MAX_CONCURRENT_DELETES: Final = 16
 
@@ -149,90 +139,76 @@ async def _delete(
     unread: Sequence[CommandError],
     confirmed: Collection[str] | None = None,
 ) -> Result:
-    kinds = await ResourceMapper.discover(client)
+    from dns_api.operations.change.deletion import Deletion  # Slow to import, and not needed for the help.
+
     deadline = system.monotonic() + timeout_s
-    stages = await _plan_stages(client, kinds, request, documents, namespace)
-    targets = [each for stage in stages for each in stage]
-    reader = CachingReader(client, namespace)
+    stages = await _plan_stages(client, await ResourceMapper.discover(client), request, documents, namespace)
+    deletion = await Deletion.read(client, namespace, [(each.kind.ref, each.key) for stage in stages for each in stage])
+    stages = _join_handovers(stages, deletion)
     if confirmed is None:
-        await _warn_about_effects(reader, targets)
-    record_sets = await read_record_sets(reader, {each.key for each in targets if each.kind.ref == RECORD_SETS})
-    # A Zone's replacement takes its records over. Until it has, deletion protection reports them as blocked.
-    loses_records = not await _hands_over_domain(client, targets)
-    if loses_records:
-        await _confirm_mass_deletion(reader, request, record_sets, confirmed)
-    zones, blocks = await read_zones_of(reader, record_sets), BlockObserver()
-    deletions = [Write(RECORD_SETS, dict(each.manifest), None) for each in record_sets if request.output in STRUCTURED]
+        for text in await deletion.list_warnings():
+            warn(text)
+    await _confirm_mass_deletion(deletion, request, confirmed)
+
     accepted, errors = list[ObjectRef](), list(unread)
     unfinished: NotInEffectError | None = None
+    skipped: list[ObjectRef] = []
     for number, stage in enumerate(stages, start=1):
-        stage_result = await _delete_stage(client, request, stage)
-        accepted += stage_result.accepted(stage)
-        errors += map(CommandError, stage_result.errors.values())
+        responses = await _delete_stage(client, request, stage)
+        accepted += responses.accepted(stage)
+        errors += map(CommandError, responses.errors.values())
         if request.dry_run or not request.wait:
-            stage_result.print_accepted(stage, is_dry_run=request.dry_run)
+            responses.print_accepted(stage, is_dry_run=request.dry_run)
             continue
-        left_s = max(0.0, deadline - system.monotonic())
-        waiting = wait_until(
-            client,
-            stage_result.accepted(stage),
-            DeletionGoal(blocks.observe) if loses_records else DeletionGoal(),
-            left_s,
-            stage_result.terminating,
-            gone=stage_result.gone,
-        )
-        remaining = await blocks.cut_short(waiting)
         skipped = [each for later in stages[number:] for each in later]
         try:
-            if loses_records and any(each.kind.ref == RECORD_SETS for each in stage):
-                await blocks.require_none(client, zones, record_sets)
-        except UnconfirmedError as error:
+            await _wait_for_stage(deletion, stage, responses, deadline, timeout_s, len(skipped))
+        except NotInEffectError as error:
             unfinished = error
             print_error(str(error))
             break
-        if remaining:
-            print_unmet(remaining, "is still terminating")
-            rest = f"; deletion of {len(skipped):,} more was not requested" if skipped else ""
-            unfinished = NotInEffectError(
-                f"timed out after {timeout_s:g}s with {len(remaining):,} still terminating{rest}"
-            )
-            print_error(str(unfinished))
-            break
+
     deeds = [Deed(Verb.DELETE, str(each)) for each in accepted]
     result = done(deeds, is_dry_run=request.dry_run, follows_later=not request.wait or unfinished is not None)
     if unfinished:
-        result = replace(
-            result, error=unfinished, leftovers=[CommandError(f"{each} is not deleted") for each in skipped]
-        )
-    if deletions:
-        deleted = {(each.kind.ref, each.key) for each in accepted}
-        deletions = [each for each in deletions if (each.ref, ObjectKey.parse(each.manifest)) in deleted]
-        result = await with_record_rows(result, client, namespace, deletions)
+        leftovers = [CommandError(f"{each} is not deleted") for each in skipped]
+        result = replace(result, error=unfinished, leftovers=leftovers)
+    if request.output in STRUCTURED and (
+        deleted := deletion.as_writes({(each.kind.ref, each.key) for each in accepted})
+    ):
+        result = await with_record_rows(result, client, namespace, deleted)
     if errors:
         return reject_part(result, CommandError(f"{pluralize(len(errors), 'object')} could not be deleted"), errors)
     return result
 
 
-async def _warn_about_effects(reader: Reader, targets: Sequence[ObjectRef]) -> None:
-    record_sets, zones = ({each.key for each in targets if each.kind.ref == ref} for ref in (RECORD_SETS, ZONES))
-    if record_sets or zones:
-        for concern in await check_deletions(reader, record_sets, zones):
-            warn(concern.text)
-
-
-async def _confirm_mass_deletion(
-    reader: Reader, request: DeleteRequest, record_sets: Sequence[StoredRecordSet], confirmed: Collection[str] | None
+async def _wait_for_stage(
+    deletion: Deletion,
+    stage: Sequence[ObjectRef],
+    responses: StageResult,
+    deadline: float,
+    timeout_s: float,
+    later_count: int,
 ) -> None:
+    """Wait until the objects are gone. Raises NotInEffectError after the timeout, or if a safeguard holds records."""
+    goal, left_s = DeletionGoal(deletion.observe), max(0.0, deadline - system.monotonic())
+    targets = responses.accepted(stage)
+    waiting = wait_until(deletion.client, targets, goal, left_s, responses.terminating, gone=responses.gone)
+    if remaining := await deletion.wait_unless_held(waiting, {each.kind.ref for each in stage}):
+        print_unmet(remaining, "is still terminating")
+        rest = f"; deletion of {later_count:,} more was not requested" if later_count else ""
+        raise NotInEffectError(f"timed out after {timeout_s:g}s with {len(remaining):,} still terminating{rest}")
+
+
+async def _confirm_mass_deletion(deletion: Deletion, request: DeleteRequest, confirmed: Collection[str] | None) -> None:
     """Mark the RecordSets whose deletion the user has confirmed. Raises _MassDeletionError if the user must be asked."""
     if request.dry_run:
-        for sentence in await describe_mass_deletions(reader, record_sets):
+        for sentence in await deletion.describe_mass_deletions():
             warn(sentence)
-    elif request.yes:
-        await confirm_deletions(reader.client, record_sets)
-    elif confirmed is not None:
-        await confirm_deletions(reader.client, [each for each in record_sets if each.meta.uid in confirmed])
-    elif sentences := await describe_mass_deletions(reader, record_sets):
-        raise _MassDeletionError(sentences, {each.meta.uid for each in record_sets})
+    elif request.yes or confirmed is not None:
+        await deletion.confirm(deletion.uids if confirmed is None else confirmed)
+    elif sentences := await deletion.describe_mass_deletions():
+        raise _MassDeletionError(sentences, deletion.uids)
 
 
 async def _plan_stages(
@@ -246,29 +222,24 @@ async def _plan_stages(
             raise CommandError(f"{bare[0]}: specify object names, a selector with -l, or --all")
         return [list(dict.fromkeys(await resolve_objects(client, args, namespace, request.selector)))]
     ordered = sorted(documents, key=lambda each: -each.stage)
-    stages = [
+    return [
         list(dict.fromkeys(_document_ref(kinds, document, namespace) for document in stage))
         for _, stage in groupby(ordered, key=lambda each: each.stage)
     ]
+
+
+def _join_handovers(stages: list[list[ObjectRef]], deletion: Deletion) -> list[list[ObjectRef]]:
+    """Join the stages up to that of a Zone that is renamed or moved, because its records stay until it is deleted too.
+
+    The RecordSets of other Zones still go first, so that a held deletion stops the command before it deletes their Zone.
+    """
     for number, stage in enumerate(stages, start=1):
-        if await _hands_over_domain(client, stage):
-            # The RecordSets of a Zone that is renamed or moved stay until the Zone is deleted too.
-            return [[each for earlier in stages[:number] for each in earlier], *stages[number:]]
+        if any(deletion.hands_over(each.kind.ref, each.key) for each in stage):
+            joined = [each for earlier in stages[:number] for each in earlier]
+            first = [each for each in joined if deletion.loses_records(each.kind.ref, each.key)]
+            rest = [each for each in joined if not deletion.loses_records(each.kind.ref, each.key)]
+            return [each for each in (first, rest, *stages[number:]) if each]
     return stages
-
-
-async def _hands_over_domain(client: Client, stage: Sequence[ObjectRef]) -> bool:
-    """Return whether a Zone in `stage` has a replacement: in another namespace, or with its domain in the same one."""
-    zones = [each.key for each in stage if each.kind.ref == ZONES]
-    for namespace in {key.namespace for key in zones}:
-        with suppress(Forbidden):
-            listed = (await client.list(ZONES, namespace=namespace)).items
-            deleted = [each for each in listed if ObjectKey.parse(each) in zones]
-            staying = {each["spec"]["domainName"] for each in listed if ObjectKey.parse(each) not in zones}
-            for zone in deleted:
-                if MOVE_TO in zone["metadata"].get("annotations", {}) or zone["spec"]["domainName"] in staying:
-                    return True
-    return False
 
 
 def _document_ref(kinds: ResourceMapper, document: Document, namespace: str) -> ObjectRef:

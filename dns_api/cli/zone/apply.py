@@ -12,9 +12,10 @@ import typer
 
 from controllers.api.meta import NamespacedRef
 from controllers.providers.shared.source_zone import SourceZone
-from dns_api.cli.change import ask_if_harmful, format_plan, is_confirmed
+from dns_api.cli.change import ask_if_harmful, format_plan
 from dns_api.cli.connection import print_notice
 from dns_api.cli.progress import show_progress
+from dns_api.cli.prompt import is_confirmed
 from dns_api.operations.change.outcome import carry_out, preview
 from dns_api.operations.change.proposal import WriteContext
 from dns_api.operations.change.result import Result, Status, join_results

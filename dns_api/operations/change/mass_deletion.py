@@ -21,7 +21,6 @@ from controllers.api.derived import has_endpoint_label
 from controllers.api.group import RECORD_SETS
 from controllers.api.replacement import can_replace
 from dns_api.operations.change.bulk import write_all
-from dns_api.operations.change.writes import read_deletions
 from dns_api.operations.output.progress import ignore_progress
 from dns_api.operations.read.glue import read_zone_class
 from dns_api.operations.read.objects import StoredZone
@@ -31,10 +30,6 @@ from dns_api.operations.read.store import StoredRecordSet
 from lib.kube.client import Client
 from lib.kube.errors import Conflict, Forbidden, NotFound
 from lib.kube.objects import ObjectKey
-
-
-async def read_record_sets(reader: Reader, keys: Collection[ObjectKey]) -> list[StoredRecordSet]:
-    return [StoredRecordSet(each.manifest) for each in await read_deletions(reader, keys)]
 
 
 async def read_zones_of(reader: Reader, record_sets: Sequence[StoredRecordSet]) -> list[StoredZone]:
