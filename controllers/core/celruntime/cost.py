@@ -113,20 +113,35 @@ def find_names(serialized: bytes) -> set[str]:
 
 def find_read_paths(node: Node, path: tuple[str, ...] | None = ()) -> Iterator[tuple[str, ...]]:
     """Yield the field paths whose content an expression can read. A `has()` test reads no content."""
-    children: tuple[Node, ...] = ()
-    match node:
-        case Ident() if path is not None:
-            yield (node.name, *path)
-        case Select():
-            yield from find_read_paths(node.operand, None if node.test_only or path is None else (node.field, *path))
-        case Call():
-            children = node.arguments
-        case CollectionLiteral():
-            children = node.elements
-        case Comprehension():
-            children = (node.source, node.initial, node.condition, node.step, node.result)
-    for child in children:
+    if isinstance(node, Ident) and path is not None:
+        yield (node.name, *path)
+    elif isinstance(node, Select):
+        yield from find_read_paths(node.operand, None if node.test_only or path is None else (node.field, *path))
+    for child in _list_operands(node):
         yield from find_read_paths(child)
+
+
+def find_tested_paths(node: Node, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
+    """Yield the field paths whose presence an expression tests with `has()`."""
+    if isinstance(node, Ident) and path:
+        yield (node.name, *path)
+    elif isinstance(node, Select):
+        yield from find_tested_paths(node.operand, (node.field, *path) if node.test_only or path else ())
+    for child in _list_operands(node):
+        yield from find_tested_paths(child)
+
+
+def _list_operands(node: Node) -> tuple[Node, ...]:
+    """Return the nodes whose whole values a call, a collection or a loop uses."""
+    match node:
+        case Call():
+            return node.arguments
+        case CollectionLiteral():
+            return node.elements
+        case Comprehension():
+            return node.source, node.initial, node.condition, node.step, node.result
+        case _:
+            return ()
 
 
 def _walk(message: Any) -> Iterator[Any]:

@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from enum import Enum
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import Any, Final
 
 import cel_expr_python.cel as engine
@@ -30,6 +30,7 @@ from controllers.core.celruntime.cost import (
     estimate_cost,
     find_names,
     find_read_paths,
+    find_tested_paths,
     parse_checked,
     rename_calls,
 )
@@ -200,6 +201,10 @@ class Expression:
         """Return the field paths whose content the expression can read."""
         return set(find_read_paths(parse_checked(self._compiled.serialize())))
 
+    def tested_paths(self) -> set[tuple[str, ...]]:
+        """Return the field paths whose presence the expression can test."""
+        return set(find_tested_paths(parse_checked(self._compiled.serialize())))
+
     def evaluate(self, values: Bindings) -> Any | CelFailure:
         """Evaluate the expression and return its JSON result or the failure."""
         try:
@@ -213,11 +218,16 @@ class Expression:
             return CelFailure(_format_engine_error(str(error)))
 
 
-@dataclass(frozen=True, slots=True)
 class Bindings:
     """Validated variable values that all expressions of one environment can share."""
 
-    activation: Any
+    def __init__(self, variables: Mapping[str, Any], environment: Any) -> None:
+        self.variables = variables
+        self._environment = environment
+
+    @cached_property
+    def activation(self) -> Any:
+        return self._environment.Activation(self.variables)
 
 
 class Environment:
@@ -286,7 +296,7 @@ class Environment:
                 data = self._convert(_clear_unread_lists(values, Shape(ShapeKind.OBJECT, self._shapes), paths))
         except InputError as error:
             return CelFailure(str(error))
-        return Bindings(self._untyped.Activation(data))
+        return Bindings(data, self._untyped)
 
     def _convert(self, values: Mapping[str, object]) -> dict[str, Any]:
         return {

@@ -267,7 +267,7 @@ class _InputConverter:
         match value:
             case str():
                 return self._read_string(value, shape, path)
-            case Mapping():
+            case dict() | Mapping():  # The test for a dict is much faster than that for an abstract class.
                 return self._read_object(value, shape, path, depth)
             case list() | tuple():
                 self._check_item_count(len(value), shape, path)
@@ -282,11 +282,12 @@ class _InputConverter:
 
     def _read_object(self, value: Mapping[Any, Any], shape: Shape, path: str, depth: int) -> dict[str, Any]:
         if shape.kind is ShapeKind.OBJECT:
-            declared = {
-                key: item for key in shape.fields if (item := value.get(shape.aliases.get(key, key))) is not None
-            }
+            fields = shape.fields
+            members = {key: value.get(shape.aliases.get(key, key)) for key in fields} if shape.aliases else value
             return {
-                key: self.read(item, shape.fields[key], f"{path}.{key}", depth + 1) for key, item in declared.items()
+                key: self.read(item, fields[key], f"{path}.{key}", depth + 1)
+                for key, item in members.items()
+                if item is not None and key in fields
             }
         self._check_item_count(len(value), shape, path)
         element = (shape.element if shape.kind is ShapeKind.MAP else None) or ANY

@@ -22,6 +22,7 @@ from controllers.api.zone_class import ZoneClassSpec
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.celruntime.cost import MAX_COST
 from controllers.core.celruntime.expression import Bindings, CelFailure, Environment, Expression, ResultType
+from controllers.core.celruntime.footprint import Footprint
 from controllers.core.celruntime.shape import shape_from_schema
 from controllers.core.providercontract.field import require_enum, require_object_name, require_valid, validate_integer
 from controllers.core.providercontract.schema import CompiledSchema, validate_schema
@@ -34,6 +35,7 @@ from lib.base.field import (
     require_object,
     require_string,
 )
+from lib.base.memo import ENTRY_BYTES, Memo
 from lib.base.model import Model
 
 
@@ -64,18 +66,44 @@ class RuleEvaluation:
 
 
 @dataclass(frozen=True, slots=True)
+class _Verdict:
+    """The results of all rules and toggles for one input."""
+
+    rules: RuleEvaluation
+    toggles: tuple[tuple[str, bool | FieldError], ...]
+
+    @property
+    def size_bytes(self) -> int:
+        failed_toggles = (each for _, each in self.toggles if isinstance(each, FieldError))
+        errors = (*self.rules.errors, *self.rules.failures, *failed_toggles)
+        return sum(ENTRY_BYTES + len(each.message) for each in errors) + _TOGGLE_BYTES * len(self.toggles)
+
+
+_TOGGLE_BYTES: Final = 64
+_VERDICTS: Final[Memo[tuple[object, bytes], _Verdict]] = Memo(max_bytes=256 * 1024)
+"""By the identity of a RuleSet and its input. All Providers share it, so that their number does not raise the limit."""
+
+
+@dataclass(frozen=True, slots=True)
 class RuleSet:
-    """The compiled rules and toggles for one kind."""
+    """The compiled rules and toggles for one kind. They are evaluated once for inputs that they cannot tell apart."""
 
     label: str
     environment: Environment
     rules: tuple[CompiledRule, ...] = ()
     toggles: tuple[CompiledToggle, ...] = ()
+    _readers: tuple[Expression, ...] = field(init=False, compare=False)
+    _footprint: Footprint = field(init=False, compare=False)
+    _identity: object = field(init=False, compare=False, default_factory=object)
+
+    def __post_init__(self) -> None:
+        readers = (*(rule.expression for rule in self.rules), *(toggle.expression for toggle in self.toggles))
+        object.__setattr__(self, "_readers", readers)
+        object.__setattr__(self, "_footprint", Footprint.of(readers))
 
     def bind(self, variables: Mapping[str, object]) -> Bindings | FieldError:
         """Bind the CEL variables, or return an error if the object exceeds the input limits."""
-        readers = [rule.expression for rule in self.rules] + [toggle.expression for toggle in self.toggles]
-        values = self.environment.bind(variables, readers)
+        values = self.environment.bind(variables, self._readers)
         if isinstance(values, CelFailure):
             return FieldError(
                 "spec", f"unsupported input: {values.reason}", f"an object within the CEL input limits of {self.label}"
@@ -83,6 +111,20 @@ class RuleSet:
         return values
 
     def evaluate(self, values: Bindings) -> RuleEvaluation:
+        return self._judge(values).rules
+
+    def evaluate_toggles(self, values: Bindings) -> Sequence[tuple[str, bool | FieldError]]:
+        """Return each toggle's name with whether it disables the validation, or with its evaluation error."""
+        return self._judge(values).toggles
+
+    def _judge(self, values: Bindings) -> _Verdict:
+        visible = self._footprint.encode(values.variables)
+        if known := _VERDICTS.get((self._identity, visible)):
+            return known
+        verdict = _Verdict(self._run_rules(values), tuple(self._run_toggles(values)))
+        return _VERDICTS.put((self._identity, visible), verdict, len(visible) + verdict.size_bytes)
+
+    def _run_rules(self, values: Bindings) -> RuleEvaluation:
         errors, failures = [], []
         for rule in self.rules:
             result = rule.expression.evaluate(values)
@@ -92,8 +134,7 @@ class RuleSet:
                 errors.append(_violation_error(self.label, rule))
         return RuleEvaluation(tuple(errors), tuple(failures))
 
-    def evaluate_toggles(self, values: Bindings) -> Iterator[tuple[str, bool | FieldError]]:
-        """Yield each toggle's name with whether it disables the validation, or with its evaluation error."""
+    def _run_toggles(self, values: Bindings) -> Iterator[tuple[str, bool | FieldError]]:
         expressions = {toggle.expression.text: toggle.expression for toggle in self.toggles}  # Many share a condition.
         results = {text: expression.evaluate(values) for text, expression in expressions.items()}
         for toggle in self.toggles:
