@@ -262,7 +262,7 @@ class HttpListener:
         finally:
             _release_frames(request.content.exception())
             connection.request = None
-        if self.draining or connection.buffered_bytes > _REUSE_BYTES:
+        if self.draining or ends_connection(request):
             response.force_close()
         else:
             self._charge(connection, -min(connection.buffered_bytes, _request_bytes(request)))
@@ -305,6 +305,11 @@ class HttpListener:
         if connection in self._connections:
             del self._connections[connection]
             self.buffered_bytes -= connection.buffered_bytes
+
+
+def ends_connection(request: web.BaseRequest) -> bool:
+    """Return whether a listener closes the connection after this request. A streamed response must announce that itself."""
+    return cast(_Connection, request.protocol).buffered_bytes > _REUSE_BYTES
 
 
 def _request_bytes(request: web.BaseRequest) -> int:

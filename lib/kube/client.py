@@ -10,11 +10,13 @@ from contextlib import AbstractAsyncContextManager, AsyncExitStack, contextmanag
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import partial
+from http import HTTPStatus
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Self, TypedDict, Unpack
 from weakref import WeakValueDictionary
 
 from lib.kube import errors
+from lib.kube.batch import BATCH_MEDIA_TYPE, BATCH_PATH, BatchedWrite, BatchQueue, is_batching
 from lib.kube.decoding import UNREADABLE_REASON, Document, UnreadableObject, decode_document, salvage
 from lib.kube.errors import KubeError, ResponseTooLarge, Unavailable, Unreadable
 from lib.kube.http_transport import HttpTransport
@@ -244,6 +246,7 @@ class Client:
         self._transport: Transport | None = None
         self._loaded: ClientConfig | None = None
         self._caches: dict[tuple[str, str], list[UnseenWrites]] = {}
+        self._batches = BatchQueue(self._post_batch)
         self.failure_log = FailureLog()
 
     async def __aenter__(self) -> Self:
@@ -262,6 +265,7 @@ class Client:
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         if self._transport is not None:
+            await self._batches.close()
             await self._transport.close()
             self._transport = None
 
@@ -293,6 +297,11 @@ class Client:
     @property
     def url(self) -> str:
         return self._require_transport().base_url
+
+    @property
+    def accepts_batches(self) -> bool:
+        """Whether the writes in a `batching` block share requests. It is known after the first response."""
+        return self._require_transport().accepts_batches
 
     @property
     def ssl_context(self) -> ssl.SSLContext | None:
@@ -631,6 +640,8 @@ class Client:
         # Each attempt is fenced by the transport. It also takes its own place in the write limit, so that throttled
         # writes do not block the Lease of their namespace while they wait.
         async def send() -> bytes:
+            if media_type is not None and is_batching() and self.accepts_batches:
+                return await self._send_in_batch(BatchedWrite(method, path, query, media_type, dump_json(body)))
             async with self._write_limit(method, path):
                 return await self._require_transport().request(
                     method,
@@ -644,6 +655,19 @@ class Client:
                 )
 
         return await retry_throttled(method, send)
+
+    async def _send_in_batch(self, write: BatchedWrite) -> bytes:
+        response = await self._batches.send(write)
+        for warning in response.warnings:
+            self._require_transport().warn(warning)
+        if response.code >= HTTPStatus.MULTIPLE_CHOICES:
+            raise errors.from_response(response.code, response.body)
+        return response.body
+
+    async def _post_batch(self, body: bytes) -> bytes:
+        return await self._require_transport().request(
+            "POST", BATCH_PATH, {}, timeout_s=self._timeout_s, body=body, media_type=BATCH_MEDIA_TYPE
+        )
 
     def _write_limit(self, method: str, path: str) -> AbstractAsyncContextManager[object]:
         namespace = path.partition("/namespaces/")[2].partition("/")[0]

@@ -22,6 +22,7 @@ from yarl import URL
 
 from lib.base.tls import client_context
 from lib.kube import errors
+from lib.kube.batch import BATCH_HEADER
 from lib.kube.fencing import assert_leading, writes_allowed
 from lib.kube.transport import (
     NO_RESPONSE_CODE,
@@ -189,6 +190,7 @@ class HttpTransport(Transport):
         return await asyncio.shield(self._refresh_task)
 
     async def _check_response(self, response: aiohttp.ClientResponse) -> None:
+        self.accepts_batches = BATCH_HEADER in response.headers
         for warning in response.headers.getall("Warning", ()):
             self.warn(warning)
         if response.status >= HTTPStatus.MULTIPLE_CHOICES:

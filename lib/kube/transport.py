@@ -77,6 +77,8 @@ class Transport(ABC):
         self.ssl_context = ssl_context
         self._report_warning = warn or log_warning
         self._warned: set[str] = set()
+        self.accepts_batches = False
+        """Whether a response has shown that the server accepts the requests of `lib.kube.batch`."""
 
     @abstractmethod
     async def close(self) -> None: ...

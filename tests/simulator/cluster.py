@@ -502,6 +502,8 @@ def run_cluster(features: Features, seed: int = 0) -> Iterator[Cluster]:
         for name, value in SMALL_SIZES.items():
             stack.enter_context(patch(name, value))
         stack.enter_context(patch("server.peers.QUERIES_PER_ADDRESS", 1))  # No Service picks a server here.
+        # Kubernetes has no batches, so a fault can strike between any two writes.
+        stack.enter_context(patch.object(Client, "accepts_batches", False))
         cluster = Cluster(stack.enter_context(simulate(seed)), folder, features)
         stack.callback(cluster.stop)
         cluster.start()

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import nullcontext
 from typing import Final
 
 from dns_api.operations.output.progress import ProgressCallback
 from lib.base.ratelimit import map_concurrently
+from lib.kube.batch import batching
 
 MAX_CONCURRENT_WRITES: Final = 32
 
@@ -33,7 +35,13 @@ class BulkWriter:
             self._on_progress(self._description, self._done, self._total)
             return result
 
-        return await map_concurrently(write_one, items, MAX_CONCURRENT_WRITES)
+        return await send_all(write_one, items)
+
+
+async def send_all[Item, Result](work: Callable[[Item], Awaitable[Result]], items: Sequence[Item]) -> list[Result]:
+    """Call `work` for several items at a time, whose writes share requests if the API server accepts batches."""
+    with batching() if len(items) > 1 else nullcontext():
+        return await map_concurrently(work, items, MAX_CONCURRENT_WRITES)
 
 
 async def write_all[Item, Result](

@@ -28,7 +28,7 @@ from controllers.api.include import COPY_PREFIX, overrides
 from controllers.api.reverse import PtrChoice
 from controllers.api.update_key import DYNAMIC_METADATA
 from dns_api.operations.change.action import as_one_action, current_action
-from dns_api.operations.change.bulk import MAX_CONCURRENT_WRITES, BulkWriter, write_all
+from dns_api.operations.change.bulk import BulkWriter, send_all, write_all
 from dns_api.operations.change.manifests import FIELD_MANAGER as APPLY_MANAGER
 from dns_api.operations.change.rejection import explain_rejection
 from dns_api.operations.input.values import InputError
@@ -39,7 +39,6 @@ from dns_api.operations.read.manifests import zone_ref_key
 from dns_api.operations.read.objects import parse_conditions, parse_meta
 from dns_api.operations.read.store import ObjectStatus, Record, StoredRecordSet, summarize_status
 from dns_api.operations.read.waiting import wait_for
-from lib.base.ratelimit import map_concurrently
 from lib.kube.client import Client
 from lib.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound
 from lib.kube.objects import Manifest, ObjectKey
@@ -271,7 +270,7 @@ async def check_changes(client: Client, changes: Sequence[Change], manager: str 
     Raises CommandError or KubeError if the API server would reject a change.
     """
     check = partial(_write, client, manager=manager, dry_run=True)
-    return await map_concurrently(check, split_replacements(changes), MAX_CONCURRENT_WRITES)
+    return await send_all(check, split_replacements(changes))
 
 
 async def _delete_predecessors(

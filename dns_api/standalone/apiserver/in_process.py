@@ -15,7 +15,7 @@ from http import HTTPStatus
 import structlog
 
 from dns_api.standalone.apiserver.encoding import JSON
-from dns_api.standalone.apiserver.request import ApiRequest
+from dns_api.standalone.apiserver.request import ApiRequest, SingleValues
 from dns_api.standalone.apiserver.response import Response, Stream
 from lib.kube import errors
 from lib.kube.fencing import assert_leading
@@ -75,7 +75,7 @@ class InProcessTransport(Transport):
         media_type: str | None = None,
     ) -> ApiRequest:
         return ApiRequest(
-            method, path, _SingleValues(query), body or b"", media_type or "", accept or JSON, self._user_agent
+            method, path, SingleValues(query), body or b"", media_type or "", accept or JSON, self._user_agent
         )
 
     @asynccontextmanager
@@ -106,13 +106,6 @@ class InProcessTransport(Transport):
         self._writes.add(task)
         task.add_done_callback(self._writes.discard)
         return await asyncio.shield(task)
-
-
-class _SingleValues(dict[str, str]):
-    """Query parameters that are given at most once."""
-
-    def getall(self, name: str, default: list[str], /) -> list[str]:
-        return [self[name]] if name in self else default
 
 
 async def _single_chunk(body: bytes) -> AsyncGenerator[bytes]:

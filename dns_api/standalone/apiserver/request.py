@@ -75,6 +75,13 @@ class Query(Protocol):
     def __contains__(self, name: object, /) -> bool: ...
 
 
+class SingleValues(dict[str, str]):
+    """Query parameters that are given at most once."""
+
+    def getall(self, name: str, default: list[str], /) -> list[str]:
+        return [self[name]] if name in self else default
+
+
 @dataclass(frozen=True, slots=True)
 class ApiRequest:
     """An authenticated request, from an HTTP connection or from this process. `path` is percent-encoded."""

@@ -12,8 +12,11 @@ from aiohttp import web
 from dns_api.standalone.apiserver.encoding import JSON
 from dns_api.standalone.status import MAX_REPORTED, ApiError
 from lib.base.fairness import TimeSlice
+from lib.base.http_server import ends_connection
+from lib.kube.batch import BATCH_HEADER
 
 _MAX_WARNING_CHARS = 4096
+_FEATURE_HEADERS = {BATCH_HEADER: "1"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +66,8 @@ def build_error_response(error: ApiError) -> Response:
 
 
 def to_http(response: Response) -> web.Response:
-    converted = web.Response(status=response.code, body=response.body, headers={"Content-Type": response.content_type})
+    headers = {"Content-Type": response.content_type, **_FEATURE_HEADERS}
+    converted = web.Response(status=response.code, body=response.body, headers=headers)
     if response.retry_after_s is not None:
         converted.headers["Retry-After"] = str(response.retry_after_s)
     for warning in response.warning_headers:
@@ -73,7 +77,11 @@ def to_http(response: Response) -> web.Response:
 
 async def send_stream(request: web.BaseRequest, stream: Stream) -> web.StreamResponse:
     """Send chunks until the stream ends or the client disconnects."""
-    response = web.StreamResponse(headers={"Content-Type": JSON, "Cache-Control": "no-cache, private"})
+    response = web.StreamResponse(
+        headers={"Content-Type": JSON, "Cache-Control": "no-cache, private", **_FEATURE_HEADERS}
+    )
+    if ends_connection(request):
+        response.force_close()
     async with stream.open() as chunks:
         with suppress(ConnectionError):
             await response.prepare(request)

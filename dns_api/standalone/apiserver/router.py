@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any
+from typing import Any, cast
 from urllib.parse import unquote
 
 import orjson
@@ -13,6 +13,7 @@ import structlog
 from aiohttp import HttpVersion11, web
 
 from dns_api.standalone import discovery
+from dns_api.standalone.apiserver.batch import parse_batch, run_batch
 from dns_api.standalone.apiserver.context import ApiContext
 from dns_api.standalone.apiserver.handlers import ResourceHandlers, View
 from dns_api.standalone.apiserver.name_servers import NameServerAccess
@@ -36,6 +37,7 @@ from dns_api.standalone.status import (
 )
 from dns_api.standalone.store.errors import CommitError, ObjectTooLargeError
 from dns_api.standalone.store.record import Record
+from lib.kube.batch import BATCH_PATH
 
 
 @dataclass(frozen=True, slots=True)
@@ -217,7 +219,24 @@ class Router:
                 await _send_continue(request)
             else:
                 await self.name_servers.authorize(server, request, target)
+            if (request.method, request.rel_url.raw_path) == ("POST", BATCH_PATH):
+                return await self._serve_batch(request, caller)
             return await self._serve_http(request, target, caller.user)
+
+    async def _serve_batch(self, request: web.BaseRequest, caller: Caller) -> web.StreamResponse:
+        writes = parse_batch(await request.read(), request.headers.get("User-Agent", ""), caller.user)
+        with self._open_requests.counting(caller, len(writes[1:])):  # The batch itself is already counted.
+            return await send_stream(request, await run_batch(writes, self._serve_batched))
+
+    async def _serve_batched(self, request: ApiRequest) -> Response:
+        """Handle one write of a batch. Errors become Status responses."""
+        try:
+            target = self._find_target(request.path)
+            if target is None or not (target.name or request.method == "POST"):
+                raise bad_request("each write in a batch must be for a single object")
+            return cast(Response, await self._serve(request, target))  # Only collections are streamed.
+        except Exception as error:  # noqa: BLE001 - clients expect a Status even for unexpected errors
+            return build_error_response(_to_api_error(error, request.method, request.path))
 
     def _identify(self, request: web.BaseRequest) -> Caller:
         if caller := authenticate_token(self._store, request):

@@ -109,26 +109,36 @@ class OpenRequests:
         if not caller.secrets:
             yield
             return
-        transport, name = request.transport, caller.user.name
+        transport = request.transport
         if transport is None:
             raise ConnectionResetError("the client has disconnected")
-        if self._counts[name] >= MAX_REQUESTS_PER_USER:
+        with self.counting(caller, 1):
+            loop = asyncio.get_running_loop()
+            expiry = None if caller.remaining_s == inf else loop.call_later(caller.remaining_s, transport.abort)
+            for key in caller.secrets:
+                self._transports.setdefault(key, []).append(transport)
+            try:
+                yield
+            finally:
+                if expiry is not None:
+                    expiry.cancel()
+                for key in caller.secrets:
+                    self._transports[key].remove(transport)
+
+    @contextmanager
+    def counting(self, caller: Caller, requests: int) -> Iterator[None]:
+        """Count requests against the caller's limit, which the owner does not have. Raises ApiError 429."""
+        name = caller.user.name
+        counted = Counter({name: requests} if caller.secrets else {})
+        if counted and self._counts[name] + requests > MAX_REQUESTS_PER_USER:
             error = ApiError(429, "TooManyRequests", f'User "{name}" has {MAX_REQUESTS_PER_USER} open requests')
             error.retry_after_s = 1
             raise error
-        loop = asyncio.get_running_loop()
-        expiry = None if caller.remaining_s == inf else loop.call_later(caller.remaining_s, transport.abort)
-        self._counts[name] += 1
-        for key in caller.secrets:
-            self._transports.setdefault(key, []).append(transport)
+        self._counts += counted
         try:
             yield
         finally:
-            if expiry is not None:
-                expiry.cancel()
-            self._counts -= Counter([name])
-            for key in caller.secrets:
-                self._transports[key].remove(transport)
+            self._counts -= counted
 
     def _on_event(self, event: Event) -> None:
         for transport in self._transports.get(event.record.key, ()):
