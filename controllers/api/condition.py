@@ -134,7 +134,10 @@ Conditions = Annotated[
 
 
 def find_condition(conditions: Iterable[Condition], condition_type: ConditionType | str) -> Condition | None:
-    return next((condition for condition in conditions if condition.type == condition_type), None)
+    for condition in conditions:
+        if condition.type == condition_type:
+            return condition
+    return None
 
 
 def current_condition(obj: ApiObject[Any, Any], condition_type: str) -> Condition | None:
@@ -191,7 +194,8 @@ def merge_conditions(current: Iterable[Condition], desired: Iterable[Condition],
         old = merged.get(condition.type)
         changed = old is None or old.status != condition.status
         time = now if changed or old is None else old.last_transition_time
-        merged[condition.type] = condition.model_copy(update={"last_transition_time": time})
+        is_dated = condition.last_transition_time == time
+        merged[condition.type] = condition if is_dated else condition.model_copy(update={"last_transition_time": time})
     return tuple(merged[name] for name in sorted(merged))
 
 
@@ -547,8 +551,11 @@ def with_health(
     return *primary, health
 
 
+_ADVISORY_TYPES: Final = frozenset(AdvisoryType)
+
+
 def _is_unmet(condition: Condition, generation: int | None) -> bool:
-    if condition.type in list(AdvisoryType) or condition.reason == R.FALLBACK:  # A fallback is meant to wait.
+    if condition.type in _ADVISORY_TYPES or condition.reason == R.FALLBACK:  # A fallback is meant to wait.
         return False
     return condition.status is not _T or condition.observed_generation != generation
 

@@ -31,6 +31,15 @@ class ApiObject[SpecT: Model, StatusT: Model]:
     def deleting(self) -> bool:
         return self.meta.deletion_timestamp is not None
 
+    def has_same_generation(self, later: Mapping[str, Any]) -> bool:
+        """Return whether the JSON of a later version of this object still has this spec."""
+        metadata = later["metadata"]
+        return (metadata.get("uid"), metadata.get("generation")) == (self.meta.uid, self.meta.generation)
+
+    def differs_only_in_status(self, later: ApiObject[SpecT, StatusT]) -> bool:
+        """Return whether a version that was parsed from this one has the same spec and metadata."""
+        return later.spec is self.spec and later.meta.equals_except_version(self.meta)
+
 
 def make_parser[SpecT: Model, StatusT: Model](
     spec_type: type[SpecT], status_type: type[StatusT], *, all_annotations: bool = False

@@ -23,7 +23,9 @@ from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef,
 from controllers.api.proxy import ProxyDecision, read_proxy_decision
 from controllers.api.zone import ProviderData, Zone
 from lib.base.field import format_location
+from lib.base.json_memo import memoize_json
 from lib.base.model import INTERNED, CompactModel, Model
+from lib.kube.objects import ObjectMeta
 from lib.zonemodel.records import BODY_FIELDS, MAX_TTL_S, RecordBodies, RecordType
 
 
@@ -115,7 +117,8 @@ class RecordSetStatus(CompactModel):
 
 
 RecordSet = ApiObject[RecordSetSpec, RecordSetStatus]
-_parse_strict = make_parser(RecordSetSpec, RecordSetStatus)
+_parse_status: Final = memoize_json(RecordSetStatus.model_validate)
+"""The RecordSets of a zone that were published in the same second have the same status, and share one object for it."""
 _parse_incomplete = make_parser(_IncompleteSpec, RecordSetStatus)
 MAX_ERRORS_PER_FIELD: Final = 50
 """The maximum number of parse errors that are kept per spec field, because a condition message cannot list thousands.
@@ -163,20 +166,28 @@ def parse_record_set(obj: Mapping[str, Any]) -> RecordSet:
     bypassed.
     """
     try:
-        return _parse_strict(obj)
+        meta, spec = ObjectMeta.parse(obj), RecordSetSpec.model_validate(obj.get("spec") or {})
+        return ApiObject(meta, spec, _parse_status(obj.get("status") or {}))
     except ValidationError as error:
         errors = [
             _to_invalid_field(item["loc"], item["input"], item["msg"]) for item in error.errors(include_url=False)
         ]
-        spec = obj.get("spec") or {}
-        if not all(field_error.field in _LENIENT_FIELDS and field_error.field in spec for field_error in errors):
+        fields = obj.get("spec") or {}
+        if not all(field_error.field in _LENIENT_FIELDS and field_error.field in fields for field_error in errors):
             raise
         dropped = {field_error.field for field_error in errors}
         record_set = _parse_incomplete(
-            {**obj, "spec": {name: item for name, item in spec.items() if name not in dropped}}
+            {**obj, "spec": {name: item for name, item in fields.items() if name not in dropped}}
         )
         record_set.spec._invalid_fields = tuple(_select_reported(errors))
         return ApiObject(record_set.meta, record_set.spec, record_set.status)
+
+
+def parse_record_set_update(previous: RecordSet, obj: Mapping[str, Any]) -> RecordSet:
+    """Parse a later version of a RecordSet, and reuse the spec if it is unchanged. Raise ValueError if it is malformed."""
+    if not previous.has_same_generation(obj):
+        return parse_record_set(obj)
+    return ApiObject(ObjectMeta.parse(obj), previous.spec, _parse_status(obj.get("status") or {}))
 
 
 def _select_reported(errors: Sequence[InvalidField]) -> Iterator[InvalidField]:

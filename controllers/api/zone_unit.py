@@ -9,7 +9,6 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from enum import StrEnum
 from functools import cached_property
 from typing import Annotated, Any, Final, Protocol
@@ -42,7 +41,7 @@ from controllers.api.zone import Secondary, Takeover
 from controllers.api.zone_class import ChangeGuard, ZoneClass
 from controllers.api.zone_sources import HostnameFilter
 from lib.base.model import INTERNED, CompactModel, Model
-from lib.kube.objects import ObjectKey
+from lib.kube.objects import ObjectKey, ObjectMeta
 from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from lib.zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from lib.zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
@@ -700,31 +699,18 @@ def items_of(units: Iterable[ZoneUnit]) -> Iterator[UnitRecordSet]:
         yield from unit.spec.record_sets
 
 
-class ZoneUnitParser:
-    """A ZoneUnit parser that reuses the Python objects of the items that are unchanged since the previous version.
+def parse_zone_unit_update(previous: ZoneUnit, obj: Mapping[str, Any]) -> ZoneUnit:
+    """Parse a later version of a ZoneUnit, and reuse the Python objects of the items and results that are unchanged.
 
     Most updates of a ZoneUnit change only one item. Callers can then recognize the unchanged items cheaply with `is`.
     """
-
-    def __init__(self) -> None:
-        self._last: dict[ObjectKey, ZoneUnit] = {}
-
-    def __call__(self, obj: Mapping[str, Any]) -> ZoneUnit:
-        unit = parse_zone_unit(obj)
-        if (last := self._last.get(unit.key)) is not None:
-            spec = unit.spec.model_copy(
-                update={"record_sets": _reuse_unchanged(last.spec.record_sets, unit.spec.record_sets)}
-            )
-            status = unit.status.model_copy(
-                update={"record_sets": _reuse_unchanged(last.status.record_sets, unit.status.record_sets)}
-            )
-            unit = replace(unit, spec=spec, status=status)
-        self._last[unit.key] = unit
-        return unit
-
-    def forget(self, key: ObjectKey) -> None:
-        """Drop the cached version of a deleted ZoneUnit."""
-        self._last.pop(key, None)
+    meta, spec = ObjectMeta.parse(obj, all_annotations=True), previous.spec
+    if not previous.has_same_generation(obj):
+        spec = ZoneUnitSpec.model_validate(obj.get("spec") or {})
+        spec = spec.model_copy(update={"record_sets": _reuse_unchanged(previous.spec.record_sets, spec.record_sets)})
+    status = ZoneUnitStatus.model_validate(obj.get("status") or {})
+    results = _reuse_unchanged(previous.status.record_sets, status.record_sets)
+    return ApiObject(meta, spec, status.model_copy(update={"record_sets": results}))
 
 
 class _Keyed(Protocol):

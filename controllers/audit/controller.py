@@ -23,7 +23,7 @@ from controllers.audit.records import is_audited, read_record_set, read_zone
 from controllers.audit.resolver import CONCURRENT_LOOKUPS, AuditConfig, build_client, look_up, may_look_up
 from controllers.probe.client import BoundedDnsClient
 from controllers.runtime import metrics
-from controllers.runtime.controller import Controller, Requeue, Watches
+from controllers.runtime.controller import Controller, Requeue, Watches, has_changed
 from controllers.runtime.recorder import EventRecorder, EventType
 from lib.base import system
 from lib.base.fairness import FairScheduler, TimeSlice
@@ -126,7 +126,7 @@ class Auditor:
         )
         self._watches = Watches()
         self._watches.watch(zones, self._on_zone, self.controller)
-        self._watches.watch(record_sets, lambda change: self._note_changed([change.key]), self.controller)
+        self._watches.watch(record_sets, self._on_record_set, self.controller)
 
     def close(self) -> None:
         self._watches.close()
@@ -145,6 +145,12 @@ class Auditor:
         for key in keys:
             self._tenant(key.namespace).changed[key] = namespaces[key.namespace] = None
         return [ObjectKey(each, "") for each in namespaces]
+
+    def _on_record_set(self, change: Change[RecordSet]) -> list[ObjectKey]:
+        # Of a RecordSet's status, the audit reads only whether it is accepted.
+        if change.is_status_only and not has_changed(change, _acceptance):
+            return []
+        return self._note_changed([change.key])
 
     def _on_zone(self, change: Change[Zone]) -> list[ObjectKey]:
         old = self._directory.zone(change.key)

@@ -25,7 +25,7 @@ from lib.zonemodel.audit import CHECKED_TYPES, MAX_CHECKED_VALUES, Problem, Scop
 from lib.zonemodel.chain import ZoneContent
 from lib.zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from lib.zonemodel.name import APEX, Fqdn, OwnerName, owner_fqdn, to_wire
-from lib.zonemodel.records import RecordBodies, RecordType, encode_bodies
+from lib.zonemodel.records import RecordBodies, RecordType, encode_bodies, parse_bodies
 from lib.zonemodel.records.model import name_text
 
 if TYPE_CHECKING:  # Building the model would slow the record commands.
@@ -83,7 +83,7 @@ def read_manifest(manifest: Mapping[str, Any], domain: str, managed_by: str = ""
     kind, bodies = RecordType(spec["type"]), None
     if kind in CHECKED_TYPES:
         with suppress(ValueError):
-            bodies = RecordBodies.model_validate(spec)
+            bodies = parse_bodies(spec)
     key = ObjectKey(metadata.get("namespace") or "", metadata.get("name") or "")
     record = _read(key, domain, spec["name"], kind, bodies, spec.get("options"))
     return _with_metadata(record, metadata.get("annotations") or {}, managed_by)
@@ -161,7 +161,7 @@ def record_set_warnings(manifest: Mapping[str, Any], domain: str | None) -> list
 def _transfer_warnings(spec: Mapping[str, Any]) -> Iterator[str]:
     provider = (spec.get("provider") or {}).get("name", "")
     with suppress(ValueError):  # A Provider can turn off the validation of a body.
-        bodies = RecordBodies.model_validate(spec)
+        bodies = parse_bodies(spec)
         if problem := find_transfer_problem(provider, RecordType(spec["type"]), bodies, spec.get("options")):
             yield f"the record set {problem.clause}; {problem.owner_fix}"
 

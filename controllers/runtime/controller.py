@@ -26,7 +26,7 @@ from lib.kube.errors import (
     is_access_failure,
 )
 from lib.kube.fencing import writes_allowed
-from lib.kube.informer import Change, Informer
+from lib.kube.informer import Change, Informer, ObjectCache
 from lib.kube.objects import ObjectKey
 from lib.kube.workqueue import DEFAULT_BACKOFF, WorkQueue
 
@@ -321,26 +321,37 @@ class Watches:
         delay_s: float = 0.0,
     ) -> None:
         """Enqueue `keys(event)` on the controller for every event of the source. Events within `delay_s` share a reconcile."""
+        self._unsubscribes.append(source.subscribe(_enqueuer(keys, controller, delay_s)))
 
-        def handle(event: T) -> None:
-            for key in keys(event):
-                if delay_s:
-                    controller.queue.add_after(key, delay_s)
-                else:
-                    controller.enqueue(key)
-
-        self._unsubscribes.append(source.subscribe(handle))
+    def watch_specs[T, K: Hashable](
+        self, cache: ObjectCache[T], keys: Callable[[Change[T]], Iterable[K]], controller: Controller[K]
+    ) -> None:
+        """Like `watch`, for `keys` that need no event when only an object's status has changed."""
+        self._unsubscribes.append(cache.subscribe(_enqueuer(keys, controller), reads_status=False))
 
     def on_delete[T](self, informer: Informer[T], handler: Callable[[ObjectKey], None]) -> None:
         """Call `handler` with the key of every object that is removed from the informer's cache."""
         self._unsubscribes.append(
-            informer.subscribe(lambda change: handler(change.key) if change.new is None else None)
+            informer.subscribe(lambda change: handler(change.key) if change.new is None else None, reads_status=False)
         )
 
     def close(self) -> None:
         """Unsubscribe from all sources."""
         while self._unsubscribes:
             self._unsubscribes.pop()()
+
+
+def _enqueuer[T, K: Hashable](
+    keys: Callable[[T], Iterable[K]], controller: Controller[K], delay_s: float = 0.0
+) -> Callable[[T], None]:
+    def handle(event: T) -> None:
+        for key in keys(event):
+            if delay_s:
+                controller.queue.add_after(key, delay_s)
+            else:
+                controller.enqueue(key)
+
+    return handle
 
 
 def same_cost(_: object) -> int:

@@ -109,10 +109,10 @@ class Field:
 
     def at(self, dotted: str) -> Field:
         """Return the descendant at a dotted path."""
-        field = self
+        value = self.value
         for name in dotted.split("."):
-            field = field.child(name)
-        return field
+            value = value.get(name) if isinstance(value, dict) else None
+        return Field(f"{self.path}.{dotted}" if self.path else dotted, value)
 
     def names(self) -> list[str]:
         """Return the names of the non-null child fields."""

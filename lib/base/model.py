@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Callable
 from functools import cache, lru_cache
+from operator import itemgetter
 from typing import Any, Final
 
 import orjson
@@ -22,23 +24,35 @@ class Model(BaseModel):
 
     model_config = ConfigDict(frozen=True, alias_generator=to_camel, populate_by_name=True, extra="ignore")
 
+    def __eq__(self, other: object) -> bool:
+        # Most comparisons are of equal values, many of them shared. pydantic's general comparison takes several times as long.
+        if self is other:
+            return True
+        if type(other) is type(self) and self.__dict__ == other.__dict__:
+            return self.__pydantic_private__ == other.__pydantic_private__
+        return super().__eq__(other)
+
     def dump(self) -> dict[str, Any]:
         """Serialize to the API's JSON form, with camelCase keys and None values omitted."""
         return self.model_dump(mode="json", by_alias=True, exclude_none=True)
 
 
 _MAX_INTERNED: Final = 1024
-_interned: defaultdict[type[Model], dict[tuple[object, ...], Model]] = defaultdict(dict)
+_interned: defaultdict[type[Model], dict[object, Model]] = defaultdict(dict)
 """Each type has its own table, so that conditions, which keep changing, do not evict references."""
+
+
+@cache
+def _read_fields(model: type[Model]) -> Callable[[dict[str, Any]], object]:
+    return itemgetter(*model.model_fields)
 
 
 def _intern(model: Model) -> Model:
     table = _interned[type(model)]
     if len(table) >= _MAX_INTERNED:
         table.clear()
-    fields = vars(model)
     try:
-        return table.setdefault(tuple([fields[name] for name in type(model).__pydantic_fields__]), model)
+        return table.setdefault(_read_fields(type(model))(model.__dict__), model)
     except TypeError:  # A free-form object is not hashable.
         return model
 

@@ -10,7 +10,7 @@ import asyncio
 import math
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import aclosing
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from itertools import cycle
 from typing import Any, Final, NamedTuple
@@ -42,11 +42,31 @@ class ObjectVersion(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Change[T]:
-    """A cache update. `old` is None for an addition, and `new` is None for a deletion."""
+    """A cache update. `old` is None for an addition, and `new` is None for a deletion.
+
+    `is_status_only` is set only by an informer that has an `UpdateDecoder`, and never for the changes that a list finds.
+    """
 
     key: ObjectKey
     old: T | None
     new: T | None
+    is_status_only: bool = field(default=False, compare=False)
+
+
+@dataclass(frozen=True, slots=True)
+class UpdateDecoder[T]:
+    """A way to decode a watch event that reuses the unchanged parts of the cached version.
+
+    A list never uses it. After a restore from backup, a list can show other content under a known generation.
+
+    Attributes:
+        decode: Takes the cached version and the new object.
+        is_status_only: Takes two decoded versions. If it is true, the index values are reused too, so the index
+            functions of the informer must not read the status.
+    """
+
+    decode: Callable[[T, Mapping[str, Any]], T]
+    is_status_only: Callable[[T, T], bool]
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +76,14 @@ class CacheEntry[T]:
     value: T
     version: ObjectVersion
     index_values: tuple[tuple[Hashable, ...], ...]
+
+
+class _DecodedEvent[T](NamedTuple):
+    """A watch event. `entry` is None for a deletion, and an error message if the object cannot be decoded."""
+
+    key: ObjectKey
+    version: ObjectVersion
+    entry: CacheEntry[T] | str | None
 
 
 class Indexer[T]:
@@ -97,6 +125,9 @@ class Indexer[T]:
         found = self._indexes[name].get(value)
         return [] if found is None else list(found.values())
 
+    def entry(self, key: ObjectKey) -> CacheEntry[T] | None:
+        return self._entries.get(key)
+
     def version(self, key: ObjectKey) -> ObjectVersion | None:
         entry = self._entries.get(key)
         return None if entry is None else entry.version
@@ -105,24 +136,27 @@ class Indexer[T]:
         """Compute the index values up front, so that a failing index function cannot corrupt the store."""
         indexed = []
         for name, function in self._index_functions.items():
-            values = tuple(dict.fromkeys(function(value)))
-            # Consecutive objects often have the same values, such as their zone. Sharing them saves memory.
-            if values != self._latest_values.get(name):
-                self._latest_values[name] = values
-            indexed.append(self._latest_values[name])
+            values = tuple(function(value))
+            if values:
+                # Consecutive objects often have the same values, such as their zone. Sharing them saves memory.
+                if values != self._latest_values.get(name):
+                    self._latest_values[name] = values if len(values) == 1 else tuple(dict.fromkeys(values))
+                values = self._latest_values[name]
+            indexed.append(values)
         return CacheEntry(value, version, tuple(indexed))
 
-    def put(self, key: ObjectKey, entry: CacheEntry[T]) -> Change[T]:
+    def put(self, key: ObjectKey, entry: CacheEntry[T], *, is_status_only: bool = False) -> Change[T]:
         old = self._entries.get(key)
-        if old is not None and old.index_values != entry.index_values:
-            self._unindex(key, old)
-        elif old is not None:  # The indexes keep the old values as their keys, so the new ones would be second copies.
-            entry = CacheEntry(entry.value, entry.version, old.index_values)
+        if old is not None and old.index_values is not entry.index_values:
+            if old.index_values != entry.index_values:
+                self._unindex(key, old)
+            else:  # The indexes keep the old values as their keys, so the new ones would be second copies.
+                entry = CacheEntry(entry.value, entry.version, old.index_values)
         for index, values in zip(self._indexes.values(), entry.index_values, strict=True):
             for value in values:
                 index.setdefault(value, {})[key] = entry.value
         self._entries[key] = entry
-        return Change(key, None if old is None else old.value, entry.value)
+        return Change(key, None if old is None else old.value, entry.value, is_status_only)
 
     def remove(self, key: ObjectKey) -> Change[T] | None:
         old = self._entries.pop(key, None)
@@ -153,6 +187,7 @@ class Indexer[T]:
 
 
 type EventHandler[T] = Callable[[Change[T]], None]
+type DecoderWrapper[T] = Callable[[Callable[[Mapping[str, Any]], T], Mapping[str, Any]], T]
 
 _BACKOFF: Final = Backoff(first_s=0.1, base_s=0.2, cap_s=10.0)
 _MAX_BATCH: Final = 32
@@ -187,7 +222,9 @@ class ObjectCache[T]:
     def __init__(self, resource: str) -> None:
         self.resource = resource
         self._store: Indexer[T] = Indexer()
-        self._handlers: list[EventHandler[T]] = []
+        # The tuples are replaced and never modified, so that a handler can unsubscribe during a delivery.
+        self._handlers: tuple[EventHandler[T], ...] = ()
+        self._status_handlers: tuple[EventHandler[T], ...] = ()
 
     @cached_property
     def _log(self) -> Any:
@@ -208,12 +245,21 @@ class ObjectCache[T]:
         """Add an index for `by_index`. Raises ValueError if the cache is not empty."""
         self._store.add_index(name, function)
 
-    def subscribe(self, handler: EventHandler[T]) -> Callable[[], None]:
-        """Call `handler` for every cached object and every later change. Return a function that unsubscribes."""
-        self._handlers.append(handler)
+    def subscribe(self, handler: EventHandler[T], *, reads_status: bool = True) -> Callable[[], None]:
+        """Call `handler` for every cached object and every later change. Return a function that unsubscribes.
+
+        Without `reads_status`, the handler does not get the changes that are known to affect only the status.
+        """
+        self._handlers += (handler,)
+        if reads_status:
+            self._status_handlers += (handler,)
         for key, value in list(self._store.items()):
-            self._call_handler(handler, Change(key, None, value))
-        return lambda: self._handlers.remove(handler)
+            self._call_handlers((handler,), Change(key, None, value))
+        return partial(self._unsubscribe, handler)
+
+    def _unsubscribe(self, handler: EventHandler[T]) -> None:
+        self._handlers = tuple(each for each in self._handlers if each is not handler)
+        self._status_handlers = tuple(each for each in self._status_handlers if each is not handler)
 
     def get(self, key: ObjectKey) -> T | None:
         """Return the cached object, or None if it does not exist or has never been decoded (see `undecodable`)."""
@@ -238,15 +284,15 @@ class ObjectCache[T]:
         return self._store.has_index_value(name, value)
 
     def _notify_handlers(self, change: Change[T]) -> None:
-        for handler in tuple(self._handlers):
-            self._call_handler(handler, change)
+        self._call_handlers(self._status_handlers if change.is_status_only else self._handlers, change)
 
-    def _call_handler(self, handler: EventHandler[T], change: Change[T]) -> None:
-        try:
-            handler(change)
-        except Exception:  # noqa: BLE001 - a failing handler must not affect the others
-            self._metrics.SUBSCRIBER_FAILURES.labels(self.resource).inc()
-            self._log.exception("event handler failed", key=str(change.key))
+    def _call_handlers(self, handlers: Iterable[EventHandler[T]], change: Change[T]) -> None:
+        for handler in handlers:
+            try:
+                handler(change)
+            except Exception:  # noqa: BLE001 - a failing handler must not affect the others
+                self._metrics.SUBSCRIBER_FAILURES.labels(self.resource).inc()
+                self._log.exception("event handler failed", key=str(change.key))
 
 
 class Informer[T](ObjectCache[T]):
@@ -262,6 +308,7 @@ class Informer[T](ObjectCache[T]):
         ref: ResourceRef,
         decode: Callable[[Mapping[str, Any]], T],
         *,
+        updates: UpdateDecoder[T] | None = None,
         namespace: str | None = None,
         label_selector: str | None = None,
         allow_filtered: bool = False,
@@ -296,6 +343,8 @@ class Informer[T](ObjectCache[T]):
         self._ref = ref
         self._next_versions = cycle((*other_versions, ref.version))
         self._decode = decode
+        self._updates = updates
+        self._wrapper: DecoderWrapper[T] = lambda decode, obj: decode(obj)
         self._list_options: dict[str, Any] = {
             "namespace": namespace or "",
             "label_selector": label_selector,
@@ -316,9 +365,9 @@ class Informer[T](ObjectCache[T]):
     def ref(self) -> ResourceRef:
         return self._ref
 
-    def wrap_decoder(self, wrapper: Callable[[Callable[[Mapping[str, Any]], T], Mapping[str, Any]], T]) -> None:
+    def wrap_decoder(self, wrapper: DecoderWrapper[T]) -> None:
         """Decode each object with `wrapper(decode, obj)`. Call this before the informer runs."""
-        self._decode = partial(wrapper, self._decode)
+        self._wrapper = wrapper
 
     @property
     def persistent_error(self) -> KubeError | None:
@@ -415,7 +464,7 @@ class Informer[T](ObjectCache[T]):
     def assume_manifest(self, obj: Mapping[str, Any]) -> None:
         """Like `assume`, for a manifest. One of another kind is left out. Raises whatever `decode` does."""
         if (obj["apiVersion"].rpartition("/")[0], obj["kind"]) == (self._ref.group, self._ref.kind):
-            self.assume({ObjectKey.parse(obj): self._decode(obj)})
+            self.assume({ObjectKey.parse(obj): self._wrapper(self._decode, obj)})
 
     async def run(self) -> None:
         """List and watch until cancelled, retrying API errors with backoff."""
@@ -581,15 +630,19 @@ class Informer[T](ObjectCache[T]):
 
     def _handle_events(self, events: Sequence[WatchEvent]) -> None:
         """Decode all events, and then store and deliver each. That is cheaper than alternating (see `next_stage`)."""
-        entries = [self._decode_event(event) for event in events]
-        for event, entry in zip(events, entries, strict=True):
-            self._handle_event(event, entry)
+        decoded_events = [self._decode_event(event) for event in events]
+        for event, decoded in zip(events, decoded_events, strict=True):
+            self._handle_event(event, decoded)
 
-    def _decode_event(self, event: WatchEvent) -> CacheEntry[T] | str | None:
-        if event.type in (WatchEventType.DELETED, WatchEventType.BOOKMARK):
+    def _decode_event(self, event: WatchEvent) -> _DecodedEvent[T] | None:
+        """Return None for a bookmark."""
+        if event.type is WatchEventType.BOOKMARK:
             return None
         key, version = self._identify(event.object)
-        return None if self._store.version(key) == version else self._decode_entry(key, version, event.object)
+        if event.type is WatchEventType.DELETED:
+            return _DecodedEvent(key, version, None)
+        cached = None if key in self._undecodable else self._store.entry(key)
+        return _DecodedEvent(key, version, self._decode_entry(key, version, event.object, cached))
 
     def _on_watch_open(self) -> None:
         self._record_contact()
@@ -597,13 +650,15 @@ class Informer[T](ObjectCache[T]):
         if self._is_refresh_due or not self.listed.is_set():
             self._interrupt_wait()
 
-    def _handle_event(self, event: WatchEvent, decoded: CacheEntry[T] | str | None) -> None:
-        self._check_version_order(event.resource_version)
+    def _handle_event(self, event: WatchEvent, decoded: _DecodedEvent[T] | None) -> None:
+        version = event.resource_version
+        self._check_version_order(version)
         self._record_contact()
-        key = None if event.type is WatchEventType.BOOKMARK else self._store_event(event, decoded)
-        self._resume_from = self._latest_version = event.resource_version
-        if key is not None:
-            self._unseen.check(key)
+        if decoded is not None:
+            self._store_event(decoded)
+        self._resume_from = self._latest_version = version
+        if decoded is not None:
+            self._unseen.check(decoded.key)
 
     def _check_version_order(self, version: str) -> None:
         """Raise Gone if the resourceVersion decreases, which happens when the server is restored from a backup."""
@@ -611,23 +666,23 @@ class Informer[T](ObjectCache[T]):
         if is_older(version, resumed):
             raise Gone(f"{self.resource}: resourceVersion went backwards from {resumed} to {version}")
 
-    def _store_event(self, event: WatchEvent, decoded: CacheEntry[T] | str | None = None) -> ObjectKey:
-        key, object_version = self._identify(event.object)
+    def _store_event(self, event: _DecodedEvent[T]) -> None:
+        key, version, entry = event
         previous_error = self._undecodable.pop(key, None)
         change: Change[T] | None = None
-        if event.type is WatchEventType.DELETED:
+        if entry is None:
             change = self._store.remove(key)
-        elif self._store.version(key) != object_version:
-            decoded = decoded or self._decode_entry(key, object_version, event.object)
-            if isinstance(decoded, CacheEntry):
-                change = self._store.put(key, decoded)
-            else:
-                self._undecodable[key] = decoded
+        elif isinstance(entry, str):
+            self._undecodable[key] = entry
+        elif (cached := self._store.entry(key)) is None or cached.version != version:
+            change = self._store.put(key, entry, is_status_only=self._is_status_only(cached, entry.value))
         if previous_error is not None or key in self._undecodable:
             self._metrics.UNDECODABLE_OBJECTS.labels(self.resource).set(len(self._undecodable))
         if change is not None:
             self._notify_handlers(change)
-        return key
+
+    def _is_status_only(self, cached: CacheEntry[T] | None, value: T) -> bool:
+        return cached is not None and self._updates is not None and self._updates.is_status_only(cached.value, value)
 
     def _identify(self, obj: Mapping[str, Any]) -> tuple[ObjectKey, ObjectVersion]:
         try:
@@ -635,12 +690,21 @@ class Informer[T](ObjectCache[T]):
         except (ValueError, LookupError, TypeError, AttributeError) as error:
             raise Unavailable(f"{self.resource}: received an object with invalid metadata: {error}") from error
 
-    def _decode_entry(self, key: ObjectKey, version: ObjectVersion, obj: Mapping[str, Any]) -> CacheEntry[T] | str:
-        """Return the decoded entry, or an error message."""
+    def _decode_entry(
+        self, key: ObjectKey, version: ObjectVersion, obj: Mapping[str, Any], cached: CacheEntry[T] | None = None
+    ) -> CacheEntry[T] | str:
+        """Return the decoded entry, or an error message. `cached` is passed only for a watch event."""
         if isinstance(obj, UnreadableObject):
             return self._report_undecodable(key, UNREADABLE_REASON)
+        if cached is not None and cached.version == version:
+            return cached
         try:
-            return self._store.build_entry(self._decode(obj), version)
+            if cached is None or self._updates is None:
+                return self._store.build_entry(self._wrapper(self._decode, obj), version)
+            value = self._wrapper(partial(self._updates.decode, cached.value), obj)
+            if self._updates.is_status_only(cached.value, value):
+                return CacheEntry(value, version, cached.index_values)
+            return self._store.build_entry(value, version)
         except Exception as error:  # noqa: BLE001 - whatever one object provokes, it must not stop the watch
             return self._report_undecodable(key, str(error) or type(error).__name__)
 
@@ -652,7 +716,8 @@ class Informer[T](ObjectCache[T]):
 
     def _record_contact(self) -> None:
         self._rejected_since = None
-        self._set_persistent_error(None)
+        if self._persistent_error is not None:
+            self._set_persistent_error(None)
         self._last_contact = asyncio.get_running_loop().time()
         if self._on_status is not None:
             self._on_status(None)

@@ -5,8 +5,9 @@ from __future__ import annotations
 import gc
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from functools import lru_cache
+from operator import attrgetter
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote
@@ -114,7 +115,7 @@ def _parse_spec_managers(entries: list[dict[str, Any]], spec: Any) -> SpecManage
         if owned := (entry.get("fieldsV1") or {}).get("f:spec"):
             found.append((entry.get("time") or "", entry.get("manager") or "", _list_owned_fields(owned, spec)))
     latest = sorted(found, reverse=True)[:_MAX_SPEC_MANAGERS]
-    return _intern(tuple([(manager, fields) for _, manager, fields in latest]))
+    return _intern(tuple([(manager, names) for _, manager, names in latest]))
 
 
 def _parse_owner_uids(metadata: Mapping[str, Any]) -> tuple[str, ...]:
@@ -127,14 +128,14 @@ def _has_apply_manager(entries: list[dict[str, Any]]) -> bool:
 
 def _list_owned_fields(owned: Mapping[str, Any], spec: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the fields of `spec` in which a manager owns a value. A client can list any number of others."""
-    fields = []
+    names = []
     for name, value in spec.items():
         children = owned.get(f"f:{name}")
         # A manager that has lost all values in an object can still own the object itself.
         owns_only_the_object = not children and isinstance(value, dict)
         if children is not None and not owns_only_the_object:
-            fields.append(name)
-    return tuple(fields)
+            names.append(name)
+    return tuple(names)
 
 
 @lru_cache(maxsize=256)
@@ -219,9 +220,18 @@ class ObjectMeta:
             is_applied=_has_apply_manager(managed_fields),
         )
 
+    def equals_except_version(self, other: ObjectMeta) -> bool:
+        """Return whether only the resourceVersion and the managed fields differ, as after a write of the status."""
+        return bool(_read_unversioned(self) == _read_unversioned(other))
+
     @property
     def deleting(self) -> bool:
         return self.deletion_timestamp is not None
+
+
+_read_unversioned: Final = attrgetter(
+    *(each.name for each in fields(ObjectMeta) if each.compare and each.name != "resource_version")
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -244,14 +254,14 @@ class ObjectReference:
 
     def dump(self) -> dict[str, str]:
         """Serialize the reference, omitting empty fields."""
-        fields = {
+        values = {
             "apiVersion": self.api_version,
             "kind": self.kind,
             "namespace": self.namespace,
             "name": self.name,
             "uid": self.uid,
         }
-        return {name: value for name, value in fields.items() if value}
+        return {name: value for name, value in values.items() if value}
 
 
 def field_text(obj: Mapping[str, Any], path: str) -> str:
@@ -283,7 +293,7 @@ def has_condition(obj: Mapping[str, Any], condition_type: str) -> bool:
 
 def _require_metadata(obj: Mapping[str, Any]) -> Mapping[str, Any]:
     metadata = obj.get("metadata")
-    if not isinstance(metadata, Mapping):
+    if not isinstance(metadata, (dict, Mapping)):  # The test for an abstract class is slow.
         raise ValueError(f"metadata: must be an object, got {type(metadata).__name__}")
     name = metadata.get("name")
     if not isinstance(name, str) or not name:

@@ -103,7 +103,7 @@ class HostnameController:
         self._watches.watch(context.zone_classes, affected.by_zone_class, self.controller)
         self._watches.watch(context.zones, affected.by_zone, self.controller)
         self._watches.watch(context.record_sets, affected.by_record_set, self.controller)
-        self._watches.watch(context.zone_units, affected.by_zone_unit, self.controller)
+        self._watches.watch_specs(context.zone_units, affected.by_zone_unit, self.controller)
         self._watches.watch(context.namespaces, affected.by_namespace, self.controller)
         self._watches.watch(context.withdrawals, retirement.observe_withdrawal, self.controller)
         for key in affected.at_start():

@@ -78,7 +78,7 @@ def attach(context: AppContext, endpoint_namespace: str | None = None) -> Attach
             watches.watch(context.record_sets, reconciler.zones_for_record_set, controller)
             watches.watch(context.zone_units, reconciler.zones_for_zone_unit, controller)
             watches.watch(context.clearances.requested.changes, lambda key: (key,), controller)
-            unsubscribe = context.zone_units.subscribe(reconciler.report_lost_names)
+            unsubscribe = context.zone_units.subscribe(reconciler.report_lost_names, reads_status=False)
             try:
                 yield (controller,)
             finally:

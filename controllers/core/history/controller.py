@@ -87,8 +87,8 @@ class HistoryRecorder:
         informers = self._informers
         subscriptions = (
             informers.zones.subscribe(self._observe_zone),
-            informers.record_sets.subscribe(self._observe_record_set),
-            informers.zone_units.subscribe(self._observe_unit),
+            informers.record_sets.subscribe(self._observe_record_set, reads_status=False),
+            informers.zone_units.subscribe(self._observe_unit, reads_status=False),
         )
         self._is_recording = True
         try:

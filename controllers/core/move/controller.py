@@ -131,7 +131,7 @@ class MoveReconciler:
         self._watches = watches = Watches()
         watches.watch(informers.zones, self._keys_for_zone, self.controller)
         watches.watch(informers.all_units, self._keys_for_unit, self.controller)
-        watches.watch(informers.record_sets, self._keys_for_record_set, self.controller)
+        watches.watch_specs(informers.record_sets, self._keys_for_record_set, self.controller)
         watches.watch(informers.zone_classes, self._keys_for_class, self.controller)
         watches.watch(informers.providers, self._keys_for_provider, self.controller)
         watches.watch(informers.namespaces, self._keys_for_namespace, self.controller)

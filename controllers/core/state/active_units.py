@@ -6,7 +6,7 @@ from typing import Final
 
 from controllers.api.group import ZONE_UNITS
 from controllers.api.zone_unit import ZoneUnit, select_active
-from lib.kube.informer import Change, ObjectCache, ObjectVersion
+from lib.kube.informer import CacheEntry, Change, ObjectCache, ObjectVersion
 from lib.kube.objects import ObjectKey
 
 ZONE_INDEX: Final = "zone"
@@ -33,7 +33,7 @@ class ActiveUnits(ObjectCache[ZoneUnit]):
     def _observe(self, change: Change[ZoneUnit]) -> None:
         old, new = change.old, change.new
         if old is not None and new is not None and _role_of(old) == _role_of(new):
-            changes = self._put(new) if self.get(new.key) is not None else []
+            changes = self._put(new, is_status_only=change.is_status_only) if self.get(new.key) is not None else []
         else:
             zones = {unit.spec.zone.ref.key for unit in (old, new) if unit is not None}
             changes = [each for zone in zones for each in self._select_again(zone)]
@@ -48,10 +48,13 @@ class ActiveUnits(ObjectCache[ZoneUnit]):
                 changes.append(removal)
         return changes
 
-    def _put(self, unit: ZoneUnit) -> list[Change[ZoneUnit]]:
-        if self.get(unit.key) is unit:
+    def _put(self, unit: ZoneUnit, *, is_status_only: bool = False) -> list[Change[ZoneUnit]]:
+        cached = self._store.entry(unit.key)
+        if cached is not None and cached.value is unit:
             return []
         version = ObjectVersion(unit.meta.uid, unit.meta.resource_version)
+        if cached is not None and is_status_only:
+            return [self._store.put(unit.key, CacheEntry(unit, version, cached.index_values), is_status_only=True)]
         return [self._store.put(unit.key, self._store.build_entry(unit, version))]
 
 

@@ -12,24 +12,31 @@ from controllers.api.condition import ConditionResult
 from controllers.api.derived import CHILD_DS, DELEGATION, derivation_of, is_for_source, source_of, tenant_of
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION, SELECTED_BY_ANNOTATION
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
-from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.api.meta import ApiObject, NamespacedRef, ProviderRef
 from controllers.api.move import Place
 from controllers.api.provider import Provider, parse_provider
-from controllers.api.record_set import RecordSet, parse_record_set
+from controllers.api.record_set import RecordSet, parse_record_set, parse_record_set_update
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalWaiver
 from controllers.api.source_history import current_settings, is_removal_confirmed, next_history, removal_hash
 from controllers.api.wildcards import Clearance
 from controllers.api.zone import BlockedChange, Zone, parse_zone
 from controllers.api.zone_class import ChangeGuard, ZoneClass, parse_zone_class
 from controllers.api.zone_sources import SourceHistory
-from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, ZoneUnitParser, items_of
+from controllers.api.zone_unit import (
+    Awaited,
+    UnitRecordSet,
+    ZoneUnit,
+    items_of,
+    parse_zone_unit,
+    parse_zone_unit_update,
+)
 from controllers.core.providercontract.contract import Contract, ContractCache, UnresolvedVersion, provider_not_found
 from controllers.core.providercontract.conversion import ConversionKey, ConversionOutcome
 from controllers.core.state import active_units
 from controllers.core.state.authority import AuthorityResult, ZoneDirectory, domain_keys
 from controllers.core.state.withdrawal_informers import WithdrawalInformers
 from lib.kube.client import Client
-from lib.kube.informer import Informer
+from lib.kube.informer import Informer, UpdateDecoder
 from lib.kube.objects import ObjectKey, ObjectMeta
 from lib.zonemodel.records import RecordType
 
@@ -364,6 +371,8 @@ class CoreInformers:
 
     `zone_units` has only the ZoneUnits of each Zone's active place. `all_units` also has the standby ZoneUnits of
     moving zones, for code that must see both places, such as the provider controllers and the move controller.
+
+    An index of RecordSets or ZoneUnits must not read the status, because a change of the status keeps the index values.
     """
 
     providers: Informer[Provider]
@@ -381,18 +390,18 @@ class CoreInformers:
     @classmethod
     def from_client(cls, client: Client, withdrawals: WithdrawalInformers | None = None) -> CoreInformers:
         """Create the informers and their indexes."""
-        units = ZoneUnitParser()
+        record_set_updates = UpdateDecoder(parse_record_set_update, ApiObject.differs_only_in_status)
+        unit_updates = UpdateDecoder(parse_zone_unit_update, ApiObject.differs_only_in_status)
         core = cls(
             providers=Informer(client, PROVIDERS, parse_provider),
             zone_classes=Informer(client, ZONE_CLASSES, parse_zone_class),
             zones=Informer(client, ZONES, parse_zone),
-            record_sets=Informer(client, RECORD_SETS, parse_record_set),
-            all_units=Informer(client, ZONE_UNITS, units),
+            record_sets=Informer(client, RECORD_SETS, parse_record_set, updates=record_set_updates),
+            all_units=Informer(client, ZONE_UNITS, parse_zone_unit, updates=unit_updates),
             namespaces=Informer(client, NAMESPACES, ObjectMeta.parse),
             withdrawals=withdrawals,
         )
         core.register_indexes()
-        core.all_units.subscribe(lambda change: units.forget(change.key) if change.new is None else None)
         return core
 
     def __iter__(self) -> Iterator[Informer[Any]]:

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count
+from operator import itemgetter
 from typing import Any, Final
 
 from controllers.api.condition import ConditionResult
@@ -221,7 +222,7 @@ def _mentioned_keys(units: Iterable[ZoneUnit]) -> set[ObjectKey]:
     return keys
 
 
-_COPIED_FIELDS: Final = ("name", "type", *RecordBodies.model_fields)
+_read_copied: Final = itemgetter("name", "type", *RecordBodies.model_fields)
 NO_PAYLOADS: Final[Mapping[str, Any]] = {}
 
 
@@ -275,7 +276,7 @@ def item_matches_claim(claim: RecordSet, item: UnitRecordSet) -> bool:
     is_default = claim.spec.ttl is None and (item.declared_ttl or item.ttl) == DEFAULT_TTL_S
     if (item.declared_ttl or item.ttl) != claim.spec.ttl and not is_default:
         return False
-    return all(getattr(item, name) == getattr(claim.spec, name) for name in _COPIED_FIELDS)
+    return bool(_read_copied(item.__dict__) == _read_copied(claim.spec.__dict__))
 
 
 MAX_UNIT_BYTES: Final = 1024 * 1024
@@ -412,6 +413,8 @@ class _Layout:
         names = {item.name for item in additions}
         part_of_name = self._find_highest_parts(names.union(map(_wildcard_twin, names)))
         for item in additions:
+            while len(self.parts.get(lowest, ())) >= MAX_PART_ITEMS:
+                lowest += 1  # A full part stays full, so the search for the next item can start behind it.
             part = part_of_name.get(item.name, part_of_name.get(_wildcard_twin(item.name)))
             if part is None:
                 part = self._first_fit(item, lowest)

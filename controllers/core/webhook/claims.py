@@ -61,6 +61,7 @@ from lib.base.field import (
     validate_enum,
     validate_unique,
 )
+from lib.base.json_memo import memoize_json
 from lib.kube.names import validate_label_value, validate_qualified_name
 from lib.kube.objects import ReadOnlyManifest
 from lib.zonemodel.hostname import hostnames_of, is_proof
@@ -90,7 +91,12 @@ Resolution = Contract | UnresolvedVersion | None
 
 def provider_ref(manifest: ReadOnlyManifest) -> ProviderRef | None:
     """Return the well-formed `spec.provider` of a manifest, or None."""
-    provider = Field("", manifest).at("spec.provider")
+    return _parse_provider_ref(Field("", manifest).at("spec.provider").value)
+
+
+@memoize_json
+def _parse_provider_ref(value: object) -> ProviderRef | None:
+    provider = Field("", value)
     name, version = provider.child("name").text, provider.child("version").text
     return ProviderRef(name=name, version=version) if name and version and is_subdomain(name) else None
 
@@ -527,12 +533,20 @@ def tenant_warnings(new: ReadOnlyManifest, namespace: str, zone: Zone) -> Iterat
 
 
 def _require_record_identity(spec: Field) -> Iterator[FieldError]:
-    yield from validate_reference(spec.child("zoneRef"), "a Zone reference")
-    yield from require_provider(spec)
-    yield from require_string(spec.child("type"), EXPECTED_TYPE)
-    if spec.child("type").text:
-        yield from validate_type(spec.child("type"))
+    yield from _validate_references({name: spec.child(name).value for name in ("zoneRef", "provider", "type")})
     yield from require_string(spec.child("name"), EXPECTED_OWNER)
+
+
+@memoize_json
+def _validate_references(fields: Mapping[str, object]) -> tuple[FieldError, ...]:
+    """Validate the fields of a RecordSet's spec that it shares with most others in its zone."""
+    spec = Field("spec", fields)
+    errors = list(validate_reference(spec.child("zoneRef"), "a Zone reference"))
+    errors += require_provider(spec)
+    errors += require_string(spec.child("type"), EXPECTED_TYPE)
+    if spec.child("type").text:
+        errors += validate_type(spec.child("type"))
+    return tuple(errors)
 
 
 def _validate_ttl(ttl: Field, required: ToggleState) -> Iterator[FieldError]:

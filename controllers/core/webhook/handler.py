@@ -104,7 +104,7 @@ def parse_request(review: Mapping[str, Any]) -> AdmissionRequest:
     operation = _parse_operation(request.get("operation"))
     new, old = request.get("object"), request.get("oldObject")
     needed = "oldObject" if operation is Operation.DELETE else "object"
-    if not isinstance(request.get(needed), Mapping):
+    if not isinstance(request.get(needed), dict):
         raise ReviewError(f"request.{needed}: must be an object, got {type(request.get(needed)).__name__}")
     return AdmissionRequest(
         uid=uid,
@@ -113,8 +113,8 @@ def parse_request(review: Mapping[str, Any]) -> AdmissionRequest:
         kind=str(kind.get("kind") or ""),
         namespace=str(request.get("namespace") or ""),
         name=str(request.get("name") or ""),
-        new=new if isinstance(new, Mapping) else None,
-        old=old if isinstance(old, Mapping) else None,
+        new=new if isinstance(new, dict) else None,
+        old=old if isinstance(old, dict) else None,
         has_uid_precondition=bool(Field("", request).at("options.preconditions.uid").text),
     )
 
@@ -164,7 +164,7 @@ def _build_review(response: Mapping[str, Any]) -> dict[str, Any]:
 
 def _get_object(parent: Mapping[str, Any], field: str) -> Mapping[str, Any]:
     value = parent.get(field)
-    if not isinstance(value, Mapping):
+    if not isinstance(value, dict):
         raise ReviewError(f"{field}: must be an object, got {type(value).__name__}")
     return value
 
@@ -459,7 +459,7 @@ def _describe_excess(kind: str, obj: Mapping[str, Any]) -> str | None:
     if not is_readable(obj):
         return UNREADABLE_REASON
     metadata = obj.get("metadata")
-    if not isinstance(metadata, Mapping):
+    if not isinstance(metadata, dict):
         return None
     if problem := find_oversized_metadata(metadata, all_annotations=True):
         return problem

@@ -68,23 +68,20 @@ def validate_conditions(
 
 def _validate_condition(item: Field, reasons: ReasonTable, declares_reason: ReasonPredicate) -> Iterator[FieldError]:
     kind, status, reason = item.child("type"), item.child("status"), item.child("reason")
-    kinds = list(dict.fromkeys(pair[0].value for pair in reasons))
-    errors = list(require_enum(kind, kinds))
-    errors += require_enum(status, list(ConditionStatus))
-    errors += require_string(reason, "a condition reason")
+    core_reasons = reasons.get((kind.text, status.text), frozenset())
+    is_core_reason = reason.text in core_reasons
+    errors: list[FieldError] = []
+    if not is_core_reason:
+        errors += require_enum(kind, list(dict.fromkeys(pair[0].value for pair in reasons)))
+        errors += require_enum(status, list(ConditionStatus))
+        errors += require_string(reason, "a condition reason")
     yield from errors
     message = item.child("message")
     if message.text is not None and len(message.text) > MAX_MESSAGE_CHARS:
         yield message.error(f"at most {MAX_MESSAGE_CHARS} characters", FieldErrorType.TOO_LONG)
-    if errors or not kind.text or not status.text or not reason.text:
+    if is_core_reason or errors or not kind.text or not status.text or not reason.text:
         return
-    core_reasons = {
-        entry.value
-        for pair, allowed_reasons in reasons.items()
-        if pair == (kind.text, status.text)
-        for entry in allowed_reasons
-    }
-    if reason.text not in core_reasons and not declares_reason(kind.text, status.text, reason.text):
+    if not declares_reason(kind.text, status.text, reason.text):
         allowed = f"a reason for {kind.text}={status.text} ({', '.join(sorted(core_reasons))}, or one that the Provider declares)"
         yield reason.error(allowed, FieldErrorType.NOT_SUPPORTED)
 
@@ -182,6 +179,8 @@ def _validate_zone(zone: Field, manifest: ReadOnlyManifest) -> Iterator[FieldErr
         "namespace": reference.child("namespace").text or root.at("metadata.namespace").text,
         "name": reference.child("name").text,
     }
+    if zone.value == {"ref": expected}:
+        return
     for name in zone.names():
         if name != "ref":
             yield zone.child(name).error("no value (only ref is allowed)", FieldErrorType.FORBIDDEN)

@@ -96,6 +96,8 @@ class CompositionCache:
         self.set_aside.discard(key)
         if claim is not None:
             self.pending[key] = claim
+            if old is not None and old.meta.labels == claim.meta.labels and old.spec is claim.spec:
+                return
             self.namespaces.update(possible_tenants(claim))
         for namespace in possible_tenants(old) if old is not None else ():
             self.namespaces[namespace] -= 1
@@ -186,6 +188,18 @@ class CompositionCache:
         if is_stored and claim.key not in self.progress.stale_results:
             self.converged[claim.key] = self.pending.pop(claim.key)
             self._up_to_date.pop(claim.key, None)
+
+    def mark_if_confirmed(self, old: RecordSet, new: RecordSet) -> None:
+        """Move a RecordSet to `converged` when its version `new` shows the final status that was written for `old`.
+
+        No reconcile has started since that write, so the next one would only compute the same status again. `merge`
+        makes the RecordSet pending if its item or result changes.
+        """
+        entry = self._entries.get(new.key)
+        has_warning = find_condition(new.status.conditions, AdvisoryType.WARNING) is not None
+        if entry is not None and entry.claim is old and not has_warning:
+            entry.claim = new
+            self.mark_if_converged(new, self._merged.items.get(new.key))
 
     def precheck_zone(self, zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
         """Return the cached result of `evaluate_and_convert_payload`."""

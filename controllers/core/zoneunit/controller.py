@@ -87,6 +87,7 @@ from controllers.core.zoneunit.guard import GuardedChangeSet
 from controllers.core.zoneunit.hold import POLL_S
 from controllers.core.zoneunit.pacing import SHARE_OBJECTS, StatusShares, find_backlog, postpone_excess
 from controllers.core.zoneunit.projection import (
+    SharedStatuses,
     adds_only_progress,
     awaits_provider,
     project_record_set,
@@ -710,9 +711,11 @@ class CoreReconciler:
         self._unreported.observe(change)
         for zone in keys_for_claim(change):
             is_member = change.new is not None and zone_key_of(change.new) == zone
-            self._caches[zone].observe(change.key, change.new if is_member else None)
+            cache = self._caches[zone]
+            cache.observe(change.key, change.new if is_member else None)
             self._floods.observe(zone, change)
-            if self._caches[zone].progress.take_echo(change.old, change.new):
+            if change.old is not None and change.new is not None and cache.progress.take_echo(change.old, change.new):
+                cache.mark_if_confirmed(change.old, change.new)
                 continue
             if is_member and self._joins_burst(zone, change):
                 self.controller.queue.add_after(zone, self._bursts.remaining_s(zone))
@@ -800,6 +803,7 @@ def _changed_record_sets(
     held = composition.find_held()
     hidden = _find_hidden_claims(inputs, composition)
     has_moves = inputs.zone is not None and bool(inputs.zone.spec.moves)
+    statuses = SharedStatuses()
     for claim in inputs.record_sets:
         key = claim.key
         acceptance = composition.record_results.get(key)
@@ -824,6 +828,7 @@ def _changed_record_sets(
             is_held=key in held,
             hidden_by=hidden.get(key),
             provider=inputs.zone.spec.provider if inputs.zone is not None else None,
+            statuses=statuses,
         )
         projected = project(now)
         if isinstance(projected.status, RecordSetStatus) and adds_only_progress(claim, projected.status):
@@ -937,7 +942,10 @@ def _block_cause(status: ClaimStatus) -> BlockCause | None:
 
 def _is_final(status: RecordSetStatus) -> bool:
     """Return whether a RecordSet's status has both Accepted=True and Programmed=True."""
-    return all(is_condition_true(status.conditions, kind) for kind in ConditionType)
+    conditions = status.conditions
+    return is_condition_true(conditions, ConditionType.ACCEPTED) and is_condition_true(
+        conditions, ConditionType.PROGRAMMED
+    )
 
 
 def _is_routine(condition: Condition, before: Sequence[Condition]) -> bool:

@@ -100,15 +100,13 @@ class WriteProgress:
         """Return the state for a preview, which has no confirmed changes and does not look for stale results."""
         return cls(_is_recovered=True)
 
-    def take_echo(self, old: RecordSet | None, new: RecordSet | None) -> bool:
+    def take_echo(self, old: RecordSet, new: RecordSet) -> bool:
         """Return whether a RecordSet event shows nothing but the status that the latest reconcile has written.
 
         Such an event needs no reconcile. The remembered status is dropped in either case.
         """
-        if old is None or new is None:
-            return False
         sent = self.sent_statuses.pop(new.key, None)
-        return sent == new.status and replace(old.meta, resource_version=new.meta.resource_version) == new.meta
+        return sent == new.status and old.meta.equals_except_version(new.meta)
 
     def take_spec_echo(self, old: ZoneUnit | None, new: ZoneUnit | None) -> bool:
         """Return whether a ZoneUnit event shows nothing but the spec that the latest reconcile has written.

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Final, NamedTuple
 
 from controllers.api.condition import (
     ACCEPTED,
@@ -78,6 +78,7 @@ def project_record_set(
     is_held: bool = False,
     hidden_by: UnitRecordSet | None = None,
     provider: ProviderRef | None = None,
+    statuses: SharedStatuses | None = None,
 ) -> ProjectedStatus:
     """Return the desired status of the RecordSet `claim`.
 
@@ -89,43 +90,93 @@ def project_record_set(
         is_held: Whether a hold delays the change. Programmed then keeps describing the generation in `item`.
         hidden_by: The delegation that hides the records, if any.
         provider: The Zone's provider, which differs from the RecordSet's after a move.
+        statuses: Lets the RecordSets of one reconcile share a status, if they get the same.
     """
-    generation = claim.meta.generation
     in_unit = _StoredRecords.match(item, result) if item is not None else None
     accepted_condition, programmed, cause = _record_set_conditions(claim, acceptance, in_unit, is_held=is_held)
-
-    before: Sequence[Condition] = claim.status.conditions
-    if programmed is None:
-        desired = [accepted_condition]
-        before = _without_condition(before, ConditionType.PROGRAMMED)
-    else:
-        desired = [accepted_condition, programmed]
-    merged = _with_healthy(merge_conditions(before, desired, now), in_unit, generation, now)
     is_published = programmed is not None and programmed.status is ConditionStatus.TRUE
     ttl_change = _find_ttl_change(claim, in_unit) if in_unit is not None else None
-    ignores_adoption = acceptance.accepted and _ignores_adoption(claim, zone_key, item)
     data = _record_set_data(claim, in_unit)
     warning = _find_warning(
         acceptance,
         hidden_by if is_published else None,
         ttl_change,
-        ignores_adoption=ignores_adoption,
+        ignores_adoption=acceptance.accepted and _ignores_adoption(claim, zone_key, item),
         lacks_proxy=_is_unproxied_tunnel(claim, provider or claim.spec.provider, data),
     )
-    merged = _with_warning(merged, warning, generation, now)
-    status = RecordSetStatus(
-        observed_generation=generation,
-        zone=RecordSetZoneStatus(ref=FullRef(namespace=zone_key.namespace, name=zone_key.name)),
-        provider=data,
-        ttl=ttl_change.ttl_s if ttl_change is not None else None,
-        conditions=with_health(merged, generation, before),
+    facts = _StatusFacts(
+        generation=claim.meta.generation,
+        before=claim.status.conditions,
+        accepted=accepted_condition,
+        programmed=programmed,
         cause=cause,
+        healthy=_find_healthy(claim, in_unit),
+        warning=warning,
+        data=data,
+        ttl_s=ttl_change.ttl_s if ttl_change is not None else None,
+        is_on_its_way=_is_on_its_way(claim, accepted_condition, programmed),
+        is_blocked=is_blocked(acceptance),
+        zone=zone_key,
+        now=now,
+    )
+    return statuses.get(facts) if statuses is not None else _build_status(facts)
+
+
+class _StatusFacts(NamedTuple):
+    """All that a RecordSet's status is built from. `before` has the stored conditions."""
+
+    generation: int
+    before: tuple[Condition, ...]
+    accepted: Condition
+    programmed: Condition | None
+    cause: Cause | None
+    healthy: Condition | None
+    warning: ConditionResult | None
+    data: ProviderData | None
+    ttl_s: int | None
+    is_on_its_way: bool
+    is_blocked: bool
+    zone: ObjectKey
+    now: str
+
+
+class SharedStatuses:
+    """The latest status that was built. In a bulk change, long runs of RecordSets get the same one."""
+
+    def __init__(self) -> None:
+        self._latest: tuple[_StatusFacts, ProjectedStatus] | None = None
+
+    def get(self, facts: _StatusFacts) -> ProjectedStatus:
+        if self._latest is None or self._latest[0] != facts:
+            self._latest = facts, _build_status(facts)
+        return self._latest[1]
+
+
+def _build_status(facts: _StatusFacts) -> ProjectedStatus:
+    before: Sequence[Condition] = facts.before
+    if facts.programmed is None:
+        desired = [facts.accepted]
+        before = _without_condition(before, ConditionType.PROGRAMMED)
+    else:
+        desired = [facts.accepted, facts.programmed]
+    if facts.healthy is None:
+        merged = merge_conditions(_without_condition(before, AdvisoryType.HEALTHY), desired, facts.now)
+    else:
+        merged = merge_conditions(before, [*desired, facts.healthy], facts.now)
+    conditions = _with_warning(merged, facts.warning, facts.generation, facts.now)
+    status = RecordSetStatus(
+        observed_generation=facts.generation,
+        zone=RecordSetZoneStatus(ref=FullRef(namespace=facts.zone.namespace, name=facts.zone.name)),
+        provider=facts.data,
+        ttl=facts.ttl_s,
+        conditions=with_health(conditions, facts.generation, before),
+        cause=facts.cause,
     )
     # A provisional status is written only after a delay. Do not delay a status that removes the Programmed condition,
     # because the stored condition is no longer true.
-    removes_condition = len(before) < len(claim.status.conditions)
-    is_provisional = _is_provisional(desired) or _is_on_its_way(claim, accepted_condition, programmed)
-    return ProjectedStatus(status, provisional=is_provisional and not removes_condition and not is_blocked(acceptance))
+    removes_condition = len(before) < len(facts.before)
+    is_provisional = _is_provisional(desired) or facts.is_on_its_way
+    return ProjectedStatus(status, provisional=is_provisional and not removes_condition and not facts.is_blocked)
 
 
 def _record_set_conditions(
@@ -246,22 +297,22 @@ class _StoredRecords:
         return self.result.cause if self.result is not None else None
 
 
-def _with_healthy(
-    conditions: Sequence[Condition], in_unit: _StoredRecords | None, generation: int, now: str
-) -> Sequence[Condition]:
-    """Return `conditions` with the Healthy condition from the provider's result, or without it if there is none.
+def _find_healthy(claim: RecordSet, in_unit: _StoredRecords | None) -> Condition | None:
+    """Return the Healthy condition from the provider's result, or None if there is none.
 
     While the provider has not reported on the item's latest generation, the previous Healthy condition stays.
     """
-    if in_unit is not None and in_unit.result is None:
-        return conditions
-    healthy = find_condition(in_unit.conditions, AdvisoryType.HEALTHY) if in_unit is not None else None
+    if in_unit is None:
+        return None
+    if in_unit.result is None:
+        return find_condition(claim.status.conditions, AdvisoryType.HEALTHY)
+    healthy = find_condition(in_unit.conditions, AdvisoryType.HEALTHY)
     if healthy is None:
-        return _without_condition(conditions, AdvisoryType.HEALTHY)
+        return None
     # Never report a generation above the RecordSet's own. A recreated RecordSet starts again at generation 1, while the
     # item can still have the higher generation of the deleted RecordSet.
-    observed = min(healthy.observed_generation or 0, generation)
-    return merge_conditions(conditions, [healthy.model_copy(update={"observed_generation": observed})], now)
+    observed = min(healthy.observed_generation or 0, claim.meta.generation)
+    return healthy.model_copy(update={"observed_generation": observed})
 
 
 def _current_record_conditions(
@@ -712,6 +763,8 @@ def _project_condition(
     condition = find_condition(results, kind)
     if condition is None:
         return build_condition(kind, default, generation)
+    if condition.observed_generation == generation:
+        return condition
     return condition.model_copy(update={"observed_generation": generation})
 
 

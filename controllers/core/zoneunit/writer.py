@@ -150,7 +150,8 @@ class ZoneUnitWriter:
                 failure = failures[spec.part] = await self._write_fallback(writes, spec, error)
                 writes.unwritten.update(failure.unwritten_claims(spec.record_sets))
         for unit in inputs.units:
-            await self._prune_part(inputs, unit, composition)
+            if unit.deleting or composition.delete_units or unit.spec.part not in (composition.parts or ()):
+                await self._prune_part(inputs, unit, composition)
         await self._discard_merged_parts(inputs, composition, failures)
         for key in writes.marked:
             await self._remove_mark(key)

@@ -151,7 +151,8 @@ class StatusReporter:
 
     def get_status(self, part: ZoneUnit) -> ZoneUnitStatus:
         """Return a part's status, including the writes of this reconcile."""
-        return self._get_stored(part).status
+        written = self._find_written(part)
+        return part.status if written is None else written.status
 
     def is_own_status_write(self, old: ZoneUnit, new: ZoneUnit) -> bool:
         """Return whether a ZoneUnit update only stores the status that this reporter last computed for the ZoneUnit.
@@ -161,8 +162,7 @@ class StatusReporter:
         state = self._states.get(new.spec.zone.place_key)
         if state is None or state.update is None or old.status == new.status:
             return False
-        has_same_metadata = replace(old.meta, resource_version=new.meta.resource_version) == new.meta
-        return has_same_metadata and state.update.statuses.get(new.spec.part) == new.status
+        return old.meta.equals_except_version(new.meta) and state.update.statuses.get(new.spec.part) == new.status
 
     def requeue_after(self, zone: ObjectKey, resync_s: float, *waits_s: float | None) -> Requeue:
         """Return when to reconcile a zone again.
@@ -184,11 +184,8 @@ class StatusReporter:
 
     def add_finalizers(self, parts: Iterable[ZoneUnit]) -> list[PatchSequence]:
         """Return the patches that add the provider's finalizer. Send them before creating any external resource."""
-        return [
-            self._add_finalizer(part)
-            for part in parts
-            if not part.deleting and not self._get_stored(part).has_finalizer
-        ]
+        lacking = (part for part in parts if PROVIDER_FINALIZER not in part.meta.finalizers and not part.deleting)
+        return [self._add_finalizer(part) for part in lacking if not self._get_stored(part).has_finalizer]
 
     def save_state(
         self,
@@ -279,9 +276,12 @@ class StatusReporter:
     def _get_state(self, zone: ObjectKey) -> _ReportState:
         return self._states.setdefault(zone, _ReportState())
 
+    def _find_written(self, part: ZoneUnit) -> _StoredPart | None:
+        written = self._written.get(part.spec.zone.place_key)
+        return written.get(part.meta.key) if written else None
+
     def _get_stored(self, part: ZoneUnit) -> _StoredPart:
-        written = self._written.get(part.spec.zone.place_key, {}).get(part.key)
-        return written or _StoredPart(
+        return self._find_written(part) or _StoredPart(
             part.meta.resource_version, part.status, PROVIDER_FINALIZER in part.meta.finalizers
         )
 

@@ -18,6 +18,7 @@ import dns.rdatatype
 import pydantic
 
 from lib.base.field import Field, FieldError, FieldErrorType
+from lib.base.json_memo import memoize_json
 from lib.base.model import CompactModel, Model
 from lib.zonemodel import rdtype
 from lib.zonemodel.name import APEX, validate_owner_name
@@ -211,12 +212,24 @@ MODELS: Final[Mapping[str, RecordModel[Any, Any]]] = {
 CORE_TYPES: Final = tuple(map(RecordType, ("A", "AAAA", "TXT", "CNAME", "MX", "CAA", "NS")))
 """The types that a Provider can list in `supportedTypes`."""
 BODY_FIELDS: Final = tuple(RecordBodies.model_fields)
+_BODY_FIELD_SET: Final = frozenset(BODY_FIELDS)
 _NAMED_TYPES: Final[Mapping[int, RecordType]] = {each.code: each for each in RecordType}
 _TYPED_ONLY: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.NS})
 """Withdrawals and delegation rules read these bodies, so `rdata` would bypass them."""
 _LOWERCASE_BODIES: Final = frozenset({RecordType.CNAME.field, RecordType.MX.field, RecordType.NS.field})
 """The bodies that allow only lowercase names, and therefore `spelling`."""
 _CHECK_OTHER_BODIES_FIRST: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.TXT})
+
+
+_validate_bodies: Final = memoize_json(RecordBodies.model_validate)
+
+
+def parse_bodies(record: Mapping[str, Any]) -> RecordBodies:
+    """Parse the body fields of a RecordSet's spec. Raises ValueError.
+
+    Several checks of one write need the bodies, and only the first has to parse them.
+    """
+    return _validate_bodies({name: value for name, value in record.items() if name in _BODY_FIELD_SET})
 
 
 def present_body_fields(bodies: RecordBodies) -> tuple[str, ...]:
@@ -373,14 +386,12 @@ def _validate_placement(name: Field, record_type: RecordType) -> Iterator[FieldE
 
 
 def _forbid_other_bodies(record: Field, record_type: str, field: str) -> Iterator[FieldError]:
-    present = record.names()
     permitted = (field, "spelling") if field in _LOWERCASE_BODIES else (field,)
-    for other in BODY_FIELDS:
-        if other not in permitted and other in present:
-            allowed = f"nothing; a record set of type {record_type} can set only {record.child(field).path}"
-            if other == record_type.lower():
-                allowed = f"nothing when {record.child(field).path} is set"
-            yield record.child(other).error(allowed, FieldErrorType.FORBIDDEN)
+    for other in sorted(_BODY_FIELD_SET.intersection(record.names()).difference(permitted), key=BODY_FIELDS.index):
+        allowed = f"nothing; a record set of type {record_type} can set only {record.child(field).path}"
+        if other == record_type.lower():
+            allowed = f"nothing when {record.child(field).path} is set"
+        yield record.child(other).error(allowed, FieldErrorType.FORBIDDEN)
 
 
 def validate_size(record: Field) -> Iterator[FieldError]:
@@ -391,7 +402,7 @@ def validate_size(record: Field) -> Iterator[FieldError]:
     field = body_field(record_type, record)
     body = record.child(field)
     try:
-        octets = answer_octets(encode_bodies(RecordBodies.model_validate({field: body.value}), record_type))
+        octets = answer_octets(encode_bodies(parse_bodies({field: body.value}), record_type))
     except ValueError:  # A Provider that disables core validation checks such bodies itself.
         return
     if octets > MAX_ANSWER_OCTETS:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Address, IPv6Address, ip_address
-from typing import Annotated, Any
+from socket import inet_aton
+from typing import Annotated, Any, Final
 
 import pydantic
 
@@ -18,6 +20,9 @@ from lib.zonemodel.records.model import (
     ToggleState,
     validate_list,
 )
+
+_OCTET: Final = "(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
+_DOTTED_DECIMAL: Final = re.compile(rf"(?:{_OCTET}\.){{3}}{_OCTET}")
 
 
 def format_address(value: str | bytes | IPv4Address | IPv6Address) -> str:
@@ -93,6 +98,10 @@ class AModel(_AddressModel[ABody]):
     """Each value is an IPv4 address."""
 
     address_type = IPv4Address
+
+    def to_rdata(self, value: str) -> bytes:
+        # Each write encodes an address several times, and `ipaddress` takes ten times as long. It still reports errors.
+        return inet_aton(value) if _DOTTED_DECIMAL.fullmatch(value) else super().to_rdata(value)
 
     def normalize_text(self, text: str) -> str:
         # A valid IPv4 address has only one spelling, and parsing it is slow.

@@ -19,7 +19,7 @@ from controllers.api.endpoint_group import (
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
 )
-from controllers.api.group import CORE_FINALIZER
+from controllers.api.group import CORE_FINALIZER, ZONE_UNITS
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
@@ -35,8 +35,7 @@ from controllers.core.state.inputs import ZONE_INDEX, CoreInformers, zone_key_of
 from controllers.core.state.parts import build_item
 from controllers.core.state.withdrawal_informers import WithdrawalInformers
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
-from lib.kube.client import WatchEvent, WatchEventType
-from lib.kube.informer import Informer, ObjectCache
+from lib.kube.informer import Informer, ObjectCache, _DecodedEvent
 from lib.kube.objects import ObjectKey
 
 NAMESPACE = "default"
@@ -50,7 +49,10 @@ def store[T](informer: ObjectCache[T], name: str, body: Mapping[str, Any], **met
     assert isinstance(informer, Informer)
     defaults = {"namespace": NAMESPACE, "uid": name, "generation": 2, "resourceVersion": str(next(_VERSIONS))}
     obj = {**body, "metadata": {"name": name, **defaults, **metadata}}
-    informer._store_event(WatchEvent(WatchEventType.MODIFIED, obj))
+    key, version = informer._identify(obj)
+    # A test can change a RecordSet's spec without giving it a new generation, so only a ZoneUnit reuses its cached version.
+    cached = informer._store.entry(key) if informer.ref == ZONE_UNITS else None
+    informer._store_event(_DecodedEvent(key, version, informer._decode_entry(key, version, obj, cached)))
     decoded: T | None = informer.get(ObjectKey.parse(obj))
     assert decoded is not None, informer.undecodable
     return decoded

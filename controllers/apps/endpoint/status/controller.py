@@ -81,7 +81,7 @@ class StatusController:
         self._watches = Watches()
         self._watches.watch(informers.endpoints, self._map_endpoint, self.controller)
         self._watches.watch(context.zones, self._map_zone, self.controller)
-        self._watches.watch(context.record_sets, self._map_record_set, self.controller)
+        self._watches.watch_specs(context.record_sets, self._map_record_set, self.controller)
 
     def close(self) -> None:
         """Unsubscribe from the informers."""

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
-from controllers.api.zone_unit import ZoneUnit, ZoneUnitParser
+from controllers.api.zone_unit import ZoneUnit
 from controllers.core.providercontract.conversion import (
     ConversionFailed,
     ConversionKey,
@@ -24,6 +24,7 @@ from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.conversion import conversion_requests
 from tests.controllers.core.build import TYPES, WEBHOOK, deleting, inputs, meta, record_set, schema, two_versions, zone
 from tests.controllers.core.declaration.payloads import BODIES, FLATTENING, RAW_SCHEMA
+from tests.controllers.core.zoneunit.unit_parser import ZoneUnitParser
 from tests.effort import effort
 
 MODE = schema(mode={"type": "string", "enum": ["raw", "plain"]})

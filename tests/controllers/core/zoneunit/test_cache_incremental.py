@@ -10,7 +10,7 @@ import pytest
 from controllers.api.condition import ACCEPTED
 from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
-from controllers.api.zone_unit import ZoneUnit, ZoneUnitParser, ZoneUnitSpec
+from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
 from controllers.core.declaration.owner import find_hidden
 from controllers.core.zoneunit.acceptance import with_pending_claims
 from controllers.core.zoneunit.cache import CompositionCache
@@ -20,6 +20,7 @@ from lib.kube.objects import ObjectKey
 from tests.controllers.core import build
 from tests.controllers.core.build import NOW, TYPES, inputs, meta, record_set, zone
 from tests.controllers.core.declaration.payloads import BODIES
+from tests.controllers.core.zoneunit.unit_parser import ZoneUnitParser
 from tests.effort import effort
 
 NAMES = ("@", "a", "b", "c", "*", "*.a", "x.a", "y.a", "x.b", "x.y.a", "x.y.c", "y.y.c")

@@ -17,7 +17,7 @@ from controllers.api.provider import parse_provider
 from controllers.api.record_set import parse_record_set
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import parse_zone_class
-from controllers.api.zone_unit import ZoneUnitParser
+from controllers.api.zone_unit import parse_zone_unit
 from controllers.core.providercontract.conversion import ConversionClient
 from controllers.core.state.inputs import CoreInformers
 from controllers.core.zoneunit.controller import CoreReconciler
@@ -158,7 +158,7 @@ async def world(tmp_path: Path, authority: CertificateAuthority) -> AsyncIterato
             zone_classes=Informer(client, ZONE_CLASSES, parse_zone_class),
             zones=Informer(client, ZONES, parse_zone),
             record_sets=Informer(client, RECORD_SETS, parse_record_set),
-            all_units=Informer(client, ZONE_UNITS, ZoneUnitParser()),
+            all_units=Informer(client, ZONE_UNITS, parse_zone_unit),
             namespaces=Informer(client, NAMESPACES, ObjectMeta.parse),
         )
         core.register_indexes()
