@@ -44,6 +44,7 @@ from bench import (
     tls,
     transfer,
     update,
+    writes,
 )
 from bench.fleet_cluster import TARGETS
 from bench.name_server import BIND, KNOT, NSD, prefer_programs_in, used_peers
@@ -78,6 +79,7 @@ _MODULES: Final[dict[str, ModuleType]] = {
     "tls": tls,
     "transfer": transfer,
     "update": update,
+    "writes": writes,
 }
 _PEERS: Final = {"nsd": NSD, "knot": KNOT, "bind": BIND}
 _PARTS: Final[dict[str, Collection[str]]] = {
@@ -85,13 +87,16 @@ _PARTS: Final[dict[str, Collection[str]]] = {
     "bulk": bulk.PARTS,
     "fleet": fleet.PARTS,
     "python-server": python_server.PARTS,
+    "writes": writes.PARTS,
 }
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__, argument_default=argparse.SUPPRESS)
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"Any of {', '.join(_MODULES)}. Default: all.")
-    parser.add_argument("--records", type=int, help="Number of RecordSets, for a shorter run of one benchmark.")
+    parser.add_argument(
+        "--records", type=int, help="Number of RecordSets, for a shorter run. In writes, it scales every row."
+    )
     parser.add_argument("--rounds", type=int, help="Number of runs for each result.")
     parser.add_argument("--seed", type=int, help="For features: the seed of the inputs. Default: a new one.")
     parser.add_argument("--features", dest="titles", nargs="+", help="For features: globs for the titles to run.")

@@ -15,11 +15,13 @@ from contextlib import ExitStack, asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import Any, Final
 
+import yaml
+
 from bench.standalone_process import COMMAND
 from bench.usage import read_metric
+from bench.versions import Version
 from controllers.api.group import DNSSEC_NAMESPACE, ENDPOINT_SLICES, GROUP, SERVICES, VERSION
 from controllers.core.webhook.manifests import CONFIGURATION_NAME
-from controllers.manifests import manifest_files
 from dns_api.standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
 from dns_api.standalone.up.install import install, publish_server_endpoint
 from lib.kube.client import Client
@@ -30,7 +32,7 @@ from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.control_plane import HOST, ControlPlane, run_control_plane
 from tools.polling import poll_until, responds
 from tools.ports import free_port
-from tools.process import ManagedProcess
+from tools.process import ROOT, ManagedProcess
 
 BIN_DIR: Final = Path(os.environ.get("DNS_API_KUBE_PROGRAMS", Path(sys.prefix) / "bin"))
 ADDRESS_VARIABLE: Final = "DNS_API_HOST_ADDRESS"
@@ -60,7 +62,9 @@ def is_available() -> bool:
 class Cluster:
     """A control plane with dns-api. The manager and the name server run only between `start` and `stop`."""
 
-    def __init__(self, plane: ControlPlane) -> None:
+    def __init__(self, plane: ControlPlane, version: Version | None) -> None:
+        self._entry = version.entry if version else COMMAND
+        self._root = version.root if version else ROOT
         self.plane = plane
         self.address = os.environ[ADDRESS_VARIABLE]
         self.dns_port, self._webhook_port, self._metrics_port = free_port(), free_port(), free_port()
@@ -139,13 +143,13 @@ class Cluster:
         return responds(f"http://{HOST}:{self._metrics_port}/readyz")
 
     def _process(self, name: str, *arguments: str) -> ManagedProcess:
-        command = [*COMMAND, name, *arguments, f"--kubeconfig={self.plane.kubeconfig}"]
+        command = [*self._entry, name, *arguments, f"--kubeconfig={self.plane.kubeconfig}"]
         environment = {"POD_NAME": name, "POD_NAMESPACE": SYSTEM_NAMESPACE}
         return ManagedProcess(command, self.plane.folder / f"{name}.log", environment)
 
     def _webhook_configuration(self) -> dict[str, Any]:
         """Return the project's configuration, with a URL in place of the Service."""
-        configuration = dict(dict(manifest_files())["webhook/configuration.yaml"])
+        configuration: dict[str, Any] = yaml.safe_load((self._root / "crds/webhook/configuration.yaml").read_bytes())
         for webhook in configuration["webhooks"]:
             url = f"https://{self.address}:{self._webhook_port}{webhook['clientConfig']['service']['path']}"
             webhook["clientConfig"] = {"url": url, "caBundle": base64.b64encode(self._authority.pem).decode()}
@@ -153,10 +157,11 @@ class Cluster:
 
 
 @contextmanager
-def run_cluster() -> Iterator[Cluster]:
+def run_cluster(version: Version | None = None) -> Iterator[Cluster]:
+    """Run a control plane for this checkout, or for the programs and webhooks of `version`."""
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="dns-api-bench-")))
-        cluster = Cluster(stack.enter_context(run_control_plane(BIN_DIR, directory)))
+        cluster = Cluster(stack.enter_context(run_control_plane(BIN_DIR, directory)), version)
         stack.callback(cluster.server.stop)
         stack.callback(cluster.manager.stop)
         yield cluster

@@ -33,7 +33,7 @@ SMALL, LARGE = 100, 5000
 OPERATIONS: Final = ("update", "create", "delete")
 SAMPLES: Final = 21
 INTERVAL_S: Final = 1.0
-MAX_RATIO: Final = 1.5
+MAX_RATIO: Final = 1.3
 
 
 def measure() -> Iterator[Measurement]:

@@ -8,7 +8,7 @@ import re
 import subprocess
 import time
 import urllib.request
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,13 +16,20 @@ from random import Random
 from typing import Final
 from urllib.parse import urlencode
 
-from bench import usage
+import dns.message
+import dns.query
+
+from bench import usage, workload
+from bench.feature_inputs import ingresses
 from bench.standalone_process import COMMAND, StandaloneProcess, run_standalone
+from controllers.api.group import RECORD_SETS
 from lib.kube.client import Client
 from lib.kube.config import connect
+from lib.kube.objects import ResourceRef
 from tools.ports import free_port
 
 TIMEOUT_S: Final = 900.0
+_INGRESSES: Final = ResourceRef("networking.k8s.io", "v1", "ingresses", "Ingress")
 _IDLE_INTERVAL_S: Final = 0.3
 _IDLE_INTERVALS: Final = 4
 """Together, these outlast the pauses after which the controllers write statuses and the history."""
@@ -39,14 +46,19 @@ class Cost:
 class Site:
     """An installation whose inputs have `size` record sets."""
 
-    def __init__(self, up: StandaloneProcess, http_url: str, size: int, rng: Random) -> None:
+    def __init__(self, up: StandaloneProcess, http_url: str, size: int, rng: Random, entry: Sequence[str]) -> None:
         self.up = up
         self.http_url = http_url
         self.size = size
         self.rng = rng
+        self._entry = entry
         self._commands = Cost(0, 0)
         self._browser = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
-        with self._browser.open(up.console_url, timeout=TIMEOUT_S) as response:
+        self._console_root = self._csrf = ""
+
+    def log_in(self) -> None:
+        """Log in to the console, which starts its process."""
+        with self._browser.open(self.up.console_url, timeout=TIMEOUT_S) as response:
             self._console_root = response.url.rstrip("/")
             self._csrf = _find_field(response.read().decode(), "csrf")
 
@@ -68,15 +80,16 @@ class Site:
         environment = os.environ | {"KUBECONFIG": str(self.up.kubeconfig), "XDG_STATE_HOME": str(self.up.directory)}
         output, errors = self.path("stdout"), self.path("stderr")
         with output.open("wb") as stdout, errors.open("wb") as stderr:
-            command = (*COMMAND, *line.split())
+            command = (*self._entry, *line.split())
             process = subprocess.Popen(command, cwd=self.up.directory, env=environment, stdout=stdout, stderr=stderr)
+        memory_mb = usage.follow_peak_memory_mb(process.pid)
         _, status, used = os.wait4(process.pid, 0)  # Unlike `wait`, this returns the resources of one child.
         process.returncode = os.waitstatus_to_exitcode(status)
         if process.returncode not in exit_codes:
             text = output.read_text()[-1000:] + errors.read_text()[-1000:]
             raise RuntimeError(f"`dns-api {line}` exited with {process.returncode}: {text}")
         cpu_s = self._commands.cpu_s + used.ru_utime + used.ru_stime
-        self._commands = Cost(cpu_s, max(self._commands.memory_mb, used.ru_maxrss / 1024))
+        self._commands = Cost(cpu_s, max(self._commands.memory_mb, memory_mb))
         return output.read_text()
 
     def call(self, requests: Callable[[Client], Awaitable[object]]) -> None:
@@ -102,20 +115,37 @@ class Site:
         if 'role="status"' not in page or 'name="confirm"' in page:
             raise RuntimeError(f"the console did not apply the form {path}: {re.sub('<[^>]*>', ' ', page)[:2000]}")
 
-    def wait_until(self, is_done: Callable[[], bool]) -> None:
+    def is_served(self, name: str) -> bool:
+        return bool(dns.query.udp(dns.message.make_query(name, "A"), "127.0.0.1", TIMEOUT_S, self.up.dns_port).answer)
+
+    def count_record_sets(self) -> int:
+        async def count() -> int:
+            async with connect(self.up.kubeconfig) as client:
+                return sum([len(page.items) async for page in client.list_pages(RECORD_SETS)])
+
+        return asyncio.run(count())
+
+    def publish_ingresses(self, domain: str, count: int) -> None:
+        """Create Ingresses with one hostname each, and wait until all are served."""
+        manifests = list(ingresses(self.rng, domain, count))
+        self.call(lambda client: workload.create_all(client, manifests, _INGRESSES))
+        for manifest in manifests:
+            self.wait_until_served(manifest["spec"]["rules"][0]["host"])
+
+    def wait_until_served(self, name: str) -> None:
         deadline_s = time.monotonic() + TIMEOUT_S
-        while not is_done():
+        while not self.is_served(name):
             if time.monotonic() > deadline_s:
-                raise TimeoutError(f"the change was not served within {TIMEOUT_S:g} s")
+                raise TimeoutError(f"{name} was not served within {TIMEOUT_S:g} s")
             time.sleep(_IDLE_INTERVAL_S)
 
 
 @contextmanager
-def open_site(size: int, seed: int) -> Iterator[Site]:
+def open_site(size: int, seed: int, *, options: Sequence[str] = (), entry: Sequence[str] = COMMAND) -> Iterator[Site]:
     http = f"127.0.0.1:{free_port()}"
-    options = (f"--dyndns={http}", "--ingress-source-enabled", "--log-level=error")
-    with run_standalone(options=options, console="127.0.0.1:0") as up:
-        yield Site(up, f"http://{http}", size, Random(seed))
+    options = (f"--dyndns={http}", "--log-level=error", *options)
+    with run_standalone(options=options, entry=entry, console="127.0.0.1:0") as up:
+        yield Site(up, f"http://{http}", size, Random(seed), entry)
 
 
 def _find_field(page: str, name: str) -> str:

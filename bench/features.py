@@ -22,14 +22,13 @@ import dns.tsig
 import dns.zone
 
 from bench import workload
-from bench.feature_inputs import NETWORK, SHARED_ADDRESS, ingresses, zone_file
+from bench.feature_inputs import NETWORK, SHARED_ADDRESS, zone_file
 from bench.feature_site import TIMEOUT_S, Cost, Site, open_site
 from bench.installation import UNREACHABLE
 from bench.report import Measurement
 from bench.rfc2136 import Primary, send_updates
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from lib.kube.client import Client
-from lib.kube.objects import ResourceRef
 
 FACTOR: Final = 10
 DOMAIN: Final = "company.test"
@@ -37,7 +36,6 @@ _RECORD_SETS_PER_SMALL_ZONE: Final = 40
 """The installation has one small zone for this many record sets in the main zone."""
 _PAGE: Final = f"/zones/default/{DOMAIN}"
 _WAIT: Final = "--yes --timeout=15m"
-_INGRESSES: Final = ResourceRef("networking.k8s.io", "v1", "ingresses", "Ingress")
 _ANY_RESULT: Final = (0, 1, 2, 3)
 """The exit codes of a diagnosis, which finds that these zones are not delegated."""
 
@@ -100,18 +98,6 @@ def _create_edit_delete(site: Site) -> None:
         await client.delete(RECORD_SETS, name=manifest["metadata"]["name"], namespace=workload.NAMESPACE)
 
     site.call(write)
-
-
-def _publish_ingresses(site: Site) -> None:
-    manifests = list(ingresses(site.rng, DOMAIN, site.size // 4))
-    site.call(lambda client: workload.create_all(client, manifests, _INGRESSES))
-    for each in manifests:
-        site.wait_until(lambda host=each["spec"]["rules"][0]["host"]: _is_served(site, host))  # type: ignore[misc]
-
-
-def _is_served(site: Site, name: str) -> bool:
-    query = dns.message.make_query(name, "A")
-    return bool(dns.query.udp(query, "127.0.0.1", TIMEOUT_S, site.up.dns_port).answer)
 
 
 def _create_keys(site: Site) -> None:
@@ -201,7 +187,7 @@ FEATURES: Final = (
     _page("trace", f"/trace?name=web.{DOMAIN}"),
     _page("traffic", "/traffic"),
     Feature("console: import", _import_in_console, is_bulk=True),
-    Feature("API: publish Ingresses", _publish_ingresses, is_bulk=True),
+    Feature("API: publish Ingresses", lambda site: site.publish_ingresses(DOMAIN, site.size // 4), is_bulk=True),
     _command(f"dnssec enable {DOMAIN} {_WAIT}", is_bulk=True),
     _command(f"record add signed.{DOMAIN} A 10.0.255.6 {_WAIT}"),
     _command(f"dnssec status {DOMAIN}"),
@@ -228,7 +214,8 @@ def measure(records: int = 200, seed: int | None = None, titles: Sequence[str] =
 
 def _run_all(features: Sequence[Feature], size: int, seed: int) -> list[Cost]:
     costs = []
-    with open_site(size, seed) as site:
+    with open_site(size, seed, options=["--ingress-source-enabled"]) as site:
+        site.log_in()
         _write_inputs(site)
         for feature in features:
             costs.append(site.measure(feature.action))

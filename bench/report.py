@@ -52,6 +52,8 @@ class Measurement:
 
     def format_line(self) -> str:
         parts = [f"{self.name:<72} {self.value:>10.2f} {self.unit:<4}"]
+        if self.servers:
+            parts.append(", ".join(f"{name} {value:,.2f}" for name, value in self.servers.items()))
         if self.runs:
             parts.append(f"runs: {' '.join(f'{each:.2f}' for each in self.runs)}")
         if self.target:

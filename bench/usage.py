@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 import urllib.request
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -44,6 +45,19 @@ def memory_mb(pid: int) -> float:
 def peak_memory_mb(pid: int) -> float:
     """Return the largest resident set size since the start, or since `reset_peak_memory`."""
     return sum(_status_mb(each, "VmHWM") for each in with_children(pid))
+
+
+def follow_peak_memory_mb(pid: int) -> float:
+    """Wait until a child process exits, without reaping it, and return its largest resident set size.
+
+    `ru_maxrss` is no substitute: a child inherits it from the benchmark, which is larger than most commands.
+    """
+    peak_mb = 0.0
+    with suppress(StopIteration, ProcessLookupError):  # The status of a process that has exited lacks the field.
+        while True:
+            peak_mb = _status_mb(pid, "VmHWM")
+            time.sleep(0.01)
+    return peak_mb
 
 
 def reset_peak_memory(pid: int) -> None:
